@@ -1,6 +1,7 @@
 #include "conclave/failover/rules/data_loss.h"
 
 #include <algorithm>
+#include <ranges>
 #include <vector>
 
 #include "conclave/failover/planted_bugs.h"
@@ -15,45 +16,77 @@ bool has_data(const Entry& entry) {
   return entry.position > 0 && !entry.provenance.history.empty();
 }
 
-// Returns the other candidate that `counts` and is furthest ahead of `entry`, or null.
-template <class Predicate>
-const Entry* best_ahead_of(const std::map<std::string, Entry>& records, const Entry& entry,
-                           const Predicate& counts) {
-  const Entry* best = &entry;
-  for (const auto& [candidate, record] : records) {
-    if (candidate == entry.candidate || !counts(record)) continue;
-    if (record.position > best->position) best = &record;
+struct Evidence {
+  // A position that the service has had. If none is known, only an empty service shows a loss.
+  Rank had;
+  bool is_comparable = false;  // the keeper's position counts the same writes as the service's
+};
+
+// Returns nullopt if the service's position cannot show a loss.
+std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, const Entry& entry,
+                                    const Entry& keeper, const Rank& position_at_promotion) {
+  const std::string& history = entry.provenance.history;
+  const Rank fallen_from = entry.has_lost_data() ? entry.highest_position : Rank();
+  switch (occasion) {
+    case Occasion::re_election:
+      // A keeper may be ahead by writes that a failover has abandoned. So the leader has lost data
+      // only if it lacks what it was promoted with.
+      if (history.empty() || entry.led.is_renumbered) return std::nullopt;
+      return Evidence{position_at_promotion, keeper.provenance.history == history};
+    case Occasion::election_within_lag: {
+      // The maximum lag judges a partial loss. If the last term began to count anew, 0 is no sign
+      // of a loss, and an empty service is out of sync.
+      const Term* last = memory.last_promoted();
+      const bool had_data = last != nullptr && last->has_ended() && memory.leader_position() > 0;
+      if (history.empty() || !had_data || !last->new_history.empty()) return std::nullopt;
+      return Evidence{};
+    }
+    case Occasion::resume:
+      // Each fall is recorded during a pause, so a service that has not fallen has lost nothing.
+      if (!fallen_from) return std::nullopt;
+      if (CONCLAVE_PLANTED(resumes_empty_without_follower) && !is_in_sync(memory, keeper))
+        return {};
+      return Evidence{fallen_from, is_in_sync(memory, keeper)};
+    case Occasion::upgrade:
+      // A false alarm only delays the rollout, so any server with data counts as a keeper.
+      return Evidence{fallen_from, has_data(keeper)};
   }
-  return best != &entry ? best : nullptr;
+  return std::nullopt;
 }
 
-// If the service of `entry` has lost data, returns the other in-sync candidate that has the most
-// data. Returns null if nothing was lost, or if no other candidate has more.
-const Entry* keeper_of_lost_data(const Memory& memory, const std::map<std::string, Entry>& records,
-                                 const Entry& entry) {
-  if (!entry.has_lost_data()) return nullptr;
-  return best_ahead_of(records, entry,
-                       [&](const Entry& other) { return is_in_sync(memory, other); });
+// Returns the keeper that `counts` and has the most of the data that `entry` has lost, or null.
+template <class Predicate>
+const Entry* best_keeper(Occasion occasion, const Memory& memory,
+                         const std::map<std::string, Entry>& records, const Entry& entry,
+                         const Predicate& counts) {
+  const Entry* best = nullptr;
+  for (const Entry& record : std::views::values(records)) {
+    if (!has_lost_data_of(occasion, memory, entry, record) || !counts(record)) continue;
+    if (best == nullptr || record.position > best->position) best = &record;
+  }
+  return best;
 }
 
 bool is_ready_after_pause(const Snapshot& snapshot, const Entry& running) {
   return can_lead(snapshot, running, When::after_pause) && !running.reading.is_missing;
 }
 
-// Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
-// candidate with data can lead. If none can, returns one that was running in that leader's term.
-const Entry* unready_keeper_for_emptied(const Snapshot& snapshot, const Entry& entry) {
-  const Term* last = snapshot.memory.last_promoted();
-  if (entry.max_lag || entry.position != 0 || !entry.has_lost_data() || last == nullptr) {
-    return nullptr;
-  }
+// Returns the candidate whose data would be overwritten if `winner` led after the pause, or null.
+const Entry* keeper_at_risk(const Snapshot& snapshot, const Entry& winner) {
+  const Memory& memory = snapshot.memory;
+  const auto keeper_that = [&](const auto& counts) {
+    return best_keeper(Occasion::resume, memory, snapshot.records, winner, counts);
+  };
+  const Entry* in_sync = keeper_that([&](const Entry& one) { return is_in_sync(memory, one); });
+  const Term* last = memory.last_promoted();
+  if (in_sync != nullptr || winner.max_lag || last == nullptr) return in_sync;
+  // Without a maximum lag, an emptied leader that nobody has followed is elected again, unless a
+  // candidate with data can lead. If none can, look for one that was running in that leader's term.
   const auto can_take_over = [&snapshot](const Entry* other) {
     return has_data(*other) && is_ready_after_pause(snapshot, *other);
   };
   if (std::ranges::any_of(snapshot.running(), can_take_over)) return nullptr;
-  return best_ahead_of(snapshot.records, entry, [last](const Entry& other) {
-    return has_data(other) && other.seen == last->id;
-  });
+  return keeper_that([last](const Entry& one) { return one.seen == last->id; });
 }
 
 std::string why_restore_would_be_undone(const Snapshot& snapshot) {
@@ -84,25 +117,29 @@ bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
   return reached >= final_position && has_followed_last_term(memory, *successor);
 }
 
-const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
-                                     const Entry& entry) {
-  return entry.position == 0 ? best_ahead_of(records, entry, has_data) : nullptr;
+bool has_lost_data_of(Occasion occasion, const Memory& memory, const Entry& entry,
+                      const Entry& keeper, const Rank& position_at_promotion) {
+  if (keeper.candidate == entry.candidate || !entry.position || keeper.position <= entry.position) {
+    return false;
+  }
+  const auto known = evidence_at(occasion, memory, entry, keeper, position_at_promotion);
+  if (!known) return false;
+  // A position counts only the writes since replication began. An empty service also lacks the
+  // data from before, so it lacks data of any keeper, in whatever history.
+  const bool is_emptied = entry.position == 0 && known->had != 0 && has_data(keeper);
+  return is_emptied || (entry.position < known->had && known->is_comparable);
 }
 
-bool lacks_data_of(const Entry& entry, const Entry& keeper) {
-  return (entry.position == 0 || entry.has_lost_data()) && has_data(keeper) &&
-         keeper.position > entry.position;
+const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
+                                 const std::map<std::string, Entry>& records, const Entry& entry) {
+  return best_keeper(occasion, memory, records, entry, [](const Entry&) { return true; });
 }
 
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
   if (CONCLAVE_PLANTED(resumes_emptied_leader) && !leader.has_max_lag) return false;
   if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
-  if (keeper_of_lost_data(memory, records, leader.entry) != nullptr) return true;
-  bool is_emptied =
-      leader.entry.has_lost_data() && keeper_of_data_if_empty(records, leader.entry) != nullptr;
-  if (CONCLAVE_PLANTED(resumes_empty_without_follower)) is_emptied = false;
-  if (is_emptied) return true;
+  if (keeper_of_lost_data(Occasion::resume, memory, records, leader.entry) != nullptr) return true;
   if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
   // The number that a service reports is either a replication position or a fixed priority. It
   // measures data only if --max-lag is set, or if it has been seen to change.
@@ -128,8 +165,7 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
     if (best == nullptr || entry->position > best->position) best = entry;
   }
   if (best == nullptr) return {};
-  const Entry* keeper = keeper_of_lost_data(snapshot.memory, snapshot.records, *best);
-  if (keeper == nullptr) keeper = unready_keeper_for_emptied(snapshot, *best);
+  const Entry* keeper = keeper_at_risk(snapshot, *best);
   if (keeper == nullptr) return {};
   const Entry* running = snapshot.entry_of(keeper->candidate);
   Reason reason = running != nullptr ? running->reason : Reason::not_running;

@@ -19,15 +19,23 @@ bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 
-// If the position of `entry` is 0, returns the other candidate with the highest position above 0,
-// whether or not it is running or in sync. Otherwise returns null. Only a service that names its
-// history counts.
-const Entry* keeper_of_data_if_empty(const std::map<std::string, Entry>& records,
-                                     const Entry& entry);
+// The moments at which Conclave asks whether a service has lost data. They differ in what is known
+// about the service's past, and in what a false alarm costs.
+enum class Occasion : std::uint8_t {
+  re_election,          // the last leader campaigns again, without a maximum lag
+  election_within_lag,  // any candidate campaigns, with a maximum lag
+  resume,               // a pause is about to end
+  upgrade,              // a rollout wants to restart the keeper's machine during a pause
+};
 
-// Whether the service of `entry` is empty or has lost data, while the service of `keeper` has more.
-// Only a keeper that names its history counts.
-bool lacks_data_of(const Entry& entry, const Entry& keeper);
+// Whether the service of `entry` has lost data that the service of `keeper` still has. That is so
+// if the keeper is ahead, and the service is empty or has fallen below a position that it has had.
+// Only Occasion::re_election uses `position_at_promotion`, which is empty if it is unknown.
+bool has_lost_data_of(Occasion occasion, const Memory& memory, const Entry& entry,
+                      const Entry& keeper, const Rank& position_at_promotion = {});
+// Of the candidates for which that is true, running or not, returns the one with the most data.
+const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
+                                 const std::map<std::string, Entry>& records, const Entry& entry);
 
 // Describes a leader at the moment when an operator resumes failover. Its service has stayed
 // promoted throughout the pause.

@@ -88,16 +88,11 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
   return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
 }
 
-// A position counts only the writes since replication began, and not the data from before. So a
-// service that has restarted empty can be within the maximum lag, although it lacks everything.
+// A service that has restarted empty can be within the maximum lag, although it lacks everything.
 std::optional<Verdict> objection_to_empty_service(const Situation& at) {
   if (CONCLAVE_PLANTED(empty_service_is_within_lag)) return std::nullopt;
-  const Term* last = at.memory.last_promoted();
-  if (last == nullptr || !last->has_ended() || at.memory.leader_position() <= 0)
-    return std::nullopt;
-  // If the term began to count anew, 0 is no sign of a loss, and an empty service is out of sync.
-  if (at.own.provenance.history.empty() || !last->new_history.empty()) return std::nullopt;
-  const Entry* keeper = keeper_of_data_if_empty(at.records, at.own);
+  const Entry* keeper =
+      keeper_of_lost_data(Occasion::election_within_lag, at.memory, at.records, at.own);
   if (keeper == nullptr) return std::nullopt;
   return stay_out(Reason::may_lack_writes, keeper);
 }
@@ -211,19 +206,6 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   return std::nullopt;
 }
 
-// Whether the last leader's service has certainly lost data that `other` still has. A number counts
-// as an amount of data only if its service names a history.
-bool has_lost_data_of(const Situation& at, const Entry& other) {
-  const Entry& own = at.own;
-  const std::string& history = own.provenance.history;
-  const Rank others = other.notes.is_loading ? other.position : other.rank;
-  if (history.empty() || own.led.is_renumbered || !own.position || others <= own.position) {
-    return false;
-  }
-  if (own.position == 0) return at.position_at_promotion != 0 && !other.provenance.history.empty();
-  return own.position < at.position_at_promotion && other.provenance.history == history;
-}
-
 // A leader may restart empty, or from an old dump, before any replica has followed it. It is then
 // the only candidate in sync, and the replicas would copy it. So it stays out for up to two TTLs
 // while a candidate that has its data can lead. With max_lag, objection_to_data() decides.
@@ -234,8 +216,12 @@ std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
   if (!is_last_leader(at.memory, at.own) || !at.memory.last_promoted()->has_ended())
     return std::nullopt;
   const auto is_better = [&](const Entry* other) {
-    return other->candidate != at.own.candidate && has_lost_data_of(at, *other) &&
-           can_lead(*at.snapshot, *other, other->notes.is_loading ? When::ever : When::soon);
+    // A candidate has no rank if its position cannot be read, or if its promotion has failed.
+    const bool takes_over = other->notes.is_loading
+                                ? can_lead(*at.snapshot, *other, When::ever)
+                                : can_lead(*at.snapshot, *other, When::soon) && other->rank;
+    return takes_over && has_lost_data_of(Occasion::re_election, at.memory, at.own, *other,
+                                          at.position_at_promotion);
   };
   const std::vector<const Entry*> running = at.snapshot->running();
   const auto better = std::ranges::find_if(running, is_better);

@@ -79,8 +79,8 @@ rollout::Group election_group(const std::string& name, const std::vector<KeyValu
         !member->leads && (!running.contains(key) || entry->reason == election::Reason::unhealthy);
     member->is_healthy = running.contains(key) && is_dependable(*entry, snapshot.memory);
     member->is_drained = !member->leads && snapshot.drain_of(*entry) != nullptr;
-    member->keeps_lost_data = std::ranges::any_of(running, [keeper = entry](const auto& other) {
-      return lacks_data_of(*other.second, *keeper);
+    member->keeps_lost_data = std::ranges::any_of(running, [&, keeper = entry](const auto& other) {
+      return has_lost_data_of(election::Occasion::upgrade, snapshot.memory, *other.second, *keeper);
     });
     member->may_lead = can_lead(snapshot, *entry, election::When::ever);
     group.has_positions = group.has_positions || (entry->settings.rank_changes && entry->position);
