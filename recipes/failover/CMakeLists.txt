@@ -3,7 +3,7 @@ conclave_room(failover
           candidate/candidate_copies.cc candidate/candidate_core.cc candidate/candidate_machine.cc
           candidate/candidate_memory.cc candidate/candidate_pause.cc candidate/candidate_place.cc
           candidate/candidate_position.cc candidate/candidate_role.cc candidate/candidate_session.cc
-          candidate/entry_writer.cc candidate/following.cc
+          candidate/entry_writer.cc candidate/following.cc candidate/position_lag.cc candidate/position_queries.cc
           commands/go_alone.cc commands/hand_over.cc commands/pause.cc
           failsafe/candidate_failsafe.cc failsafe/cold_start.cc failsafe/link.cc failsafe/message.cc
           failsafe/promise_keeper.cc failsafe/promise_seeker.cc failsafe/roster.cc

@@ -129,8 +129,8 @@ bool CandidateCopies::expects_departure(Instant now, const Snapshot& snapshot) {
 
 // The first call reads the leader's position anew, so the goal covers every write up to that call.
 bool CandidateCopies::is_goal_reached(Instant now, const Snapshot& snapshot) {
-  if (!goal_) goal_ = Goal{.serial = position_.ask_for_position(now), .since = now};
-  if (!goal_->position && position_.has_answered(goal_->serial)) {
+  if (!goal_) goal_ = Goal{.serial = position_.queries().ask(now), .since = now};
+  if (!goal_->position && position_.queries().has_answered(goal_->serial)) {
     goal_->position = position_.position();
   }
   const Rank goal = goal_->position;

@@ -199,8 +199,8 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .own_term = memory_.own_term(),
        .is_kept_by_pause = !pause_.kept_key().empty(),
        .is_asked_to_pass = place_.is_asked_to_pass(),
-       .is_behind = place_.resumes() ? position_.is_behind() : position_.was_read_behind(),
-       .is_reading_overdue = position_.is_reading_overdue(),
+       .is_behind = place_.resumes() ? position_.is_behind() : position_.lag().was_read_behind(),
+       .is_reading_overdue = position_.queries().is_overdue(),
        .position_moves = position_.has_moved(),
        .position_at_promotion = position_.position_at_promotion(),
        .clearance = failsafe_.clearance(now),
@@ -208,8 +208,8 @@ Verdict CandidateMachine::verdict(Instant now) const {
        .now = now,
        .vacant_since = vacant_since_.value_or(now),
        .has_turn_since = place_.has_turn_since(),
-       .recovered_at = position_.recovered_at(),
-       .answered_at = position_.answered_at(),
+       .recovered_at = position_.lag().recovered_at(),
+       .answered_at = position_.queries().answered_at(),
        .ttl = context_.config.ttl});
 }
 
@@ -335,7 +335,7 @@ bool CandidateMachine::may_finish(Moment moment) {
   if (memory_.own_term() == 0 || !moment.session_valid() || !pause_.kept_key().empty()) return true;
   const bool owes_position = config.rank_changes &&
                              memory_.view().vacant_after() == memory_.own_term() &&
-                             (position_.is_outdated() || !session_.is_written() ||
+                             (position_.queries().is_outdated() || !session_.is_written() ||
                               !has_fresh_position(memory_.view(), position_.entry()));
   if (!memory_.has_unrecorded_demotion() && !owes_position) return true;
   if (!finishing_since_) finishing_since_ = moment.now;
@@ -464,7 +464,8 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   const bool ran_hook = role_.runs_hook();
   role_.on_report(moment.now, report);
   if (report == Report::detached) role_.on_detached(followed);
-  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted) position_.on_hook_ended();
+  if ((ran_hook && !role_.runs_hook()) || report == Report::demoted)
+    position_.queries().on_hook_ended();
   if (report == Report::promoted && is_of_term) {
     memory_.on_promoted();
     position_.on_promoted();

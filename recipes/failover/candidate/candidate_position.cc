@@ -1,7 +1,6 @@
 #include "conclave/failover/candidate/candidate_position.h"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "conclave/failover/planted_bugs.h"
@@ -13,17 +12,6 @@
 #include "conclave/failover/rules/verdict.h"
 
 namespace conclave::election {
-namespace {
-
-// While a hand-over waits for the successor to catch up, the position is read this often.
-constexpr Duration kCatchUpInterval = std::chrono::milliseconds(200);
-// A candidate with a deadline stops waiting for better candidates this long before the deadline.
-constexpr Duration kCampaignTime = std::chrono::seconds(1);
-constexpr int kReadingsInStepMin = 5;
-// A service has hung if an answer to a position query comes this much later than usual.
-constexpr Duration kHangMin = std::chrono::seconds(3);
-
-}  // namespace
 
 CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                                      const CandidateRole& role)
@@ -64,12 +52,9 @@ void CandidatePosition::convert_old_numbering(Rank& position, Provenance& proven
 
 void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t serial,
                                     Provenance provenance) {
-  const Duration interval = answered_at_ == Instant{} ? Duration{} : now - answered_at_;
-  if (interval > std::exchange(answer_interval_, interval) + kHangMin) is_well_ = false;
-  answered_at_ = now;
-  note_pace(position);
+  lag_.on_reading(now, facts_, position, provenance.replay_lag);
   if (position && !facts_.reading.is_missing && position != facts_.position) has_moved_ = true;
-  if (position && position != facts_.position && facts_.led.position && !is_outdated() &&
+  if (position && position != facts_.position && facts_.led.position && !queries_.is_outdated() &&
       role_.state() == CandidateRole::State::leading) {
     const Trend after_fall = trend_ >= Trend::has_fallen ? Trend::erratic : Trend::has_fallen;
     trend_ = std::max(trend_, position < facts_.position ? after_fall : Trend::grows);
@@ -77,7 +62,6 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
   facts_.reading.is_missing = !position;
   if (position) {
     facts_.position = position;
-    replay_.on_reading(now, *position, provenance.replay_lag);
     if (provenance.history != facts_.provenance.history &&
         std::ranges::count(provenance.former_histories, facts_.provenance.history) == 0) {
       facts_.followed_history.clear();
@@ -85,10 +69,8 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
     facts_.provenance = std::move(provenance);
   }
   if (has_loaded_) note_highest();
-  is_lag_checked_ = false;
-  answered_serial_ = std::max(answered_serial_, serial);
-  if (serial >= needed_serial_) facts_.reading.after_term = to_read_after_;
-  if (is_outdated()) return;
+  queries_.on_answer(now, serial);
+  if (queries_.is_outdated()) return;
   if (position && !is_just_promoted_) before_promotion_ = latest_;
   if (std::exchange(has_just_followed_, false) && position) {
     note_followed_history(memory_.view().last_promoted());
@@ -102,28 +84,6 @@ void CandidatePosition::note_followed_history(const Term* last) {
   if (last == nullptr || last->id != facts_.synced || history_before_following_.empty()) return;
   if (facts_.provenance.history != history_before_following_ && is_of_other_history(*last, facts_))
     facts_.followed_history = last->new_history;
-}
-
-void CandidatePosition::note_pace(Rank position) {
-  const Rank leaders = std::exchange(leaders_at_reading_, memory_.view().leader_position());
-  const bool is_in_step = leaders && position >= leaders && position > facts_.position;
-  readings_in_step_ = is_in_step ? std::min(readings_in_step_ + 1, kReadingsInStepMin) : 0;
-}
-
-// Whether this follower keeps up with the leader, and so may publish its position less often. This
-// is false whenever the position could decide who leads.
-bool CandidatePosition::keeps_up() const {
-  const Snapshot* snapshot = context_.reader.snapshot();
-  if (readings_in_step_ < kReadingsInStepMin || !facts_.settings.must_follow || snapshot == nullptr)
-    return false;
-  const Place* leader = snapshot->acting_leader();
-  if (leader == nullptr || leader->term() != facts_.synced) return false;
-  if (role_.state() != CandidateRole::State::idle || role_.reason() != Reason::none) return false;
-  if (replay_.lag_if_slow() != 0) return false;
-  if (is_outdated() || memory_.view().pause || snapshot->pending_request() != nullptr) return false;
-  return std::ranges::all_of(snapshot->running(), [](const Entry* each) {
-    return each->supports.pacing && !each->settings.preempts;
-  });
 }
 
 void CandidatePosition::on_following(TermId term, bool succeeded) {
@@ -173,18 +133,13 @@ bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& l
 Entry CandidatePosition::entry() const {
   if (!context_.config.is_remembered) return role_.entry();
   Entry entry = role_.entry(facts_);
-  entry.reading.is_outdated = is_outdated();
-  entry.follower.keeps_up = keeps_up();
-  entry.provenance.replay_lag = replay_.lag_if_slow();
-  entry.follower.has_replay_lagged = replay_.has_lagged();
-  if (replay_.has_lagged() && replay_.is_prompt() && position()) {
-    entry.follower.replayed_for_request = successor_request_;
-  }
+  entry.reading.is_outdated = queries_.is_outdated();
+  if (!entry.reading.is_outdated) entry.reading.after_term = queries_.read_after();
+  lag_.add_to(entry);
   if (entry.settings.must_follow && role_.following().is_busy()) {
     entry.follower.hook =
         has_follow_failed_ ? Entry::FollowHook::retrying : Entry::FollowHook::running;
   }
-  if (entry.reading.is_outdated) entry.reading.after_term = 0;
   if (entry.reading.is_outdated || entry.position < highest_) entry.highest_position = highest_;
   // A demoted leader replicates nobody, so it need not be told to stop replicating.
   const bool is_demoted = has_no_upstream() && role_.state() == CandidateRole::State::idle &&
@@ -200,104 +155,18 @@ void CandidatePosition::advance(Instant now, const Placement& placement) {
   if (context_.config.is_remembered && memory_.is_current() && snapshot != nullptr) {
     note_terms();
     note_highest();
-    note_lag(now, *snapshot, placement);
-    note_overdue_reading(now);
-    note_recovery(now);
-    // Do not start the wait for a better candidate while failover is paused, as nobody can be
-    // elected.
-    if (can_lead(*snapshot, facts_, When::ever) &&
-        !is_held_by_pause(*snapshot, memory_.view(), placement.queue_key)) {
-      if (awaits_loading(*snapshot, memory_.view(), facts_)) first_ttl_ends_.reset();
-      note_first_ttl(now, placement);
-    }
+    const Memory& view = memory_.view();
+    const Signal* request = snapshot->pending_request();
+    const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
+                              request->to == placement.queue_key && view.vacant_after() == 0;
+    const Entry* leader = is_successor ? snapshot->holder_of(request->key) : nullptr;
+    note_need_for_position(now, *snapshot, placement,
+                           leader != nullptr && leader->awaits_successor);
+    const Entry own = entry();
+    queries_.note_staleness(now, view.vacant_after() != 0 && !has_fresh_position(view, own));
+    lag_.advance(now, *snapshot, own, placement, is_successor ? snapshot->request_revision : 0);
   }
-  if (is_outdated() && asked_serial_ < after_hook_serial_) ask_for_position(now);
-}
-
-void CandidatePosition::note_lag(Instant now, const Snapshot& snapshot,
-                                 const Placement& placement) {
-  const Memory& view = memory_.view();
-  const Signal* request = snapshot.pending_request();
-  const bool is_successor = request != nullptr && !placement.queue_key.empty() &&
-                            request->to == placement.queue_key && view.vacant_after() == 0;
-  const Entry* leader = is_successor ? snapshot.holder_of(request->key) : nullptr;
-  note_need_for_position(now, snapshot, placement, leader != nullptr && leader->awaits_successor);
-  note_replay(now, is_successor ? snapshot.request_revision : 0);
-  if (!context_.config.max_lag) return;
-  // Check whether we lag by more than max_lag, in which case we must leave the queue. Do not mark
-  // the successor in a hand-over as lagging, because the leader will wait for it to catch up.
-  const bool is_final = view.vacant_after() != 0 && has_fresh_position(view, entry());
-  if (is_final || was_read_behind_ || (!is_lag_checked_ && !is_successor))
-    was_read_behind_ = is_behind();
-  is_lag_checked_ = true;
-}
-
-// The leader keeps serving until its successor confirms that little is left to replay. `request` is
-// the revision of the hand-over request that names this candidate, or 0.
-void CandidatePosition::note_replay(Instant now, std::int64_t request) {
-  const bool is_new = std::exchange(successor_request_, request) != request;
-  if (request == 0 || !replay_.has_lagged()) return;
-  if (is_new) replay_.measure_anew();
-  if (is_new || (has_answered(asked_serial_) && context_.is_due_else_wake(now, ask_again_at_))) {
-    ask_for_position(now);
-  }
-}
-
-// A service that hangs during a failover might have missed writes, and without max_lag it could
-// still be elected. So restart the wait for a better candidate when position queries begin to fail,
-// and again when they recover. Each restart happens only once per failover, so the wait ends.
-void CandidatePosition::note_silence() {
-  const TermId ended = memory_.view().vacant_after();
-  if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
-  if (ended == 0) return;
-  if (facts_.reading.is_missing && std::exchange(silent_after_, ended) != ended)
-    first_ttl_ends_.reset();
-  // Treat an unhealthy service as if its position queries had already recovered. That is safe,
-  // because the restarted wait for a better candidate begins only once the health check passes.
-  bool comes_back = silent_after_ == ended && (!facts_.reading.is_missing || !role_.may_lead());
-  if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
-  if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
-}
-
-// Notes when the service has become healthy, or has ended a hang. Only the first recovery during a
-// failover counts, so that a service which keeps failing does not wait for ever.
-void CandidatePosition::note_recovery(Instant now) {
-  const bool is_well = role_.may_lead() && (is_well_ || !facts_.reading.is_missing);
-  if (std::exchange(is_well_, is_well) || !is_well) return;
-  const TermId ended = memory_.view().vacant_after();
-  if (ended == 0 || std::exchange(recovered_after_, ended) != ended) recovered_at_ = now;
-}
-
-// Notices when a failover has waited a whole TTL for a new reading of our position. A position
-// query or a hook can hang even though the health check passes.
-void CandidatePosition::note_overdue_reading(Instant now) {
-  const Memory& view = memory_.view();
-  const bool is_stale = view.vacant_after() != 0 && !has_fresh_position(view, entry());
-  stale_since_ = is_stale ? std::optional(stale_since_.value_or(now)) : std::nullopt;
-  is_reading_overdue_ =
-      stale_since_ && context_.is_due_else_wake(now, *stale_since_ + context_.config.ttl);
-}
-
-void CandidatePosition::note_first_ttl(Instant now, const Placement& placement) {
-  const CandidateConfig& config = context_.config;
-  if (!config.max_lag) note_silence();
-  if (!first_ttl_ends_ && role_.may_lead()) {
-    const Duration left = std::max(placement.deadline, now) - now;
-    first_ttl_ends_ = std::min(std::max(now, placement.may_enter_at) + config.ttl,
-                               placement.deadline - std::min(kCampaignTime, left / 2));
-  }
-  // What has brought our service back may be bringing better ones back too. So a service that is
-  // known to be behind waits for one TTL from its recovery, as it would from its start.
-  const Memory& view = memory_.view();
-  bool waits_anew = view.vacant_after() != 0 &&
-                    (facts_.position < view.leader_position() || !is_in_sync(view, facts_));
-  if (CONCLAVE_PLANTED(recovered_leads_at_once)) waits_anew = false;
-  if (first_ttl_ends_ && waits_anew) {
-    first_ttl_ends_ = std::max(
-        *first_ttl_ends_, std::min(recovered_at_ + config.ttl, placement.deadline - kCampaignTime));
-  }
-  facts_.in_first_ttl = config.rank_changes && !config.first_campaign.only_if_free &&
-                        !(first_ttl_ends_ && context_.is_due_else_wake(now, *first_ttl_ends_));
+  queries_.ask_after_hook(now);
 }
 
 void CandidatePosition::load(const Entry& record) {
@@ -313,7 +182,7 @@ void CandidatePosition::load(const Entry& record) {
   // A reading from before the election was known may need a conversion, so it is repeated.
   const Term* own = last_term_if_own();
   if (own != nullptr && has_old_numbering(*own, facts_, facts_.position, facts_.provenance.history))
-    on_hook_ended();
+    queries_.on_hook_ended();
   highest_ = record.highest_position || record.reading.is_outdated ? record.highest_position
                                                                    : record.position;
   if (facts_.copies != 0 && !record.upstreams.empty()) facts_.upstreams = record.upstreams;
@@ -398,7 +267,7 @@ void CandidatePosition::note_led_position(const Term& own) {
   const bool leads = role_.state() == CandidateRole::State::leading;
   // A promotion may discard data, so a leader ignores a position that was read before its promotion
   // finished.
-  if (is_outdated() && leads) return;
+  if (queries_.is_outdated() && leads) return;
   const std::string& name = facts_.provenance.history;
   if (std::exchange(is_just_promoted_, false)) {
     const bool names_history = leads && !name.empty();
@@ -419,7 +288,7 @@ void CandidatePosition::note_led_position(const Term& own) {
         context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
   }
   const bool is_final =
-      memory_.has_demoted_own_term() && is_read_after_own_term() && !is_outdated();
+      memory_.has_demoted_own_term() && is_read_after_own_term() && !queries_.is_outdated();
   if (is_final && facts_.copies != 0) facts_.led.final_term = own.id;
 }
 
@@ -431,23 +300,10 @@ void CandidatePosition::note_need_for_position(Instant now, const Snapshot& snap
   TermId ended = placement.catches_up || resumes ? memory_.own_term() : view.vacant_after();
   // A leader's position is final only after its demotion.
   if (!role_.has_stopped()) ended = 0;
-  if (std::exchange(to_read_after_, ended) != ended) {
-    facts_.reading.after_term = 0;
+  if (queries_.need_reading_after(ended)) {
     best_follower_ = resumes ? best_follower_in(snapshot) : std::nullopt;
-    if (ended != 0) needed_serial_ = asked_serial_ + 1;
   }
-  if (!context_.config.rank_changes) {
-    facts_.reading.after_term = ended;
-    return;
-  }
-  // While a demoted leader waits for us to catch up with its data, read our position repeatedly.
-  const bool has_begun = !std::exchange(was_awaited_, is_awaited) && is_awaited;
-  const bool repeats = is_awaited || (placement.catches_up && facts_.reading.is_missing);
-  if (asked_serial_ < needed_serial_ || has_begun ||
-      (repeats && answered_serial_ >= asked_serial_ &&
-       context_.is_due_else_wake(now, ask_again_at_))) {
-    ask_for_position(now);
-  }
+  queries_.ask_after_term(now, is_awaited, placement.catches_up && facts_.reading.is_missing);
 }
 
 Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
@@ -462,22 +318,8 @@ Rank CandidatePosition::best_follower_in(const Snapshot& snapshot) const {
   return best;
 }
 
-std::uint64_t CandidatePosition::ask_for_position(Instant now) {
-  ask_again_at_ = now + kCatchUpInterval;
-  context_.actions.emplace_back(ReadPosition{++asked_serial_});
-  return asked_serial_;
-}
-
-bool CandidatePosition::is_outdated() const {
-  const CandidateConfig& config = context_.config;
-  if (CONCLAVE_PLANTED(trusts_position_before_hook)) return false;
-  return config.is_remembered && config.rank_changes &&
-         (role_.runs_hook() || answered_serial_ < after_hook_serial_);
-}
-
 Rank CandidatePosition::final_position() const {
-  const bool is_read = facts_.reading.after_term == memory_.own_term() && position();
-  return is_read ? facts_.led.position : std::nullopt;
+  return is_read_after_own_term() && position() ? facts_.led.position : std::nullopt;
 }
 
 bool CandidatePosition::is_behind() const {
