@@ -112,8 +112,9 @@ class OperatorMachine {
         snapshot.memory_revision != 0 && snapshot.memory_revision == open_revision_;
     return !is_open || !touch_memory(now, snapshot);
   }
-  // Gives the memory key a new revision without changing its content, and creates the key if it is
-  // missing. Returns false if the store refuses that, as it does for a user who may only read.
+  // Rewrites the memory key with the same content, or creates it empty. The key's new revision
+  // makes every delayed write fail. Returns false if the store has refused an earlier rewrite, for
+  // example because the user may only read.
   bool touch_memory(Instant now, const Snapshot& snapshot) {
     if (is_touch_refused_ || !may_send()) return !is_touch_refused_;
     const bool exists = snapshot.memory_revision != 0;

@@ -15,7 +15,8 @@ namespace conclave::election {
 // Whether `position` is more than `max_lag` below the position of the current or last leader.
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag);
 
-// Whether the successor has all data of the demoted leader. False for a client such as etcdctl.
+// Whether the successor has followed the demoted leader, and has reached that leader's final
+// position. A successor without a status, such as etcdctl, reports no position, so it never has.
 bool has_caught_up(const Memory& memory, const std::optional<Entry>& successor,
                    const Rank& final_position);
 

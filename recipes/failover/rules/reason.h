@@ -67,8 +67,11 @@ std::string sentence_of(Reason reason, std::string_view other = {});
 // Releases 0.2 and 0.3 store only the sentence, so `code` may be empty.
 Reason stored_reason(std::string_view code, std::string_view sentence);
 
+// The reasons that `--force` overrides.
 constexpr bool is_about_data(Reason reason) {
-  return reason >= Reason::disputed && reason < Reason::better_absent;
+  using enum Reason;
+  return reason == disputed || reason == out_of_sync || reason == no_position || reason == behind ||
+         reason == detaching || reason == may_lack_writes || reason == not_on_roster;
 }
 // The reasons that bar_to_leading() gives, for `status`, which sees only the published reason.
 constexpr bool is_bar(Reason reason) {
