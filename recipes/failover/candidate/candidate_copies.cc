@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
 
@@ -198,6 +199,12 @@ void CandidateCopies::add_to(Entry& entry) const {
   if (!wait_text_.empty()) entry.wait_text = wait_text_;
   // This makes the followers publish every position, so that we soon see them catch up.
   if (facts_.has_unreplicated_writes) entry.supports.pacing = false;
+}
+
+void CandidateCopies::check_invariants() const {
+  const bool is_lowered = ordered_for_.value_or(0) != 0 || facts_.confirmed_request != 0;
+  CONCLAVE_CHECK(!is_lowered || facts_.has_unreplicated_writes,
+                 "a leader that commits alone holds its replicas back");
 }
 
 }  // namespace conclave::election

@@ -22,7 +22,8 @@ namespace conclave::election {
 //   5. The leader orders its service to wait for replicas again.
 //   6. The leader reads its position. When enough replicas have reached it, step 2 is undone.
 //
-// If the service reports too few copies without an order, only steps 2 and 6 happen.
+// If the service reports too few copies without an order, only steps 2 and 6 happen. So whenever
+// the service may commit alone by our order, the candidate says that it has unreplicated writes.
 class CandidateCopies {
  public:
   CandidateCopies(CandidateContext& context, const CandidateMemory& memory,
@@ -40,6 +41,7 @@ class CandidateCopies {
   void on_followed() { facts_ = {}; }
 
   void add_to(Entry& entry) const;
+  void check_invariants() const;
 
  private:
   // A position of this leader that its replicas have to reach.

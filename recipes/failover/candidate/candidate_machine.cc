@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/costly_check.h"
 #include "conclave/failover/planted_bugs.h"
 
 namespace conclave::election {
@@ -99,6 +100,26 @@ void CandidateMachine::advance(Moment moment) {
   // The writes come last, so that they describe the outcome of all steps above.
   write_to_store(now);
   finish_if_due(moment);
+  check_invariants(moment);
+}
+
+void CandidateMachine::check_invariants(Moment moment) const {
+  role_.check_invariants();
+  place_.check_invariants();
+  failsafe_.check_invariants(moment.now);
+  copies_.check_invariants();
+  const bool acts = role_.state() == RoleState::promoting || role_.state() == RoleState::leading;
+  CONCLAVE_CHECK(!acts || role_.is_healthy(), "an unhealthy leader is demoted");
+  // The remaining checks also involve what the store has said, which must not end a user's process.
+  if (!costly_checks_are_on) return;
+  pause_.check_invariants();
+  CONCLAVE_CHECK(!acts || place_.state() == PlaceState::holding || leads_without_key(),
+                 "a leader has the first key, or its peers' promises");
+  CONCLAVE_CHECK(!acts || failsafe_.with_promises(moment).session_valid(),
+                 "a leader is demoted before its deadline");
+  CONCLAVE_CHECK(!acts || !memory_.owes_demotion(), "a leader owes no demotion");
+  CONCLAVE_CHECK(role_.state() == RoleState::leading || published_role().ready.empty(),
+                 "only a promoted leader is announced");
 }
 
 // Shortens the wait for a new leader after an outage or a restart. This revokes the leases of our

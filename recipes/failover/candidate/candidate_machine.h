@@ -21,6 +21,12 @@ namespace conclave::election {
 // The state machine of a candidate. It has eight parts, which ../README.md lists. Each input goes
 // to the part that it concerns. advance() then calls decide() (rules/verdict.h), and lets every
 // part do the work that has become due.
+//
+// Between two inputs, the service is being promoted or leads only if all of these hold:
+// - The candidate's key is first in the queue, or the peers' promises stand in for that key.
+// - The lease or the promises are still valid.
+// - The service is healthy, and owes no demotion from an earlier term.
+// The leader is announced only after its promotion has succeeded. Each part has further invariants.
 class CandidateMachine {
  public:
   using Moment = session::Moment;
@@ -58,6 +64,7 @@ class CandidateMachine {
 
  private:
   void advance(Moment moment);
+  void check_invariants(Moment moment) const;
   void update_from_snapshot(Moment moment);
   bool leads_without_key() const {
     return failsafe_.leads_without_key() && pause_.kept_key().empty();

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/base/digest.h"
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
@@ -311,6 +312,14 @@ void CandidatePause::on_txn(Instant now, std::uint64_t request, const Result<Txn
   request_ = 0;
   answer ? backoff_.reset() : back_off(now, answer.error());
   context_.reader.refresh(now);
+}
+
+void CandidatePause::check_invariants() const {
+  const ServiceConfig& service = context_.config.service;
+  const bool is_exposed = take_back_ && memory_.owes_demotion() && service.has_guardian &&
+                          service.cleans_up && role_.state() == CandidateRole::State::idle;
+  CONCLAVE_CHECK(!is_exposed || role_.has_guard_order(),
+                 "the watchdog has a deadline before the key leaves the pause's lease");
 }
 
 }  // namespace conclave::election

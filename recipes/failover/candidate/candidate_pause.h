@@ -42,6 +42,9 @@ class CandidatePause {
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_grant(Instant now, const Result<Grant>& answer);
 
+  // While the key of a promoted service may be on a lease that can expire, the watchdog is armed.
+  void check_invariants() const;
+
   // This candidate's queue key if it is the leader while failover is paused. Otherwise "".
   std::string kept_key() const;
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/costly_check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
@@ -152,7 +153,7 @@ void CandidatePlace::enter() {
   // If a restore has removed our previous queue key, our status key might be gone too. Rewrite it.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
-  takes_back_ = false;
+  takes_back_ = has_offered_key_ = false;
   context_.actions.emplace_back(Enter{std::move(turn)});
 }
 
@@ -176,6 +177,7 @@ void CandidatePlace::take_back(const std::string& key, Fence fence) {
   if (ready_.key != key) ready_ = {.key = key};
   state_ = State::waiting;
   takes_back_ = true;
+  has_offered_key_ = false;
   // The leader's registry key is back on this session's lease, so resume keeping it up to date.
   session_.invalidate();
   context_.actions.emplace_back(Enter{std::move(turn)});
@@ -335,6 +337,7 @@ void CandidatePlace::give(Instant now) {
   std::optional<Signal> signal;
   if (!is_store_full_) signal = request != nullptr ? *request : Signal{};
   if (signal) signal->has_caught_up = state_ == State::handing_over && needs_catch_up();
+  has_offered_key_ = true;
   request_ =
       context_.send(now, giving_txn(context_.keys, *snapshot, *successor, std::move(signal)));
 }
@@ -491,6 +494,18 @@ void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<Txn
     }
   }
   context_.reader.refresh(now);
+}
+
+void CandidatePlace::check_invariants() const {
+  const bool may_lead = state_ != State::out && state_ != State::leaving && !is_giving();
+  CONCLAVE_CHECK(!may_lead || !has_offered_key_, "a key that was given away never leads");
+  const bool gives_way = is_giving() || state_ == State::catching_up;
+  CONCLAVE_COSTLY_CHECK(!gives_way || role_.has_stopped() || role_.is_cleaning_up(),
+                        "a leader is demoted before it hands over");
+  const bool campaigns = state_ == State::waiting || state_ == State::deciding;
+  CONCLAVE_COSTLY_CHECK(
+      !campaigns || !role_.has_stopped() || role_.state() == CandidateRole::State::idle,
+      "a candidate whose demotion keeps failing leaves the queue");
 }
 
 }  // namespace conclave::election

@@ -19,6 +19,9 @@ namespace conclave::election {
 // Manages a candidate's key in the queue. It carries out the verdict (rules/verdict.h) by joining
 // or leaving the queue, leading, or giving way to another candidate. It also makes and answers
 // requests for a hand-over. It never gives orders to the service.
+//
+// The candidate gives way only while its service does not lead, and never leads with a key that it
+// has offered to delete. It does not campaign while its demotion keeps failing.
 class CandidatePlace {
  public:
   enum class State : std::uint8_t {
@@ -74,6 +77,8 @@ class CandidatePlace {
   // `had_failed` is true if an earlier attempt at this demotion failed.
   void on_demoted(Instant now, bool had_failed);
   void on_quit(Instant now);
+
+  void check_invariants() const;
 
   State state() const { return state_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
@@ -143,6 +148,7 @@ class CandidatePlace {
   } cancelled_;                         // a hand-over request that this leader has turned down
   std::int64_t caught_up_request_ = 0;  // the revision of the request whose successor has caught up
   Instant has_turn_since_{};
+  bool has_offered_key_ = false;  // a transaction that gives way may delete `key_` at any time
   bool takes_back_ = false;
   bool leads_without_key_ = false;
   bool was_last_resort_ = false;  // when the candidate was elected

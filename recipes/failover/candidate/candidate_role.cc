@@ -278,4 +278,11 @@ void CandidateRole::follow(const Place* leader) {
   if (following_.begin(order)) context_.actions.emplace_back(order);
 }
 
+void CandidateRole::check_invariants() const {
+  const bool demotes = state_ == State::demoting || state_ == State::demotion_failed;
+  CONCLAVE_CHECK(demotes || (!is_cleaning_up() && !retries_until_),
+                 "a demotion ends only by the service's report");
+  CONCLAVE_CHECK(state_ == State::idle || !has_guard_order(), "a term has its own deadline");
+}
+
 }  // namespace conclave::election

@@ -46,6 +46,9 @@ class Preparation {
 
 // Tracks what a candidate's service is doing, and whether it can lead. This class sends the service
 // its orders and receives its reports (role.h). It sends nothing to the store.
+//
+// A demotion ends only when the service reports its end, and the service is not promoted before.
+// The watchdog has a deadline without a term only while the service is idle.
 class CandidateRole {
  public:
   enum class State : std::uint8_t {
@@ -88,6 +91,8 @@ class CandidateRole {
   // Makes the service stop replicating the leader of the `ended` term. Call this only while idle.
   void detach(Fence ended);
   void on_detached(Fence ended) { following_.on_detached(ended); }
+
+  void check_invariants() const;
 
   State state() const { return state_; }
   // Whether the service is idle, or has failed to demote for a whole TTL.

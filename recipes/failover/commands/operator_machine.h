@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "conclave/base/check.h"
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
 #include "conclave/failover/stored/snapshot_reader.h"
@@ -18,6 +19,9 @@ namespace conclave::election {
 
 // The base class of an operator's commands (machine/operation.h). It watches the election, sends
 // one request at a time, and lets the derived class choose each step from the newest snapshot.
+//
+// Each write that changes something is conditional on the memory key's revision in that snapshot.
+// So a delayed write cannot take effect after a later term has been stored, or a later pause.
 template <class Outcome, class... OwnFacts>
 class OperatorMachine {
  public:
@@ -100,6 +104,7 @@ class OperatorMachine {
     send(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
   }
   void send(Action request) {
+    CONCLAVE_CHECK(!is_sending_, "a command sends one request at a time");
     is_sending_ = true;
     actions_.push_back(std::move(request));
   }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/base/digest.h"
 
 namespace conclave::election {
@@ -193,6 +194,15 @@ Clearance CandidateFailsafe::clearance(Instant now) const {
 void CandidateFailsafe::add_to(Entry& entry) const {
   entry.failsafe = {self_.address, self_.run, released_roster_, leads_without_key()};
   entry.supports.promises_across_terms = context_.config.failsafe.has_value();
+}
+
+void CandidateFailsafe::check_invariants(Instant now) const {
+  CONCLAVE_CHECK(!seeker_ || is_leading(), "only a leader asks for promises");
+  CONCLAVE_CHECK(!role_.has_stopped() || promised_until_ == Instant{},
+                 "promises do not outlast the leader's demotion");
+  CONCLAVE_CHECK(
+      released_roster_ == 0 || (role_.has_stopped() && now >= keeper_.value().promised_until()),
+      "a roster is released only after our own promise has ended");
 }
 
 }  // namespace conclave::election

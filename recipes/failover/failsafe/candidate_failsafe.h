@@ -16,6 +16,9 @@ namespace conclave::election {
 // Runs failsafe mode, in which a leader keeps leading during a cluster outage as long as all other
 // candidates promise over UDP not to lead; see README.md. This class drives PromiseSeeker and
 // PromiseKeeper, and computes the deadline. Without CandidateConfig::failsafe it does nothing.
+//
+// Only a leader asks for promises, and they are forgotten once its service has stopped. A candidate
+// releases a roster only after its own service has stopped and its own promise has ended.
 class CandidateFailsafe {
  public:
   CandidateFailsafe(CandidateContext& context, CandidateMemory& memory, const CandidateRole& role,
@@ -37,6 +40,7 @@ class CandidateFailsafe {
   Clearance clearance(Instant now) const;
   std::int64_t run() const { return self_.run; }
   void add_to(Entry& entry) const;
+  void check_invariants(Instant now) const;
 
  private:
   bool is_leading() const {

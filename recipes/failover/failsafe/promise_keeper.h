@@ -45,6 +45,7 @@ class PromiseKeeper {
   // to tell the other candidates that our promises not to lead have expired for good.
   std::int64_t roster_to_release(const Memory& memory) const;
   Instant release_at() const;
+  Instant promised_until() const { return promised_until_; }
 
  private:
   bool has_seen_end() const { return roster_ && roster_->id() == ended_roster_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
@@ -248,6 +249,17 @@ void HookMachine::advance(Instant now) {
     hook_.value().has_timed_out = true;
     force(hook_.value(), HookAction::Kind::terminate);
   }
+  check_invariants(now);
+}
+
+void HookMachine::check_invariants(Instant now) const {
+  CONCLAVE_CHECK(!acts() || term_ == Term::due || demotion_due_, "a promotion ends in a demotion");
+  CONCLAVE_CHECK(term_ != Term::none || !demotion_due_, "a term lasts until its demotion");
+  CONCLAVE_CHECK(!acts() || (now < wake_at_ && wake_at_ <= valid_until_ - margins_.terminate),
+                 "a term has a timer for its deadline");
+  const bool replicates = hook_ && (hook_->job == HookJob::follow || hook_->job == HookJob::detach);
+  CONCLAVE_CHECK(term_ == Term::none || !replicates || hook_->force != HookAction::Kind::start,
+                 "a term ends the hooks of a follower");
 }
 
 void HookMachine::start_due_hook(Instant now) {

@@ -57,6 +57,9 @@ struct HookAction {
 // It starts when a command under a lock would get SIGTERM, at the latest (guardian/deadline.h),
 // and is killed when the turn's validity ends. One that starts after that command would have been
 // killed has only its time-out.
+//
+// So after each input, a service that may be promoted either is being stopped, or has a timer for
+// its deadline. A hook that follows or detaches does not run into a term without being terminated.
 class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
@@ -98,6 +101,7 @@ class HookMachine {
   void enter(Term term, Urgency urgency);
   void pause();
   void advance(Instant now);
+  void check_invariants(Instant now) const;
   void wind_down(Instant now);
   void begin_stop(Urgency urgency, election::StopReason reason);
   void stop_following();
