@@ -241,6 +241,27 @@ TEST_F(NewIdsOfAFailedMachine, TheSuccessorOfAnInstanceInServiceInheritsNothing)
   EXPECT_EQ(overrides(), Names{"web/0"});
 }
 
+TEST_F(NewIdsOfAFailedMachine, ALaterVersionEndsTheDrainThatASuccessorInheritsAtTheLastMoment) {
+  put(failed_.plan_key(), rollout::StoredPlan{.terms = {.version = "41"}, .round = 1}.encode());
+  put("+svc/web/1/override", rollout::with_drain({}, failed_));
+  announce("web/1");
+  DrainMachine::Config config{.rollout = "r", .holder = holder_, .host = "here", .is_proven = true};
+  config.holder.version = "42";
+  config.holder.round = 2;
+  ASSERT_TRUE(begin(DrainMachine(config)));
+  withdraw("web/1");
+  config.goal = Goal::put_back;
+  const sim::ModelStore before = store_;
+  for (const bool has_own_drain : {false, true}) {
+    store_ = before;
+    const rollout::Drain own{.host = "here", .rollout = "r", .id = "a", .is_late = true};
+    if (has_own_drain) put("+svc/web/2/override", rollout::with_drain({}, own));
+    announce("web/2");
+    EXPECT_TRUE(begin(DrainMachine(config)));
+    EXPECT_EQ(overrides(), Names{}) << has_own_drain;
+  }
+}
+
 // Both machines have the same address, and the other plan knows them under other ids.
 TEST_F(NewInstanceIds, TheFingerprintTellsWhoseDrainCoversWhatHasGone) {
   for (const std::string owner : {"mine", "theirs"}) {

@@ -353,25 +353,37 @@ void RolloutProcess::register_late_instance() {
   });
 }
 
-// Another rollout has drained the machine, and may still be at work. Returns the check for the time
-// when this run has put the machine back.
+// Another rollout has drained the machine. It may still be at work, and may have been deleted or
+// replaced by this one. Returns the check for the time when this run has put the machine back.
 std::function<void()> RolloutProcess::add_other_drain() {
-  const rollout::Drain drain{.host = computer_.options.request.drain_host,
-                             .rollout = "other",
-                             .id = "former-" + std::to_string(world_.random().next())};
+  const std::uint64_t number = world_.random().next();
+  const std::string name = "former-" + std::to_string(number);
+  const rollout::Drain drain{
+      .host = computer_.options.request.drain_host, .rollout = name, .id = name};
   const std::string key = registry::override_key("other", drain.id);
   const bool is_running = world_.chance(1, 2);
+  const bool is_deleted = number % 2 == 0;
+  const bool is_older = number % 3 != 0;
+  const bool is_standing = number % 5 == 0;
+  const rollout::StoredPlan plan{.terms = {.version = is_standing ? "" : "v0"},
+                                 .round = holder().round + (is_older ? -1 : 1)};
+  const bool is_replaced = !is_deleted && is_older && !is_standing && !holder().version.empty();
   simulation_.apply(Put{.key = key, .value = rollout::with_drain({}, drain)});
   if (is_running) simulation_.apply(Put{drain.permit_key(), rollout::Holder{}.encode()});
+  if (!is_deleted) simulation_.apply(Put{drain.plan_key(), plan.encode()});
   if (simulation_.server.store().find(key) == nullptr) return [] {};
-  return [this, drain, key, is_running] {
+  return [this, drain, key, is_running, is_deleted, is_replaced] {
     const bool is_drained = simulation_.server.store().find(key) != nullptr;
     simulation_.apply(Delete{.key = drain.permit_key()});
+    simulation_.apply(Delete{.key = drain.plan_key()});
     if (checker_.restores() > 0) return;
     simulation_.count(is_running ? "a running drain" : "an earlier drain");
-    if (is_drained == is_running) return;
+    if (is_replaced && !is_running) simulation_.count("the drain of a replaced plan");
+    const bool must_end = !is_running && (is_deleted || is_replaced);
+    if (is_drained && must_end) simulation_.fail("the drain of an earlier run was left");
+    if (is_drained || must_end) return;
     simulation_.fail(is_running ? "the drain of a running upgrade was ended"
-                                : "the drain of an earlier run was left");
+                                : "the drain of a plan that goes on was ended");
   };
 }
 

@@ -63,6 +63,7 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "stopped during the drain",
                        "a running drain",
                        "an earlier drain",
+                       "the drain of a replaced plan",
                        "not up at the deadline",
                        "recheck passed",
                        "recheck failed",

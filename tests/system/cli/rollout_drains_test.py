@@ -41,7 +41,7 @@ class Drains(Machine):
         self.order("start", "--version", "v1")
         self.ends(self.host("a", "false", *DRAIN), 1)
 
-    def test_only_its_own_plan_ends_the_drain_of_a_failed_host(self) -> None:
+    def test_a_standing_plan_leaves_a_failed_host_drained(self) -> None:
         self.fail_upgrade()
         for order, advice in ((("forgive",), "conclave rollout retry up a"), (("skip", "a"), "conclave rollout retry up a"),
                               (("abort",), "start that rollout again"),
@@ -51,6 +51,34 @@ class Drains(Machine):
             self.assertEqual(self.serving("web"), "", order)
             self.assertRegex(self.advice(), f"left drained by the rollout up; [^;]*{advice}, or use conclave override --host")
         self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual(self.drains(), [])
+
+    def test_a_later_version_of_another_plan_ends_the_drain(self) -> None:
+        def deploy(plan: str, command: str, *flags: str) -> None:
+            run = self.conclave("rollout", "run", plan, "--id", "a", "--state-dir", "a", *DRAIN, *flags, "--", command)
+            self.ends(run, 0 if command == "true" else 1)
+
+        for number, is_aborted in (41, True), (51, False):
+            early, broken, unchecked, mended = (f"release-{number + step}" for step in range(4))
+            for plan in early, broken, unchecked, mended:
+                self.do("rollout", "start", plan, "--version", plan)
+            deploy(broken, "false")
+            if is_aborted:
+                self.do("rollout", "abort", broken)
+            deploy(early, "true", "--until", "true")
+            deploy(unchecked, "true")
+            self.assertEqual(self.serving("web"), "")
+            deploy(mended, "true", "--until", "true")
+            self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:80"], []))
+
+    def test_a_version_ends_the_drain_of_a_standing_plan_only_after_its_abort(self) -> None:
+        self.ends(self.other_plan("false"), 1)
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", NOTE, *DRAIN, "--until", "true"))
+        self.assertEqual(self.serving("web"), "")
+        self.do("rollout", "abort", "other")
+        self.order("start", "--version", "v2")
+        self.ends(self.host("a", NOTE, *DRAIN, "--until", "true"))
         self.assertEqual(self.drains(), [])
 
     def test_a_candidate_stays_drained_too(self) -> None:

@@ -66,6 +66,15 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
   return std::nullopt;
 }
 
+// Whether the plan of `permit` takes the place of `other_plan`, as in a pipeline that makes a plan
+// for each release. A standing plan installs nothing, so its success repairs nothing. It is not
+// replaced either, because it runs beside all versions until somebody aborts it.
+bool has_replaced(const rollout::Holder& permit, const KeyValue& other_plan) {
+  const std::optional<rollout::StoredPlan> other = rollout::StoredPlan::decode(other_plan.value);
+  return other && !permit.version.empty() && permit.round > other->approval() &&
+         (other->aborted || !other->terms.is_standing());
+}
+
 std::string right_text(const char* right, const std::string& prefix) {
   return "the user needs: conclave role grant-permission ROLE " + std::string(right) + " " +
          shell_word(prefix) + " --prefix";
@@ -533,11 +542,10 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
   for (const rollout::Drain& drain : target.earlier_drains) {
     const KeyValue permit = key_in(answer, drain.permit_key());
     if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
-    // Another rollout's drain stays as long as that rollout exists, because this run's check does
-    // not show that the other upgrade has been repaired.
     if (drain.rollout != drain_.rollout && !CONCLAVE_PLANTED(ends_drain_of_other_plan)) {
-      if (!key_in(answer, drain.plan_key()).value.empty()) continue;
-      compares.push_back(absent(drain.plan_key()));
+      const KeyValue plan = key_in(answer, drain.plan_key());
+      if (!plan.value.empty() && !has_replaced(config_.holder, plan)) continue;
+      compares.push_back(modified_at(plan.key, plan.mod_revision));
     }
     compares.push_back(modified_at(permit.key, permit.mod_revision));
     stored.value = rollout::without_drain(stored, drain);

@@ -54,7 +54,7 @@ class DrainMachine {
     Goal goal = Goal::drain;
     Duration drain_time{};
     // The machine has passed a check, so `put_back` also ends the drains that were left by
-    // this rollout under another id, and by rollouts that are deleted.
+    // this rollout under another id, and by rollouts that are deleted or that this one replaces.
     bool is_proven = false;
     bool awaits_hand_over = false;  // for the goal `drain`
     std::string host_name{};        // see DrainSurvey

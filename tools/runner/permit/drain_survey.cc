@@ -216,7 +216,12 @@ std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target
 void DrainSurvey::add(DrainTarget target) {
   const auto known = std::ranges::find(targets_, target.key, &DrainTarget::key);
   if (known != targets_.end()) {
-    if (known->is_undrained) *known = std::move(target);
+    if (known->is_undrained) {
+      *known = std::move(target);
+    } else if (!target.is_undrained) {
+      // The instance may have inherited a drain since it was found.
+      known->earlier_drains = std::move(target.earlier_drains);
+    }
     return;
   }
   target.is_late = is_late_;
