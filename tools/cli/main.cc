@@ -72,8 +72,13 @@ int main(int argc, char** argv) {
   if (arguments->help || words.empty()) {
     const std::string_view command =
         arguments->verb != nullptr ? arguments->verb->name : arguments->group;
-    if (arguments->help_is_short && !command.empty())
-      return print(short_help_text(all_verbs(), command));
+    if (arguments->help_is_short && !command.empty()) {
+      const std::string text = short_help_text(all_verbs(), command);
+      if (!arguments->help_error) return print(text);
+      // The program's output may be redirected into a file, which must not get the help.
+      std::fputs(text.c_str(), stderr);
+      return fail(*arguments->help_error);
+    }
     const std::string text = arguments->verb != nullptr  ? help_text(*arguments->verb)
                              : !arguments->group.empty() ? help_text(all_verbs(), arguments->group)
                                                          : help_text(all_verbs());

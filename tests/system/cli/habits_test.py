@@ -55,6 +55,11 @@ class Habits(Rig):
         self.assertFalse((self.folder / "ran").exists())
         self.assertRegex(self.in_pipe("lock backup echo ran --ttl 30", 0), "^ran\nconclave: warning: --ttl is read by conclave")
 
+    def test_help_after_a_word_too_many(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.assertEqual(self.in_pipe("lock status a --help", 0), self.in_pipe("lock --help", 0))
+        self.assertRegex(self.in_pipe("lock status a -h", 123), f"^{re.escape(self.in_pipe('lock -h', 0))}Error: nothing was run")
+
     def test_status_has_colour_only_for_problems_in_a_terminal(self) -> None:
         self.start_store(BIN / "conclaved")
         self.output("put", "+svc/\x1b[32m/a", "{}")

@@ -36,7 +36,8 @@ class HabitsTest : public testing::Test {
   }
   std::string complaint(const std::string& line) const {
     const auto arguments = parse(line);
-    return arguments ? "none" : arguments.error().message;
+    if (!arguments) return arguments.error().message;
+    return arguments->help_error.value_or(Error{Errc::refused, "none"}).message;
   }
   std::vector<std::string> address_warnings(const std::string& line) const {
     return default_address_warnings(parse(line).value(), environment());
@@ -76,8 +77,8 @@ TEST_F(HabitsTest, NoFlagAfterTheProgramVanishesSilently) {
 
 TEST_F(HabitsTest, AFlagThatWouldSkipTheProgramIsRefused) {
   for (const std::string beginning : kBeginnings) {
-    for (const char* rest : {" job -h db1", " job -h", " job --help", " job -hdb1", " job --hel",
-                             " job --version", " job -h -- x"}) {
+    for (const char* rest :
+         {" job -h db1", " job -h", " job -hdb1", " job --hel", " job --version", " job -h -- x"}) {
       EXPECT_THAT(complaint(beginning + rest), HasSubstr("go after --")) << beginning << rest;
     }
     for (const char* rest : {" -h", " --help -- job", " -- job -h"}) {
@@ -87,6 +88,16 @@ TEST_F(HabitsTest, AFlagThatWouldSkipTheProgramIsRefused) {
   }
   for (const char* line : {"lock pg_dump -h db1", "lock a job --list", "lock a job --status"}) {
     EXPECT_THAT(complaint(line), HasSubstr("nothing was run")) << line;
+  }
+}
+
+TEST_F(HabitsTest, TheHelpIsPrintedWhereverItIsAskedFor) {
+  for (const std::string beginning : kBeginnings) {
+    for (const char* rest : {" job --help", " --help job", " job --help now", " job --help -- x"}) {
+      EXPECT_TRUE(parse(beginning + rest).value().help) << beginning << rest;
+      EXPECT_EQ(complaint(beginning + rest), "none") << beginning << rest;
+    }
+    EXPECT_TRUE(parse(beginning + " job -h").value().help) << beginning;
   }
 }
 

@@ -359,7 +359,7 @@ class Parser {
       const Flag* const flag = flag_given_by(word, flags_);
       if (flag == nullptr) continue;
       if (program_at_) flags_after_program_.push_back(*flag);
-      if (*flag == kHelpFlag && plain_words > 0) help_follows_operand_ = true;
+      if (word.starts_with("-h") && plain_words > 0) short_help_follows_operand_ = true;
       if (flag->kind == ValueKind::boolean) continue;
       std::string value = word.substr(word.size() > 2 && word[2] == '=' ? 3 : 2);
       if (names(word, *flag) && ++i < words_.size()) value = words_[i];
@@ -379,9 +379,15 @@ class Parser {
                    "with it the command " + program + " is not started" +
                    std::string(kCommandFlagsHint));
     };
+    // Whoever writes --help wants no work done, but many programs take -h for a host or a format.
     // If an empty variable has left out an operand, -h stands before the word taken for a program.
-    if (arguments_.help)
-      return help_follows_operand_ && !begins_with_help_ ? skips_program(kHelpRow) : Result<void>();
+    if (arguments_.help) {
+      if (short_help_follows_operand_ && !begins_with_help_) {
+        arguments_.help_is_short = true;
+        arguments_.help_error = skips_program(kHelpRow);
+      }
+      return {};
+    }
     const auto is_not_passed = [&](const std::string& word) {
       warn(word + " is read by conclave, and is not passed to " + program +
            "; write conclave's flags first, then --, then the command");
@@ -632,7 +638,7 @@ class Parser {
   bool begins_with_help_ = false;
   std::optional<std::size_t> program_at_;  // in words_; nullopt if no program stands before "--"
   std::vector<Flag> flags_after_program_;
-  bool help_follows_operand_ = false;
+  bool short_help_follows_operand_ = false;
   std::string write_out_pointer_;  // not empty if -w seems to be meant as in another tool
   std::string_view alias_;
   std::string_view alias_target_;

@@ -50,6 +50,7 @@ class Arguments {
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
   bool help_is_short = false;           // asked for with -h
+  std::optional<Error> help_error{};    // follows the help if -h may be meant for a program
   bool has_installed_settings = false;  // the connection is that of the settings file
   std::string group{};                  // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
