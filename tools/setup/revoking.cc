@@ -57,6 +57,8 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   if (issuer.withdrawn_count > 0)
     return refusal("a revocation was withdrawn; the warning above says why");
   if (issuer.is_dry_run || issuer.revocations.entries().empty()) return issuer.finish({}, "");
+  // The list has to be there before a site goes back to a server that needs it.
+  Result<void> listed = write_crl(issuer);
   const auto is_behind = [&](const MemberAnswer& one) { return one.is_behind(issuer.revocations); };
   const auto end = std::chrono::steady_clock::now() + kSpreadingTime;
   Result<std::vector<MemberAnswer>> answers = ask_members(client, issuer.site, except);
@@ -72,6 +74,8 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
       faults.push_back(std::move(fault));
   }
   if (faults.empty()) {
+    if (!listed && !issuer.authority.key.empty())
+      remark("warning: " + std::string(kCrlFile) + " is not written: " + listed.error().message);
     tell(false, "Every member refuses the revoked certificates.");
     return issuer.finish({}, "");
   }
@@ -81,7 +85,7 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   }
   std::string cure = "To check again, run conclave setup revoke without a name";
   if (std::ranges::any_of(*answers, &MemberAnswer::is_without_revocations)) {
-    if (Result<void> written = write_crl(issuer); !written) return written;
+    if (!listed) return listed;
     cure = "Upgrade such a member, or name a copy of " + (issuer.directory / kCrlFile).string() +
            " in its --client-crl-file and --peer-crl-file and restart it. That file lacks the "
            "certificates of which the directory has no copy";

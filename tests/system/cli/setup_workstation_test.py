@@ -244,6 +244,19 @@ class Revoking(Workstation):
         self.assertNotIn(NOTHING, self.setup("admin --if-needed"))
         self.install("root", "backup")
 
+    def test_the_list_in_a_file_is_there_before_a_member_needs_it(self) -> None:
+        self.make_site()
+        self.setup("admin")
+        self.install("root", "stolen")
+        self.setup("revoke root")
+        serial = self.run_line("openssl x509 -noout -serial -in stolen/etc/conclave/root.pem").strip().removeprefix("serial=")
+        show = "openssl crl -inform DER -noout -text -in conclave-ca/revoked.crl"
+        self.assertIn(serial, self.run_line(show))
+        # Release 0.6 has not written the file for members that enforce revocations.
+        (self.folder / "conclave-ca/revoked.crl").unlink()
+        self.setup("revoke")
+        self.assertIn(serial, self.run_line(show))
+
     def test_the_administrator_with_a_clock_that_is_ahead(self) -> None:
         self.run_line("mkdir conclave-ca; cd conclave-ca; "
                       "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 999 -subj /CN=own -keyout ca.key -out ca.pem")

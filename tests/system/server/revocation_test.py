@@ -357,6 +357,20 @@ class ThreeMembers(Site):
 
 
 class BesideFormerRelease(Site):
+    def test_the_manuals_steps_keep_a_key_revoked_after_going_back(self):
+        self.make_site("a")
+        self.shell("conclave setup admin")
+        self.install("root", "stolen")
+        stolen = self.context("stolen/etc/conclave/root")
+        self.assertTrue(self.is_served(self.ports["a"], stolen))
+        self.shell("conclave setup revoke root --command-timeout 60s && conclave setup revoke --command-timeout 60s")
+        self.shell("printf 'CONCLAVE_%s_CRL_FILE=conclave-ca/revoked.crl\\n' CLIENT PEER >> a/etc/default/conclaved")
+        self.kill("a")
+        self.start_member("a", program=FORMER)
+        self.await_members("a")
+        self.assertFalse(self.is_served(self.ports["a"], stolen))
+        self.assertTrue(self.is_served(self.ports["a"]))
+
     def test_members_of_0_5_keep_working_and_status_names_them(self):
         self.make_site("abc")
         self.kill("c")
