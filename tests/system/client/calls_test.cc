@@ -210,26 +210,50 @@ TEST_F(Calls, RawStreams) {
 
 // More data than may wait in memory: the stream pauses, and continues as the replies are taken.
 TEST_F(Calls, ARawStreamWaitsForItsReader) {
+  constexpr std::uint64_t kStoredBytes = 32U << 20;
   RawClient raw(client());
   const std::string value(1 << 20, 'v');
-  for (int i = 0; i < 16; ++i) unwrap(client().put("big" + std::to_string(i), value));
-  RawStream snapshot = unwrap(raw.open("/etcdserverpb.Maintenance/Snapshot"));
-  snapshot.send("");
-  snapshot.finish_sending();
-  std::uint64_t received = 0;
-  std::uint64_t total = 0;
-  etcdserverpb::SnapshotResponse message;
-  while (const std::optional<std::string> reply = unwrap(snapshot.next({}, seconds(20)))) {
-    ASSERT_TRUE(message.ParseFromString(*reply));
-    if (received == 0) {
-      total = message.remaining_bytes() + message.blob().size();
-      // Give the stream time to receive everything it can without a reader.
-      std::this_thread::sleep_for(milliseconds(200));
+  for (int i = 0; i < 32; ++i) unwrap(client().put("big" + std::to_string(i), value));
+  const auto open = [&raw] {
+    RawStream snapshot = unwrap(raw.open("/etcdserverpb.Maintenance/Snapshot"));
+    snapshot.send("");
+    snapshot.finish_sending();
+    return snapshot;
+  };
+  struct Download {
+    std::uint64_t announced = 0;
+    std::uint64_t received = 0;
+    bool is_broken_off = false;
+  };
+  const auto read_all = [](RawStream& snapshot) {
+    Download download;
+    etcdserverpb::SnapshotResponse message;
+    for (;;) {
+      const Result<std::optional<std::string>> reply = snapshot.next({}, seconds(20));
+      download.is_broken_off = !reply;
+      if (!reply || !*reply) return download;
+      EXPECT_TRUE(message.ParseFromString(reply->value()));
+      if (download.received == 0)
+        download.announced = message.remaining_bytes() + message.blob().size();
+      download.received += message.blob().size();
     }
-    received += message.blob().size();
+  };
+  // Two streams have no reader for as long as a later one takes to receive everything.
+  RawStream abandoned = open();
+  RawStream resumed = open();
+  RawStream eager = open();
+  for (RawStream* snapshot : {&eager, &resumed}) {
+    const Download whole = read_all(*snapshot);
+    EXPECT_FALSE(whole.is_broken_off);
+    EXPECT_GT(whole.announced, kStoredBytes);
+    EXPECT_EQ(whole.received, whole.announced + 32) << "and a SHA-256 at the end";
   }
-  EXPECT_GT(total, 16U << 20);
-  EXPECT_EQ(received, total + 32) << "and a SHA-256 at the end";
+  // Without the server, a stream can deliver only what it has fetched already.
+  cluster_->kill(0);
+  const Download part = read_all(abandoned);
+  EXPECT_TRUE(part.is_broken_off);
+  EXPECT_GT(part.received, 0U);
+  EXPECT_LT(part.received, kStoredBytes);
 }
 
 TEST(Connect, RefusesInvalidOptions) {
