@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/planted_bugs.h"
@@ -49,6 +50,19 @@ AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest reques
 void AcquireMachine::start(Clocks clocks) {
   since_ms_ = clocks.wall_ms;
   read(clocks);
+}
+
+// The driver calls this after each step.
+std::vector<AcquireMachine::Action> AcquireMachine::take_actions() {
+  CONCLAVE_CHECK(lease_ != 0 || (gate_.key.empty() && zone_.key.empty()),
+                 "a host is queued without a lease");
+  if (phase_ == Phase::ended) {
+    CONCLAVE_CHECK(lease_ == 0, "a request has ended, and keeps its lease");
+  } else {
+    CONCLAVE_CHECK(pending_ != Request::none || read_at_ != Instant::max(),
+                   "a request would wait for ever");
+  }
+  return std::exchange(actions_, {});
 }
 
 void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
@@ -253,6 +267,8 @@ bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
 
 void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
+  CONCLAVE_CHECK(!snapshot.hold && reading.find(RolloutReason::window_closed) == nullptr,
+                 "a host that may not start is queued");
   if (lease_ == 0) {
     if (!refusal_ && !reading.obstacles.empty()) report_waiting(clocks, reading);
     pending_ = Request::lease;
@@ -461,6 +477,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
 
 void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
   const Snapshot& snapshot = reading.snapshot;
+  CONCLAVE_CHECK(!attempt_.is_in_doubt, "two admissions of one host could both succeed");
   Change change(keys_, snapshot, clocks.wall_ms);
   // Give each attempt its own token. An earlier attempt whose reply was lost may have created a
   // permit that was revoked since, and the two permits must not be confused.
@@ -473,7 +490,31 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   Txn txn = change.txn();
   txn.compares.insert(txn.compares.end(), survey.guards.begin(), survey.guards.end());
   if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
+  check_admission(snapshot, txn);
   send(clocks, Request::admission, std::move(txn));
+}
+
+// Whatever the store holds, the rules must refuse the host before any of these checks can fail.
+void AcquireMachine::check_admission(const Snapshot& snapshot, const Txn& txn) const {
+  const StoredPlan& stored = snapshot.plan.value();
+  const RolloutPlan& plan = stored.terms;
+  CONCLAVE_CHECK(!stored.aborted && stops(snapshot).empty(), "a stopped rollout admits a host");
+  CONCLAVE_CHECK(snapshot.own() == nullptr, "a host gets a second permit");
+  CONCLAVE_CHECK(!stored.has_list || listed_zone(snapshot.list, snapshot.id),
+                 "a host that is not listed is admitted");
+  const std::vector<std::string> canaries = canaries_due(snapshot);
+  CONCLAVE_CHECK(canaries.empty() || std::ranges::count(canaries, snapshot.id) > 0,
+                 "a host is admitted before a canary");
+  CONCLAVE_CHECK(std::ssize(snapshot.holders) < plan.limit.of(plan.fleet),
+                 "a permit exceeds the limit");
+  CONCLAVE_CHECK(request_.zone.empty() || !plan.zone_limit ||
+                     std::ranges::count(snapshot.holders, request_.zone, &Holder::zone) <
+                         plan.zone_limit->of(plan.fleet),
+                 "a permit exceeds the limit of its zone");
+  for (const std::string& key : {keys_.plan, keys_.tally, keys_.failures, keys_.restored}) {
+    CONCLAVE_CHECK(std::ranges::count(txn.compares, key, &Compare::key) > 0,
+                   "an admission does not compare " + key);
+  }
 }
 
 void AcquireMachine::on_grant(Clocks clocks, const Result<Grant>& answer) {

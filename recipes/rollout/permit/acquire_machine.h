@@ -22,6 +22,14 @@ namespace conclave::rollout {
 
 // Requests a rollout's permit until the host is admitted or refused. See machine/operation.h.
 //
+// Invariants:
+// - The host asks for a permit only if one reading of the store shows that the permit is allowed.
+//   The transaction compares every key that could have forbidden it since.
+// - No such transaction is sent while an earlier one may still succeed.
+// - A key in a queue always has the host's lease, and a host that may not start has no lease. So a
+//   dead or held host blocks nobody for long.
+// - Until the end, a request is under way or a read is scheduled.
+//
 // This state machine reads the rollout, takes one step, and reads again. A watch event only causes
 // a read. The first host in each zone's queue joins the main queue (Keys::gate), whose first host
 // is admitted. Every host watches the plan. What else it watches depends on its state:
@@ -63,7 +71,7 @@ class AcquireMachine {
   // Delivers the health of the cluster and the elections. The next on_timer() call acts on it.
   void on_survey(Result<GroupSurvey> survey) { survey_.emplace(std::move(survey)); }
 
-  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  std::vector<Action> take_actions();
   Instant timer() const;
 
  private:
@@ -129,6 +137,7 @@ class AcquireMachine {
   bool learn_names(const GroupSurvey& survey);
   void apply_survey(machine::Clocks clocks);
   void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
+  void check_admission(const Snapshot& snapshot, const Txn& txn) const;
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
   void watch(std::size_t slot, const std::string& key, std::int64_t revision);

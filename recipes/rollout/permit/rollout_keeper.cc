@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/check.h"
 #include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
@@ -88,6 +89,8 @@ bool RolloutKeeper::should_yield(std::int64_t now_ms) const {
 }
 
 void RolloutKeeper::on_held(machine::Clocks clocks) {
+  CONCLAVE_CHECK(snapshot_.own() != nullptr && snapshot_.own()->token == permit_.holder.token,
+                 "a keeper takes another permit for its own");
   const Holder& own = *snapshot_.own();
   Change change(keys_, snapshot_, clocks.wall_ms);
   if (has_gone_back_) {
@@ -160,6 +163,8 @@ bool RolloutKeeper::conclude(machine::Clocks clocks) {
 }
 
 void RolloutKeeper::reinstate(machine::Clocks clocks) {
+  CONCLAVE_CHECK(!permit_.holder.machine.empty() && !snapshot_.receipt && !has_later_admission(),
+                 "a permit that has ended is written back");
   if (free_earlier_permit(clocks)) return;
   // The store has lost the plan, and this host lacks permission to write it back. A permit is
   // useless without a plan, so wait until the plan exists again.

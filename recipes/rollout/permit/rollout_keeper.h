@@ -16,6 +16,11 @@ namespace conclave::rollout {
 
 // Maintains a rollout's permit in the store, counts the host as failed once it is overdue, and
 // records its result. The errors are those of Rollout::confirm(), keep() and finish().
+//
+// Invariants:
+// - The keeper takes a stored permit for its own only if the token is the same.
+// - It writes a permit back only if that permit is pinned to this machine, nobody has revoked it,
+//   and the host has had no later permit. So an old state file admits nobody.
 class RolloutKeeper final : public semaphore::PermitKeeper {
  public:
   // `result` is the upgrade's outcome, and is used only if `goal` is to record it. Set

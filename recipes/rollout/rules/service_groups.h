@@ -24,7 +24,8 @@ struct ServiceGroup {
   // The drains in the service. They remain while a rebooting machine's instances are absent.
   std::vector<Drain> drains{};
 
-  // Whether so many other machines serve that a survey need not read the rest of the service.
+  // True if at least 50 other machines serve. The service can then surely spare this machine, so
+  // the caller may stop reading its instances. That keeps an admission cheap in a large fleet.
   bool is_ample() const;
 };
 

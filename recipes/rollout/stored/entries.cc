@@ -47,8 +47,8 @@ std::string_view installation_of(std::string_view machine) {
   const std::string_view identity = machine.substr(before);
   const bool is_hexadecimal =
       identity.find_first_not_of("-0123456789abcdef") == std::string_view::npos;
-  // A UUID looks like HOST-CRC-NUMBER, because it also ends in two hexadecimal groups. But
-  // different UUIDs can share those two groups, so a UUID is returned whole.
+  // A caller may name its machine by a UUID, which ends in groups of 4 and 12 hexadecimal digits.
+  // Those groups are no checksum, and two machines can share them. So only the whole UUID counts.
   const bool is_uuid = last - before == 5 && machine.size() - last == 13;
   if (!is_hexadecimal || identity.size() < kShortestIdentity || is_uuid) return machine;
   const std::string_view checksum = machine.substr(before + 1, last - before - 1);

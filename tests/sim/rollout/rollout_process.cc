@@ -61,6 +61,7 @@ void RolloutProcess::start() {
 }
 
 void RolloutProcess::take(Step step) {
+  host().check_invariants(step);
   operation_.reset();
   drain_.reset();
   if (step != Step::acquire && world_.chance(1, 8)) computer_.disk.take_snapshot();

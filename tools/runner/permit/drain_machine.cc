@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/rollout/rules/groups.h"
@@ -120,6 +121,20 @@ DrainMachine DrainMachine::keeper() const {
   next.has_ended_ = false;
   next.actions_.clear();
   return next;
+}
+
+// The driver calls this after each step.
+std::vector<DrainMachine::Action> DrainMachine::take_actions() {
+  if (pending_ == Request::write || pending_ == Request::inheritance) {
+    CONCLAVE_CHECK(fenced_at_.has_value(),
+                   "a drain changes before earlier requests are fenced off");
+  }
+  if (pending_ == Request::write && awaits_instances(config_.goal)) {
+    CONCLAVE_CHECK(edited_ < awaited_, "an instance is put back without being awaited");
+  }
+  CONCLAVE_CHECK(has_ended_ || pending_ != Request::none || proceed_at_ != Instant::max(),
+                 "a drain would wait for ever");
+  return std::exchange(actions_, {});
 }
 
 void DrainMachine::send(Instant now, Request request, Txn txn) {

@@ -21,6 +21,12 @@ namespace conclave::runner {
 // Takes a rollout's host out of service, or puts it back; see rollout/stored/drains.h. This is an
 // operation; see machine/operation.h.
 //
+// Invariants:
+// - Each operation first rewrites the permit's receipt, and changes no drain before that. Its edits
+//   compare that key, so a delayed request of an earlier operation has no effect.
+// - `put_back` ends no drain before it has awaited the instances.
+// - Until the end, a request is under way or the next one is scheduled.
+//
 // A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain
 // time begins when it has, or when it is clear that it will not.
 //
@@ -30,9 +36,6 @@ namespace conclave::runner {
 // A drain covers the machine, whose instances may get new ids at each start. So an instance that
 // has gone counts as up if a new instance of its service is up on the machine, one for one. For the
 // same reason, a new instance inherits the drain that another rollout has on its predecessor.
-//
-// Each operation first rewrites the permit's receipt, and all its writes compare that key. A
-// delayed request of an earlier operation therefore has no effect.
 //
 // Errors: timed_out: the permit became overdue before all instances were up, or an election has not
 // come to rest; refused: a hand-over has failed; cancelled after give_up(); a refusal by the store.
@@ -88,7 +91,7 @@ class DrainMachine {
   void on_watch(machine::Clocks clocks, machine::WatchId id, const WatchNotice& notice);
   void on_timer(machine::Clocks clocks);
 
-  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+  std::vector<Action> take_actions();
   Instant timer() const { return proceed_at_; }
 
   // The instances that it has drained, or that are in service again: "web/web-3, api/api-3".

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/plan/windows.h"
@@ -77,6 +78,24 @@ RolloutHostMachine::RolloutHostMachine(Host host, RolloutHostOptions options, st
   options_.request.rechecks = true;
 }
 
+void RolloutHostMachine::check_invariants(Step next) const {
+  const bool is_checking = next == Step::settle || next == Step::put_back;
+  if (is_checking || next == Step::drain || next == Step::run_command || next == Step::reboot) {
+    CONCLAVE_CHECK(is_permit_confirmed_, "a host works under a permit that is not confirmed");
+  }
+  if (next == Step::drain) CONCLAVE_CHECK(run_.is_drained, "a run does not know of its drain");
+  if (next == Step::run_command) {
+    CONCLAVE_CHECK(run_.phase == RunPhase::working, "a command that is over starts again");
+    CONCLAVE_CHECK(has_drained_ || drain_host().empty(), "a command starts without its drain");
+    CONCLAVE_CHECK(!run_.may_undo_drain, "a changed host could return without a check");
+  }
+  if (is_checking) CONCLAVE_CHECK(run_.phase == RunPhase::checking, "a host is checked too early");
+  if (next == Step::record || next == Step::undo_drain) {
+    CONCLAVE_CHECK(run_.phase >= RunPhase::ending, "a run ends without a result");
+  }
+  if (next == Step::exit) CONCLAVE_CHECK(outcome_.has_value(), "a process ends without an outcome");
+}
+
 HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
   if (!saved) return acquire();
   run_ = *saved;
@@ -95,6 +114,7 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
     return has_drained_ && run_.starts == 0 ? postpone("interrupted before it began") : Step::exit;
   }
   if (held) {
+    is_permit_confirmed_ = true;
     if (keeper_) plan_ = keeper_->plan().value_or(plan_);
     stop_ = keeper_ ? keeper_->stop() : "";
     was_reinstated_ = keeper_ && keeper_->has_reinstated();
@@ -187,7 +207,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
   run_.reboots_if_needed = options_.reboots_if_needed;
-  has_tried_undo_ = false;
+  is_permit_confirmed_ = true;
   plan_ = permit().plan;
   was_reinstated_ = has_drained_ = has_tried_undo_ = has_put_back_ = false;
   stop_.clear();
@@ -275,6 +295,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
     if (run_.phase != RunPhase::working) return work();
     tell_of_drain();
     // The drain has taken time, in which the version may have been withdrawn or stopped.
+    is_permit_confirmed_ = false;
     return CONCLAVE_PLANTED(begins_after_stop) ? work() : Step::confirm;
   }
   if (signal != 0 || lost) {

@@ -35,6 +35,14 @@ struct RolloutHostOptions {
 // input returns the next step, and the caller reports the end of that step by the input beside it.
 // A `signal` is the one that has interrupted the step, or 0.
 //
+// Invariants, which check_invariants() asserts whatever the state file holds:
+// - The host is changed only under a permit that the store has granted or confirmed to this
+//   process. A drain takes time, so the command needs a confirmation after it.
+// - A host that drains starts its command only when it is out of service. Its run notes the drain
+//   beforehand. Once the command has started, only a check or its "not now" can end that drain.
+// - The check follows the command and any reboot, and only the check leads to `put_back`.
+// - A result is recorded only when the work is over, and the process exits only with an outcome.
+//
 //   no saved run ──► acquire ─┬─► drain ─► confirm ─► run_command ─► settle ─► put_back ─► record
 //   unfinished run ► confirm ─┘                         └─► exit, if it reboots or is interrupted
 //   finished run ──► record ──► acquire ──► recheck ──► acquire
@@ -93,6 +101,9 @@ class RolloutHostMachine {
   Step on_shutdown(bool is_going_down);
   Step on_recorded(const Result<void>& recorded, int signal);
 
+  // Call it with each step that an input has returned, before taking that step.
+  void check_invariants(Step next) const;
+
   // The machine looks at the latest keeper and drainer when their step has ended.
   std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal);
   std::shared_ptr<DrainMachine> drainer(DrainMachine::Goal goal);
@@ -148,6 +159,7 @@ class RolloutHostMachine {
   std::string declined_{};
   std::string drain_warning_{};
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
+  bool is_permit_confirmed_ = false;
   bool has_drained_ = false;
   bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
   bool has_tried_undo_ = false;

@@ -156,6 +156,7 @@ class RolloutPolicy {
   }
 
   Step take(Step step) {
+    machine_.check_invariants(step);
     if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
     switch (step) {
       case Step::acquire:
