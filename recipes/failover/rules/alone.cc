@@ -21,9 +21,8 @@ bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies) {
 }
 
 bool commits_with_too_few(const Entry& entry, std::int64_t copies) {
-  // Release 0.5 stores only the first four warnings, and may have dropped the one about copies.
-  const bool may_lack_warning =
-      !entry.supports.unreplicated_writes && entry.notes.warnings.size() >= 4;
+  // Releases 0.5 and 0.6 store the first four warnings, and may have dropped the one about copies.
+  const bool may_lack_warning = entry.notes.copies == 0 && entry.notes.warnings.size() >= 4;
   return commits_with_too_few(entry.notes, copies) ||
          (copies != 0 && entry.notes.is_last_resort && may_lack_warning);
 }
