@@ -243,6 +243,8 @@ TEST_F(NewIdsOfAFailedMachine, TheSuccessorOfAnInstanceInServiceInheritsNothing)
 
 TEST_F(NewIdsOfAFailedMachine, ALaterVersionEndsTheDrainThatASuccessorInheritsAtTheLastMoment) {
   put(failed_.plan_key(), rollout::StoredPlan{.terms = {.version = "41"}, .round = 1}.encode());
+  put(rollout::Keys("r").plan,
+      rollout::StoredPlan{.terms = {.version = "42"}, .round = 2}.encode());
   put("+svc/web/1/override", rollout::with_drain({}, failed_));
   announce("web/1");
   DrainMachine::Config config{.rollout = "r", .holder = holder_, .host = "here", .is_proven = true};

@@ -366,9 +366,11 @@ std::function<void()> RolloutProcess::add_other_drain() {
   const bool is_deleted = number % 2 == 0;
   const bool is_older = number % 3 != 0;
   const bool is_standing = number % 5 == 0;
-  const rollout::StoredPlan plan{.terms = {.version = is_standing ? "" : "v0"},
-                                 .round = holder().round + (is_older ? -1 : 1)};
-  const bool is_replaced = !is_deleted && is_older && !is_standing && !holder().version.empty();
+  rollout::StoredPlan plan{.terms = {.version = is_standing ? "" : "v0"},
+                           .round = holder().round + (is_older ? -1 : 1)};
+  // The plan is written after this run's plan, so it goes on unless it is aborted.
+  plan.aborted = number % 7 < 4;
+  const bool is_replaced = !is_deleted && is_older && plan.aborted && !holder().version.empty();
   simulation_.apply(Put{.key = key, .value = rollout::with_drain({}, drain)});
   if (is_running) simulation_.apply(Put{drain.permit_key(), rollout::Holder{}.encode()});
   if (!is_deleted) simulation_.apply(Put{drain.plan_key(), plan.encode()});

@@ -71,6 +71,15 @@ class Drains(Machine):
             deploy(mended, "true", "--until", "true")
             self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:80"], []))
 
+    def test_a_plan_that_goes_on_beside_another_keeps_its_drain(self) -> None:
+        self.order("start", "--version", "v1")
+        self.do("rollout", "start", "firmware", "--version", "f1")
+        self.ends(self.conclave("rollout", "run", "firmware", "--id", "a", "--state-dir", "a", *DRAIN, "--", "false"), 1)
+        self.ends(self.host("a", NOTE, *DRAIN, "--until", "true"))
+        self.order("start", "--version", "v2")
+        self.ends(self.host("a", NOTE, *DRAIN, "--until", "true"))
+        self.assertEqual(self.serving("web"), "")
+
     def test_a_version_ends_the_drain_of_a_standing_plan_only_after_its_abort(self) -> None:
         self.ends(self.other_plan("false"), 1)
         self.order("start", "--version", "v1")

@@ -68,12 +68,15 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
 }
 
 // Whether the plan of `permit` takes the place of `other_plan`, as in a pipeline that makes a plan
-// for each release. A standing plan installs nothing, so its success repairs nothing. It is not
-// replaced either, because it runs beside all versions until somebody aborts it.
-bool has_replaced(const rollout::Holder& permit, const KeyValue& other_plan) {
+// for each release. A standing plan installs nothing, so its success repairs nothing. A plan that
+// has had a command since `own_plan` was made goes on beside it, as a standing plan always does,
+// until somebody aborts it.
+bool has_replaced(const rollout::Holder& permit, const KeyValue& own_plan,
+                  const KeyValue& other_plan) {
   const std::optional<rollout::StoredPlan> other = rollout::StoredPlan::decode(other_plan.value);
-  return other && !permit.version.empty() && permit.round > other->approval() &&
-         (other->aborted || !other->terms.is_standing());
+  if (!other || permit.version.empty() || permit.round <= other->approval()) return false;
+  return other->aborted ||
+         (!other->terms.is_standing() && own_plan.create_revision > other_plan.mod_revision);
 }
 
 std::string right_text(const char* right, const std::string& prefix) {
@@ -215,7 +218,8 @@ void DrainMachine::read_target(Instant now, Request request, const DrainTarget& 
   if (target.election.empty()) keys.push_back(registry::instance_key(name.service, name.id));
   if (request == Request::await) {
     keys.push_back(leader_key_for(name));
-  } else {
+  } else if (!target.earlier_drains.empty()) {
+    keys.push_back(drain_.plan_key());
     for (const rollout::Drain& drain : target.earlier_drains) {
       keys.insert(keys.end(), {drain.permit_key(), drain.plan_key()});
     }
@@ -559,7 +563,8 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
     if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
     if (drain.rollout != drain_.rollout && !CONCLAVE_PLANTED(ends_drain_of_other_plan)) {
       const KeyValue plan = key_in(answer, drain.plan_key());
-      if (!plan.value.empty() && !has_replaced(config_.holder, plan)) continue;
+      const KeyValue own_plan = key_in(answer, drain_.plan_key());
+      if (!plan.value.empty() && !has_replaced(config_.holder, own_plan, plan)) continue;
       compares.push_back(modified_at(plan.key, plan.mod_revision));
     }
     compares.push_back(modified_at(permit.key, permit.mod_revision));
