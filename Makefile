@@ -1,11 +1,12 @@
 # The front door. A target that builds does its own set-up on a machine with apt; see scripts/setup.sh.
-.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-platforms asan tsan lint tidy format clean
+.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-releases check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
 JOBS ?= $(shell nproc)
 PRESET ?= default
 PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current core shared arm64
+LAST_RELEASE = b5c783d6
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
@@ -22,6 +23,7 @@ help:
 	@echo "make bench       build, then measure against etcd (an hour on a quiet machine)"
 	@echo "make bench-failover  measure PostgreSQL's failovers beside Patroni's (a quiet machine; needs root)"
 	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"
+	@echo "make check-releases  the last release's own tests on today's programs (needs root); RELEASE=COMMIT, ONLY=PATTERN"
 	@echo "make check-platforms  build and test elsewhere; PART=… runs one of: $(PLATFORMS)"
 	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
 
@@ -95,7 +97,6 @@ mutants: $(BUILD)/build.ninja
 
 # One workload: make bench BENCH='--only W2 --repetitions 1'
 # W31 and W32 compare with the last release, which is built for them unless BENCH names its programs.
-LAST_RELEASE = af5918ea
 runs_locks = $(if $(findstring --only,$(BENCH)),$(findstring W31,$(BENCH))$(findstring W32,$(BENCH)),all)
 bench_release = $(if $(findstring --release,$(BENCH)),,$(if $(runs_locks),$(BUILD)/releases/bench-$(LAST_RELEASE)))
 bench: $(BUILD)/build.ninja
@@ -120,6 +121,12 @@ check-long: $(BUILD)/build.ninja
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
 	@ninja -C $(BUILD) -j $(JOBS)
 	@scripts/check_long.sh $(BUILD) $(PART)
+
+# Some of the tests: make check-releases ONLY=rollout_drains, or ONLY=manual_examples/lock.md for some of a test's cases
+check-releases: build
+	@scripts/setup.sh releases
+	@test -e $(BUILD)/peers || ln -s $(CURDIR)/build/peers $(BUILD)/peers
+	@JOBS=$(JOBS) tests/releases/own_tests.py $(BUILD) $(or $(RELEASE),$(LAST_RELEASE)) '$(value ONLY)'
 
 check-platforms: build
 	@failed=; for part in $(or $(PART),$(PLATFORMS)); do \

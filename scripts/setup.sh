@@ -8,6 +8,7 @@
 #   scripts/setup.sh quick    packages for the build and `make test`
 #   scripts/setup.sh test     also those for `make test-all`, and the system's etcd
 #   scripts/setup.sh chaos    what the tests need, and Envoy
+#   scripts/setup.sh releases   what the tests need, and Gunicorn for those of the last release
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh wheel    packages for the build and `make wheel`
 #   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
@@ -46,7 +47,8 @@ case "$what" in
   demo)
     peers=(nginx:sbin/nginx "${redis[@]}")
     ;;
-  test | chaos)
+  test | chaos | releases)
+    if [ "$what" = releases ]; then packages+=(gunicorn); fi
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
     peers+=(promtool:bin/promtool) # since Debian 13, it is not in the package prometheus
     packages+=(fish zsh groff-base) # for completion and the man pages
@@ -104,7 +106,7 @@ case "$what" in
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, quick, demo, test, chaos, bench, bench-failover, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
+    echo "setup: '$what' is neither build, quick, demo, test, chaos, releases, bench, bench-failover, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
     exit 2
     ;;
 esac

@@ -52,3 +52,7 @@ class HooksOfRelease04(HooksOfRelease03):
 
 class HooksOfRelease05(HooksOfRelease03):
     release = "0.5"
+
+
+class HooksOfRelease06(HooksOfRelease03):
+    release = "0.6"

@@ -8,7 +8,7 @@ import sys
 from rig import BIN, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
-VARYING = {"valid_until_ns", "release", "message"}
+VARYING = {"valid_until_ns", "release", "message", "calls"}
 
 
 class Release04(Rig):
@@ -56,3 +56,7 @@ class Release04(Rig):
 
 class Release05(Release04):
     release = HERE / "0.5"
+
+
+class Release06(Release04):
+    release = HERE / "0.6"

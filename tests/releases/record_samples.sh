@@ -19,6 +19,12 @@ cd "$work"
 # State files name the machine's boot. With a made-up one, every test finds the host rebooted since the recording.
 echo 00000000-0000-4000-8000-000000000000 > boot-of-sample
 mount --bind boot-of-sample /proc/sys/kernel/random/boot_id
+# "${on_machine[@]}" NAME COMMAND... runs the command with the fingerprint of another machine. Services and candidates run on such a
+# machine, because a permit of the host "sample" would otherwise count against them all.
+# shellcheck disable=SC2016  # the inner shell has the variables
+on_machine=(unshare --uts --mount sh -ec 'hostname "$0"; [ -e "boot-of-$0" ] || echo "$0" > "boot-of-$0"
+  mount --bind "boot-of-$0" /proc/sys/kernel/random/boot_id; exec "$@"')
+elsewhere=("${on_machine[@]}" elsewhere)
 
 await() {
   for _ in $(seq 300); do
@@ -37,7 +43,7 @@ serve() {
 }
 # in_background TEXT WORD...: starts the command, and waits until the store has a key or value with the text.
 in_background() {
-  conclave "$2" --ttl 24h "${@:3}" > /dev/null 2>&1 &
+  "${elsewhere[@]}" conclave "$2" --ttl 24h "${@:3}" > /dev/null 2>&1 &
   await shows "$1" get --from-key ''
 }
 
@@ -61,9 +67,9 @@ store_recipes() {
   local upgrades=(upgrades --limit 50% --fleet 4 --zone-limit 1 --failure-budget 5)
   conclave semaphore "${upgrades[@]}" --id failed --zone rack-1 -- sh -c 'conclave checkpoint put early; exit 3' || true
   in_background rebooting semaphore "${upgrades[@]}" --id durable --zone rack-2 --durable --deadline 876000h -- \
-    sh -c 'conclave checkpoint put rebooting; sleep 60'
-  in_background leased-permit semaphore "${upgrades[@]}" --zone rack-3 --label leased-permit -- sleep 60
-  in_background next-in-line semaphore "${upgrades[@]}" --zone rack-3 --label next-in-line -- sleep 60
+    sh -c 'conclave checkpoint put rebooting; sleep 600'
+  in_background leased-permit semaphore "${upgrades[@]}" --zone rack-3 --label leased-permit -- sleep 600
+  in_background next-in-line semaphore "${upgrades[@]}" --zone rack-3 --label next-in-line -- sleep 600
   conclave semaphore backups --limit 3 -- true
   conclave semaphore backups --freeze --reason 'disk is full'
   conclave once report --every 1h -- false || true
@@ -87,7 +93,7 @@ store_recipes_of_0_2() {
   conclave override tagged 127.0.0.2:83 --weight 3
   conclave override --host 127.0.0.2 --reason reboot
   conclave semaphore pinned --limit 1 --id web-1 --durable --pinned --state-dir host --ttl 24h -- \
-    sh -c 'conclave checkpoint put pinned-step && touch pinned.ready && sleep 60' &
+    sh -c 'conclave checkpoint put pinned-step && touch pinned.ready && sleep 600' &
   await test -e pinned.ready
 
   conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary 'done' --failure-budget 3 \
@@ -97,7 +103,7 @@ store_recipes_of_0_2() {
   "${run[@]}" --id 'done' -- true
   "${run[@]}" --id failed -- false || true
   "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
-  "${run[@]}" --id interrupted -- sh -c 'conclave checkpoint put half-way && touch rollout.ready && sleep 60' &
+  "${run[@]}" --id interrupted -- sh -c 'conclave checkpoint put half-way && touch rollout.ready && sleep 600' &
   await test -e rollout.ready
   conclave rollout hold upgrades held --reason busy
   conclave rollout skip upgrades skipped
@@ -112,7 +118,7 @@ store_recipes_of_0_2() {
 # candidate NAME VALUE POSITION: campaigns in the background, with hooks that note each call in NAME.hooks.
 candidate() {
   echo "$3" > "$1-$2.position"
-  conclave elect "$1" "$2" --ttl 24h --stay --max-lag 100 --priority-from "cat $1-$2.position" \
+  "${elsewhere[@]}" conclave elect "$1" "$2" --ttl 24h --stay --max-lag 100 --priority-from "cat $1-$2.position" \
     --on-leader "echo $2 leads >> $1.hooks" --on-follower "echo $2 follows >> $1.hooks" --on-demote true > /dev/null &
   await shows "\"value\":\"$2\"" elect "$1" --list -w json
 }
@@ -148,7 +154,7 @@ store_recipes_of_0_3() {
 store_recipes_of_0_4() {
   # Three holders under --copies, on a failsafe roster. A rollout has drained the machine of the third.
   for host in 1 2 3; do
-    conclave elect copied "127.0.2.$host:5432" --ttl 24h --stay --copies 2 --failsafe "127.0.2.$host:7000" \
+    "${elsewhere[@]}" conclave elect copied "127.0.2.$host:5432" --ttl 24h --stay --copies 2 --failsafe "127.0.2.$host:7000" \
       --priority-from 'echo 5000' --on-leader true --on-follower "touch copied-$host.follows" --on-demote true --on-detach true &
     await shows "127.0.2.$host:5432" elect copied --list
   done
@@ -172,7 +178,7 @@ store_recipes_of_0_4() {
 }
 
 store_recipes_of_0_5() {
-  in_background transient-permit semaphore order-7 --limit 1 --transient --label transient-permit -- sleep 60
+  in_background transient-permit semaphore order-7 --limit 1 --transient --label transient-permit -- sleep 600
 
   # The leader's promotion has begun a new history, which counts from 10. The other candidate has followed it there.
   local candidates=()
@@ -193,7 +199,7 @@ store_recipes_of_0_5() {
 
   # The election has forgotten the candidate of the host that reboots, so only the permit says that it belongs there.
   for host in 1 2 3; do
-    conclave elect grouped "127.0.4.$host:5432" --ttl 24h --stay --priority-from "echo $((5000 - host))" --on-leader true \
+    "${elsewhere[@]}" conclave elect grouped "127.0.4.$host:5432" --ttl 24h --stay --priority-from "echo $((5000 - host))" --on-leader true \
       --on-demote true --on-follower true &
     await shows "127.0.4.$host:5432" elect grouped --list
   done
@@ -217,6 +223,59 @@ store_recipes_of_0_5() {
   await grep 127.0.5.121 .large-copy.changes
   kill -9 $!
   conclave del --prefix +svc/many/
+}
+
+store_recipes_of_0_6() {
+  # The leader goes on alone, and has writes that its stopped replica lacks.
+  for host in 1 2; do
+    echo 5000 > "alone-$host.position"
+    echo 2 > "alone-$host.copies"
+    "${elsewhere[@]}" conclave elect alone "127.0.6.$host:5432" --ttl 24h --stay --copies 2 --priority-from "cat alone-$host.position" \
+      --check "echo copies \$(cat alone-$host.copies) >> \$CONCLAVE_REPORT" \
+      --set-copies "echo \$CONCLAVE_WANTED_COPIES > alone-$host.copies" \
+      --on-leader true --on-follower "touch alone-$host.follows" --on-demote true --on-detach true &
+    await shows "127.0.6.$host:5432" elect alone --list
+  done
+  conclave elect alone --hand-over 127.0.6.1:5432
+  await test -e alone-2.follows
+  kill $!
+  wait $! || true
+  conclave elect alone --go-alone
+  echo 6000 > alone-1.position
+  await shows 6000 elect alone --list
+
+  # Two plans have failed on one host, and each has left its drain.
+  local run=(conclave rollout run --state-dir host --boot-id-file boot-id --drain-time 10ms)
+  in_background 127.0.7.1:80 register twice 127.0.7.1:80
+  for plan in packages firmware; do
+    conclave rollout start "$plan" --version v1 --fleet 2
+    "${run[@]}" "$plan" --id t1 --drain-host 127.0.7.1 --every 876000h -- false || true
+  done
+
+  # Two machines have an instance at their bridge's address, so only the fingerprints tell them apart. One is rebooting.
+  ip address add 172.17.0.1/32 dev lo
+  in_background 172.17.0.1:81 register bridged 172.17.0.1:81
+  "${on_machine[@]}" other conclave register bridged 172.17.0.1:82 --ttl 24h &
+  await shows 172.17.0.1:82 discover bridged
+  conclave rollout start bridges --limit 1 --ignore-groups
+  "${on_machine[@]}" other "${run[@]}" bridges --id other --drain --reboot -- true
+  await shows fingerprint= get +svc/bridged/172.17.0.1:82/override
+
+  # One of three waiters has admitted another, as only the library and the pipe do. The fourth does not fit.
+  in_background whole semaphore batched --limit 4 --weight 4 --label whole -- sleep 600
+  local whole=$!
+  mkfifo requests
+  conclave pipe --ttl 24h <> requests &
+  for id in 1 2 3; do
+    echo "{\"id\": $id, \"op\": \"semaphore\", \"name\": \"batched\", \"label\": \"batch-$id\"}" > requests
+    await shows "batch-$id" get --prefix +sem/batched/g/
+  done
+  in_background too-heavy semaphore batched --weight 2 --label too-heavy -- sleep 600
+  kill "$whole"
+  await shows batch= get --prefix +sem/batched/h/
+
+  # The agent misses the instances of the large copy for a while, and must not change its key while the answers are recorded.
+  while shows +missing/ get --prefix +missing/; do sleep 1; done
 }
 
 store_accounts() {
@@ -252,6 +311,7 @@ if ((minor >= 5)); then
   files+=(large-copy .large-copy.changes)
   parts=(keys recipes recipes_of_0_{2,3,4,5} accounts)
 fi
+if ((minor >= 6)); then parts=(keys recipes recipes_of_0_{2,3,4,5,6} accounts); fi
 for part in "${parts[@]}"; do "store_$part" > /dev/null; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
@@ -299,6 +359,13 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record elect --history renumbered
     record rollout status kernels
     record rollout status standing
+  fi
+  if ((minor >= 6)); then
+    record elect --list alone
+    for plan in packages firmware bridges; do record rollout status "$plan"; done
+    record discover twice
+    record discover bridged
+    record semaphore batched --status
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

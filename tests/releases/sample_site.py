@@ -19,6 +19,7 @@ AUTHORITY = "workstation/etc/conclave-ca"
 # What the packages have left in /etc. A user namespace has only the user and the group 0.
 INSTALLED = {"passwd": "conclave:x:0:0::/:/bin/false\n", "group": "conclave:x:0:\nconclave-clients:x:0:\n",
              "default/conclaved": "CONCLAVE_DATA_DIR=data\n"}
+AWAIT_HEALTH = "until conclave endpoint health --cluster; do /bin/sleep 0.1; done"
 LIBRARY_CACHE = pathlib.Path("/etc/ld.so.cache")
 
 
@@ -29,6 +30,8 @@ class Site(contextlib.ExitStack):
         self.members: dict[str, subprocess.Popen[bytes]] = {}
         self.folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.log = self.enter_context(open(self.folder / "log", "ab"))
+        (self.folder / "tools").mkdir()
+        (self.folder / "tools/chown").symlink_to("/bin/chown")  # for `setup restore`
         self.fixed_date = self.folder / "fixed_date.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", self.fixed_date, pathlib.Path(__file__).with_name("fixed_date.c")], check=True)
         addresses = "".join(f"ip address add {address} dev lo; " for address in ADDRESSES.values())
@@ -50,8 +53,8 @@ class Site(contextlib.ExitStack):
         # The path has no systemctl, so `setup install` starts and stops nothing.
         return ["nsenter", f"--target={self.network.pid}", "--user", "--net", "--preserve-credentials", "unshare", "--mount", "--uts",
                 "sh", "-ec", 'cd "$1"; hostname "$0"; mount --bind etc /etc; shift; exec env -i "$@"', machine, str(etc.parent),
-                f"PATH={self.programs}", "HOME=/etc", f"LD_PRELOAD={self.fixed_date}", "ASAN_OPTIONS=verify_asan_link_order=0",
-                "CONCLAVE_COMMAND_TIMEOUT=60s", "/bin/sh", "-ec", line]
+                f"PATH={self.programs}:{self.folder}/tools", "HOME=/etc", f"LD_PRELOAD={self.fixed_date}",
+                "ASAN_OPTIONS=verify_asan_link_order=0", "CONCLAVE_COMMAND_TIMEOUT=60s", "/bin/sh", "-ec", line]
 
     def run(self, machine: str, line: str, status: int = 0) -> str:
         done = subprocess.run(self._words(machine, line), text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
@@ -78,6 +81,26 @@ class Site(contextlib.ExitStack):
             self.members[name].wait()
 
 
+def revoke_and_restore(site: Site) -> None:
+    """The administrator's key on the machine `stolen` is revoked, and the cluster is restored. Then d is installed anew, under `auto`."""
+    site.install("stolen", "root")
+    site.administer("conclave snapshot save ../backup; conclave put deploy/version 8")
+    site.run("workstation", "conclave setup revoke root; conclave setup admin")
+    site.install("a", "root")
+    site.stop(*"abd")
+    restore_id = site.run("a", "conclave setup restore ../backup --dry-run").split()[-1]
+    for name in "abd":
+        site.run(name, f"conclave setup restore ../backup --id {restore_id}")
+    site.start(*"abd")
+    site.administer(AWAIT_HEALTH)
+    site.run("workstation", "conclave setup revoke")
+    site.stop("d")
+    shutil.rmtree(site.folder / "d")
+    site.install("d")
+    site.start("d")
+    site.administer(AWAIT_HEALTH)
+
+
 def record(site: Site, archive: pathlib.Path) -> None:
     """The steps of docs/production.md. The member d replaces c, and a takes the backups."""
     site.run("workstation", "conclave setup cluster " + " ".join(f"{name}={ADDRESSES[name]}" for name in "abc"))
@@ -93,10 +116,14 @@ def record(site: Site, archive: pathlib.Path) -> None:
     for machine in "a", "b", "d", "app":
         site.install(machine)
     site.install("a", "root")
-    site.administer("conclave put deploy/version 7; until conclave endpoint health --cluster; do /bin/sleep 0.1; done")
+    site.administer(f"conclave put deploy/version 7; {AWAIT_HEALTH}")
+    machines = ["workstation", "a", "b", "d", "app"]
+    if "revoke" in site.run("workstation", "conclave setup --help"):
+        revoke_and_restore(site)
+        machines.append("stolen")
     site.stop(*"abd")
     subprocess.run(["tar", "--create", "--gzip", "--owner=0", "--group=0", "--numeric-owner", f"--exclude={LIBRARY_CACHE.name}",
-                    "--file", archive.resolve(), "workstation", "a", "b", "d", "app"], cwd=site.folder, check=True)
+                    "--file", archive.resolve(), *machines], cwd=site.folder, check=True)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Today's programs go on from what `conclave setup` of a release has written: the CA's folder, bundles and settings."""
 import json
 import pathlib
+import shutil
 import subprocess
 
 from rig import BIN, Rig
@@ -51,7 +52,9 @@ class SiteOfRelease05(Rig):
         self.expect_working_site()
         for machine in "a", "b", "d", "app":
             now = self.files_in(f"{machine}/etc")
-            for name, recorded in self.files_in(f"former-{machine}/etc").items():
+            former = self.files_in(f"former-{machine}/etc")
+            former.pop("conclave/last-restore", None)  # It is from no bundle.
+            for name, recorded in former.items():
                 with self.subTest(machine=machine, file=name):
                     # Under `existing`, the fresh members of a changed cluster could never start.
                     expected = recorded.replace(b"CLUSTER_STATE=existing", b"CLUSTER_STATE=auto")
@@ -87,3 +90,29 @@ class SiteOfRelease05(Rig):
         self.site.install("e")
         self.site.start("e")
         self.expect_working_site("abde")
+
+
+class SiteOfRelease06(SiteOfRelease05):
+    release = "0.6"
+
+    def expect_working_site(self, members: str = "abd") -> None:
+        super().expect_working_site(members)
+        for name in members:
+            self.expect_stolen_key_refused_by(name)
+
+    def expect_stolen_key_refused_by(self, member: str) -> None:
+        line = f". /etc/conclave/admin.env; conclave --endpoints https://{ADDRESSES[member]}:2379 user list"
+        self.assertIn("app", self.site.run("a", line).split())
+        self.site.run("stolen", f"{line} --command-timeout 2s", 122)
+        self.assertIn('showed a certificate for "root", which is revoked', (self.site.folder / "log").read_text(errors="replace"))
+
+    def test_fences_stay_above_those_from_before_the_restore(self) -> None:
+        self.site.start(*"abd")
+        fence = self.site.run("app", "conclave lock deploy -- /usr/bin/printenv CONCLAVE_FENCE").split()[-1]
+        self.assertGreater(int(fence), 10**12)
+
+    def test_a_member_under_auto_recovers_from_the_loss_of_its_disk(self) -> None:
+        self.assertIn(b"CONCLAVE_INITIAL_CLUSTER_STATE=auto", self.files_in("d/etc")["default/conclaved"])
+        shutil.rmtree(self.site.folder / "d/data")
+        self.site.start(*"abd")
+        self.expect_working_site()

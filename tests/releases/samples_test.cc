@@ -37,7 +37,7 @@ using ::testing::ValuesIn;
 
 // Each release, with the number of answers that it has recorded.
 std::map<std::string, int> answer_counts() {
-  return {{"0.1", 14}, {"0.2", 21}, {"0.3", 28}, {"0.4", 31}, {"0.5", 36}};
+  return {{"0.1", 14}, {"0.2", 21}, {"0.3", 28}, {"0.4", 31}, {"0.5", 36}, {"0.6", 43}};
 }
 
 std::vector<std::string> words_of(const std::string& line) {
@@ -216,6 +216,7 @@ class SamplesSince02 : public Samples {};
 class SamplesSince03 : public Samples {};
 class SamplesSince04 : public Samples {};
 class SamplesSince05 : public Samples {};
+class SamplesSince06 : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -242,6 +243,8 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince03, Combine(releases_since("0.3"), Valu
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince04, Combine(releases_since("0.4"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(releases_since("0.5"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(releases_since("0.6"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -449,6 +452,68 @@ TEST_P(SamplesSince05, ACopyIsReadWithItsJournalAndThenReplaced) {
   // On a busy machine, the command may answer from its copy before the cluster has answered.
   ASSERT_TRUE(wait_until([&] { return run(discover).output == "127.0.5.200:80\n"; }));
   EXPECT_THAT(listed_in_outage(), ElementsAre("127.0.5.200:80"));
+}
+
+TEST_P(SamplesSince06, ALeaderThatWentOnAloneIsAwaitedUntilItsReplicaHasCaughtUp) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  revoke_leases_below("+elect/alone/");
+  const Ended ended = run_on_host(R"sh(
+      await() {
+        for _ in $(seq 600); do eval "$1" && return; sleep 0.1; done
+        echo "not in time: $1" && exit 1
+      }
+      campaign() {
+        echo $2 > position-$1; echo $3 > copies-$1
+        conclave elect alone 127.0.6.$1:5432 --ttl 10 --stay --copies 2 \
+          --priority-from "cat position-$1" \
+          --check "echo copies \$(cat copies-$1) >> \$CONCLAVE_REPORT" \
+          --set-copies "echo \$CONCLAVE_WANTED_COPIES > copies-$1" \
+          --on-leader "touch leads-$1" --on-follower true --on-demote true --on-detach true &
+        started="$started $!"
+      }
+      trap 'kill $started; wait' EXIT
+      hostname elsewhere
+      campaign 2 5000 2
+      await 'conclave elect alone --list -w json | grep -q "aside...{.*unreplicated_writes..true"'
+      conclave elect alone --hand-over 127.0.6.2:5432 && exit 1
+      campaign 1 6000 1
+      await 'test -e leads-1'
+      echo 6000 > position-2
+      await 'grep -qx 2 copies-1'
+      await '! conclave get --prefix +elect/alone/ | grep -q "stand_in\|s/alone"'
+      test ! -e leads-2)sh");
+  EXPECT_EQ(ended.status, 0) << ended.output;
+}
+
+TEST_P(SamplesSince06, AnInstanceServesWhenTheDrainsOfBothPlansHaveEnded) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  ASSERT_EQ(run("rollout retire firmware t1").status, 0);
+  EXPECT_THAT(run("discover twice -w addr").output, Not(HasSubstr("127.0.7.1:80")));
+  ASSERT_EQ(run("rollout forgive packages").status, 0);
+  ASSERT_EQ(run("rollout retry packages t1").status, 0);
+  const Ended repaired = run_on_host(
+      "conclave rollout run packages --state-dir host --boot-id-file boot-id --id t1 "
+      "--drain-host 127.0.7.1 --drain-time 10ms --timeout 60 -- true");
+  EXPECT_EQ(repaired.status, 0) << repaired.output;
+  EXPECT_EQ(run("discover twice -w addr").output, "127.0.7.1:80\n");
+}
+
+TEST_P(SamplesSince06, ADrainByFingerprintEndsAfterTheMachinesBoot) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  EXPECT_EQ(run("discover bridged -w addr").output, "172.17.0.1:81\n");
+  const Ended rebooted = run_on_host(
+      "hostname other && echo after > boot-id && conclave rollout run bridges --state-dir host "
+      "--boot-id-file boot-id --id other --drain --reboot --timeout 60 -- false");
+  EXPECT_EQ(rebooted.status, 0) << rebooted.output;
+  EXPECT_EQ(run("discover bridged -w addr").output, "172.17.0.1:81\n172.17.0.1:82\n");
+}
+
+TEST_P(SamplesSince06, PermitsOfOneBatchCountEachByItself) {
+  revoke_leases_below("+sem/batched/g/");
+  EXPECT_EQ(run("semaphore batched --weight 2 --timeout 0", "true").status, 120);
+  EXPECT_EQ(run("semaphore batched --timeout 60", "[ $CONCLAVE_SLOT = 3 ]").status, 0);
+  revoke_leases_below("+sem/batched/h/");
+  EXPECT_EQ(run("semaphore batched --weight 4 --timeout 60", "true").status, 0);
 }
 
 }  // namespace

@@ -10,7 +10,7 @@ from rig import BIN, PEERS, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = pathlib.Path(os.environ["CONCLAVE_RELEASES"])
-FORMER = os.environ.get("CONCLAVE_FORMER_RELEASES", "0.4 0.5").split()
+FORMER = os.environ.get("CONCLAVE_FORMER_RELEASES", "0.4 0.5 0.6").split()
 LIMIT = 8
 ROOT = ("--user", "root:secret")
 

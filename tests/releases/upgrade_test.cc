@@ -148,7 +148,7 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   std::string endpoints_;
 };
 
-INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2", "0.3", "0.4", "0.5"),
+INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2", "0.3", "0.4", "0.5", "0.6"),
                          [](const auto& release) { return "Release0" + release.param.substr(2); });
 
 TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
@@ -237,7 +237,7 @@ TEST_P(Upgrade, TheReleaseOpensTheDirectoryOnlyIfItKnowsTheLevel) {
 }
 
 class UpgradeSince03 : public Upgrade {};
-INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::Values("0.3", "0.4", "0.5"),
+INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::Values("0.3", "0.4", "0.5", "0.6"),
                          [](const auto& release) { return "Release0" + release.param.substr(2); });
 
 TEST_P(UpgradeSince03, EveryRecipeWorksAllTheWayThereAndBack) {
