@@ -17,9 +17,9 @@ CORRECTED = {
 
 
 class Transcripts(unittest.TestCase):
-    def expect_recorded_answers(self, name: str) -> None:
+    def expect_recorded_answers(self, name: str, releases: int = 2) -> None:
         files = sorted(pathlib.Path(__file__).parent.glob(f"*/{name}"))
-        self.assertGreaterEqual(len(files), 2)
+        self.assertGreaterEqual(len(files), releases)
         for file in files:
             for step, output, errors in replay(BIN, file):
                 with self.subTest(release=file.parent.name, command=step.command):
@@ -36,3 +36,6 @@ class Transcripts(unittest.TestCase):
 
     def test_json_bodies(self) -> None:
         self.expect_recorded_answers("bodies.txt")
+
+    def test_what_a_later_release_had_lost(self) -> None:
+        self.expect_recorded_answers("lost_in_*.txt", releases=1)
