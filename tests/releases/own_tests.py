@@ -27,6 +27,20 @@ TESTS = re.compile(r"""
   | gateways_(catalog|fleetlock|render|selection|serving|debian|agent) | console_(command|truth)
   | python_(protocol|package|bad_days|settings|applications|monitoring)
   | tour_\w+ | manual_(examples|quick_start)""", re.X)
+# The other tests in these folders are left out, each on purpose. One that neither pattern names fails the check.
+FOLDERS = re.compile(r"/tests/system/(cli|console|failover|gateways|manual|python|server|tour)$")
+LEFT_OUT = re.compile(r"""
+  # They need etcd, a browser, other versions of the databases, or clients that only the long tests install.
+    \w+_etcd | cli_(absence|cluster|command|once|registry|semaphore)_test | moving | console_(faults|pages|scripts|visits)
+  | \w+_newest | failover_(major_version|other_arping|redis_oldest|redis_valkey) | gateways_(agent_clients|conda|envoy)
+  | manual_(etcd3gw|go|java|tooz_and_aetcd) | release_mixed_revocation
+  # They read or build the release's own sources.
+  | conclaved_test | manual_(checks|cpp|links) | python_(install|wheel)
+  # They would take the check beyond 20 minutes.
+  | cli_setup_interrupted | elect_failover_slow | failover_(handover|partitions|patching|restarts|upgrades|virtualaddress)
+  | failover_hooks_(adoption|archive|debian|effects|machines|monitor|repairs|replay|restarts|settings|slots|slowwork|tablespaces)
+  | failover_redis_(histories|returns|settings) | gateways_(promise|promise_table|silent|silent_long)
+  | manual_(production|procedures)\w* | python_exclusion""", re.X)
 HELPER_PROGRAMS = {"gateways_serving": "xds_peer"}
 REASONS = ("corrected result", "wording", "internals")
 # These two scripts print a test's cases, one on a line.
@@ -99,6 +113,10 @@ def unpack(commit: str, build: pathlib.Path) -> pathlib.Path:
 
 def chosen_tests(tree: pathlib.Path, pattern: str) -> list[dict]:
     tests = json.loads(subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=tree / "build"))["tests"]
+    for test in tests:
+        folder = next(each["value"] for each in test["properties"] if each["name"] == "WORKING_DIRECTORY")
+        if FOLDERS.search(folder) and not TESTS.fullmatch(test["name"]) and not LEFT_OUT.fullmatch(test["name"]):
+            sys.exit(f"own_tests: add the release's test {test['name']} to TESTS or to LEFT_OUT")
     return [test for test in tests if TESTS.fullmatch(test["name"]) and re.search(pattern, test["name"])]
 
 
