@@ -34,9 +34,9 @@ def source_of(pages: list[Page]) -> str:
 def public_headers(tree: pathlib.Path) -> Iterator[tuple[str, pathlib.Path]]:
     """Yields the name under which users include each header, and its file."""
     for rooms in sorted([*tree.glob("*/CMakeLists.txt"), *tree.glob("*/*/CMakeLists.txt")]):
-        for room, names in re.findall(r"conclave_room\((\w+)[^)]*PUBLIC_HEADERS([^)]*)\)", rooms.read_text()):
+        for names in re.findall(r"conclave_room\([^)]*PUBLIC_HEADERS([^)]*)\)", rooms.read_text()):
             for name in re.findall(r"\S+\.h", names):
-                yield f"conclave/{room}/{name}", rooms.parent / name
+                yield f"conclave/{rooms.parent.name}/{name}", rooms.parent / name
 
 
 def examples_in(header: pathlib.Path) -> Iterator[tuple[int, list[str]]]:
