@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/base/planted_bugs.h"
 #include "conclave/base/text/numbers.h"
 
@@ -131,13 +132,17 @@ void LeaseDriver::refused(std::uint64_t sequence) {
 void LeaseDriver::applied(const Proposal& proposal, const StateMachine::Outcome& outcome) {
   keeper_.finish_expiry(proposal.sequence());
   if (proposal.has_lease_expire()) expiry_check_at_ = Instant{};  // at once: more may be due
-  if (!proposal.has_lease_renew()) return;
+  const auto& ids = proposal.lease_renew().ids();
+  if (ids.empty()) return;
   const std::vector<LeaseKeeper::Renewal> renewals = keeper_.finish_renewal(proposal.sequence());
+  const auto count = static_cast<std::size_t>(ids.size());
+  CONCLAVE_CHECK(renewals.size() <= count, "an entry carries the renewals that it answers");
+  const std::size_t answered = count - renewals.size();
   for (std::size_t i = 0; i < renewals.size(); ++i) {
     etcdserverpb::LeaseKeepAliveResponse& response = *renewals[i].response;
     core_.fill_current_header(response.mutable_header());
     response.set_id(renewals[i].lease);
-    response.set_ttl(outcome.renewed[i].ttl_s);
+    response.set_ttl(outcome.renewed[answered + i].ttl_s);
     core_.answer(renewals[i].id, std::nullopt);
   }
 }

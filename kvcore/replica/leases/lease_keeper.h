@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -22,6 +23,7 @@ class LeaseKeeper {
     std::int64_t lease = 0;
     etcdserverpb::LeaseKeepAliveResponse* response = nullptr;
     Instant deadline{};
+    std::uint64_t first_sequence = 0;  // of the first entry that carries it; 0: none yet
   };
 
   void add(const Renewal& renewal) { waiting_.push_back(renewal); }
@@ -37,7 +39,10 @@ class LeaseKeeper {
     under_way_.swap(waiting_);
     LeaseRenew renew;
     renew.mutable_ids()->Reserve(static_cast<int>(under_way_.size()));
-    for (const Renewal& renewal : under_way_) renew.add_ids(renewal.lease);
+    for (Renewal& renewal : under_way_) {
+      renew.add_ids(renewal.lease);
+      if (renewal.first_sequence == 0) renewal.first_sequence = sequence;
+    }
     return renew;
   }
   // The time at which the entry under way was begun, if there is one.
@@ -52,12 +57,21 @@ class LeaseKeeper {
     if (renewal_sequence_ != 0 || waiting_.empty()) return std::nullopt;
     return pause_until_;
   }
-  // Returns the renewals of the applied entry, in the order of its ids; none if the entry was not
-  // ours.
+  // Returns the unanswered renewals of an applied entry that begin_renewal() has made. They belong
+  // to its last ids, in order. An entry that restart() took for lost counts too: on a slow disk,
+  // every entry is.
   std::vector<Renewal> finish_renewal(std::uint64_t sequence) {
-    if (sequence != renewal_sequence_) return {};
-    renewal_sequence_ = 0;
-    return std::exchange(under_way_, {});
+    if (sequence == renewal_sequence_) {
+      renewal_sequence_ = 0;
+      return std::exchange(under_way_, {});
+    }
+    std::vector<Renewal>& oldest = renewal_sequence_ != 0 ? under_way_ : waiting_;
+    const auto later = std::ranges::find_if(oldest, [sequence](const Renewal& renewal) {
+      return renewal.first_sequence == 0 || renewal.first_sequence > sequence;
+    });
+    std::vector<Renewal> renewed(oldest.begin(), later);
+    oldest.erase(oldest.begin(), later);
+    return renewed;
   }
 
   bool may_expire() const { return expiry_sequence_ == 0; }

@@ -42,5 +42,22 @@ TEST(LeaseKeeper, OneEntryIsUnderWayAtATime) {
   EXPECT_TRUE(keeper.begin_renewal(6, start + std::chrono::seconds(1)));
 }
 
+TEST(LeaseKeeper, AnEntryThatWasOnlySlowAnswersItsRenewals) {
+  LeaseKeeper keeper;
+  const Instant start = Instant{} + std::chrono::hours(1);
+  for (std::uint64_t number = 1; number <= 3; ++number) {
+    keeper.add({.id = number, .lease = 11});
+    ASSERT_TRUE(keeper.begin_renewal(number, start + std::chrono::seconds(number)));
+    keeper.restart();
+  }
+  keeper.add({.id = 4, .lease = 11});
+  EXPECT_EQ(keeper.finish_renewal(1).size(), 1U) << "the others came after that entry";
+  ASSERT_TRUE(keeper.begin_renewal(4, start + std::chrono::seconds(4)));
+  EXPECT_EQ(keeper.finish_renewal(3).size(), 2U);
+  EXPECT_TRUE(keeper.finish_renewal(2).empty());
+  EXPECT_EQ(keeper.finish_renewal(4).at(0).id, 4U);
+  EXPECT_TRUE(keeper.idle());
+}
+
 }  // namespace
 }  // namespace conclave::replica
