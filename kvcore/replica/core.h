@@ -30,8 +30,9 @@ struct Core {
   std::vector<Answer> own_answers;  // see OwnCalls
   // The writes that are applied, but whose responses are still being read.
   std::unordered_set<RequestId> carried_out;
-  bool draining = false;  // new requests are refused, while those under way are still answered
-  Stall stall;            // as of the last tick
+  bool draining = false;      // new requests are refused, while those under way are still answered
+  Stall stall;                // as of the last tick
+  bool is_disk_slow = false;  // likewise
 
   bool leads() const { return raft.role() == raft::Role::leader; }
   bool has_leader() const { return raft.leader() != 0; }

@@ -186,6 +186,7 @@ void Replica::detect_stall() {
                             .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0,
                             .defragmentation = checkpoints_.awaited_defragmentation(),
                             .time_for_defragmentation = checkpoints_.time_for_defragmentation()});
+  core_.is_disk_slow = stall_detector_.is_disk_slow();
   if (CONCLAVE_PLANTED(stalled_member_keeps_streams)) core_.stall.is_behind = false;
   if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }

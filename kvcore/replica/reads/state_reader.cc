@@ -31,6 +31,7 @@ api::Reply<void> StateReader::read(const api::StatusCall& call, Instant) const {
   response.set_islearner(core_.raft.config().is_learner(core_.options.self.id));
   response.set_raftappliedindex(core_.state.applied_index());
   list_errors(response);
+  if (core_.is_disk_slow && !core_.stall.any()) api::add_warning(describe_slow_disk(), response);
   return {};
 }
 

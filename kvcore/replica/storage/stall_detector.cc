@@ -20,6 +20,12 @@ std::string describe(const Stall& stall) {
   return text;
 }
 
+std::string describe_slow_disk() {
+  return "its disk is slow: a write to the log has taken " +
+         std::to_string(kSlowWriteTime.count()) + " s or more within the last " +
+         std::to_string(kSlowDiskMemory.count()) + " s";
+}
+
 Duration StallDetector::Wait::count(std::uint64_t current, Duration tick) {
   length = current != 0 && current == number ? length + tick : Duration();
   number = current;
@@ -27,8 +33,13 @@ Duration StallDetector::Wait::count(std::uint64_t current, Duration tick) {
 }
 
 Stall StallDetector::tick(const Awaited& awaited) {
+  const Duration log_wait = log_write_.count(awaited.log_write, tick_);
+  if (is_disk_slow()) slow_for_ -= tick_;
+  // A write that hangs is a stall, which is reported only while it lasts.
+  if (log_wait >= kSlowWriteTime)
+    slow_for_ = log_wait < kStallTimeout ? kSlowDiskMemory : Duration();
   return {
-      .log_hangs = log_write_.count(awaited.log_write, tick_) >= kStallTimeout,
+      .log_hangs = log_wait >= kStallTimeout,
       .store_hangs = batch_.count(awaited.batch, tick_) >= kStallTimeout + awaited.time_for_batch,
       .defragmentation_hangs = defragmentation_.count(awaited.defragmentation, tick_) >=
                                kStallTimeout + awaited.time_for_defragmentation,

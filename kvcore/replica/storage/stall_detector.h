@@ -13,6 +13,10 @@ namespace conclave::replica {
 // and clients still reach another member within the 9 s that the manual promises.
 inline constexpr std::chrono::seconds kStallTimeout{5};
 
+// A write to the log that takes this long is reported, for kSlowDiskMemory. etcd logs such a sync.
+inline constexpr std::chrono::seconds kSlowWriteTime{1};
+inline constexpr std::chrono::seconds kSlowDiskMemory{30};
+
 // The ways in which a member has made no progress for kStallTimeout.
 struct Stall {
   bool log_hangs = false;
@@ -29,6 +33,9 @@ struct Stall {
 
 // Describes a stall for the operator, in the log and in Status.errors. `stall.any()` must be true.
 std::string describe(const Stall& stall);
+
+// The warning in the Status of a member whose disk is slow.
+std::string describe_slow_disk();
 
 // Decides whether a member is stalled. It counts ticks instead of reading the time, so that a
 // process that was paused does not blame its disk.
@@ -47,6 +54,7 @@ class StallDetector {
   explicit StallDetector(Duration tick) : tick_(tick) {}
 
   Stall tick(const Awaited& awaited);
+  bool is_disk_slow() const { return slow_for_ > Duration::zero(); }
 
  private:
   struct Wait {
@@ -62,6 +70,7 @@ class StallDetector {
   Wait batch_;
   Wait defragmentation_;
   Wait entry_;
+  Duration slow_for_{};  // what is left of kSlowDiskMemory
 };
 
 }  // namespace conclave::replica
