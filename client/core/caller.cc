@@ -34,6 +34,11 @@ bool is_silence(const CallStatus& status) {
          !status.message.starts_with("etcdserver: ");
 }
 
+bool is_unanswered_login(const Error& error) {
+  return (error.code == Errc::timed_out || error.code == Errc::unavailable) &&
+         error.reason != ErrorReason::login_refused;
+}
+
 // Returns the store's own text unchanged, and a transport's text together with the endpoint.
 std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
@@ -116,8 +121,9 @@ void Caller::prepare(CallId id) {
   if (found->second.authenticates || !needs_token()) return attempt(id);
   with_token([this, id](const Result<std::string>& token) {
     if (!calls_.contains(id)) return;
-    if (!token) return finish(id, token.error());
-    attempt(id);
+    if (token) return attempt(id);
+    if (!is_unanswered_login(token.error())) return finish(id, token.error());
+    retry_after(id, calls_.at(id).backoff.next(*random_), token.error());
   });
 }
 
@@ -135,6 +141,8 @@ void Caller::attempt(CallId id) {
 
 void Caller::send(CallId id, Endpoints::Index endpoint) {
   Call& call = calls_.at(id);
+  // Another call may have found the token invalid while this one was waiting.
+  if (!call.authenticates && needs_token()) return prepare(id);
   const std::size_t number = ++call.attempts;
   const std::string token = call.authenticates ? std::string() : token_;
   // A call that names its endpoint asks about one member, so another member would be of no use.
@@ -174,6 +182,13 @@ bool Caller::is_stall(const Attempt& attempt) const {
   return executor_->now() - attempt.began >= Connections::kStallTime;
 }
 
+// A login counts as a write, because etcd passes it through its log.
+void Caller::time_write(const Call& call, const Attempt& attempt, bool is_answered) {
+  if (call.request.kind != CallKind::write && !call.authenticates) return;
+  if (is_answered) return write_timeout_.note_answer(attempt.began, executor_->now());
+  write_timeout_.note_timeout(attempt.began, executor_->now());
+}
+
 void Caller::timed_out(const Attempt& attempt) {
   const bool is_given_up = dialer_->connections().note_timeout(attempt.connection, attempt.began);
   if (is_given_up || is_stall(attempt)) endpoints_->stalled(attempt.connection.endpoint);
@@ -208,7 +223,9 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   call.failure = status.message;
   if (verdict.fate != Fate::unknown && verdict.fate != Fate::not_carried_out) {
     dialer_->connections().note_answer(attempt.connection);
+    time_write(call, attempt, /*is_answered=*/true);
   } else if (verdict.code == Errc::timed_out) {
+    if (status.sent) time_write(call, attempt, /*is_answered=*/false);
     timed_out(attempt);
   } else {
     dialer_->connections().note_failure(attempt.connection, status);
@@ -238,18 +255,13 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   retry_or_fail(id, endpoint, std::move(error));
 }
 
+// Only a refused login says that the password is wrong. Even a fresh token can be rejected: the
+// member has restarted or has not applied the login yet, or etcd's accounts have changed.
 void Caller::token_rejected(CallId id, const Attempt& attempt, Error error) {
   Call& call = calls_.at(id);
-  if (!has_credentials() || call.authenticates) return finish(id, std::move(error));
-  const bool is_outdated = error.reason == ErrorReason::token_outdated;
-  const bool is_first =
-      !std::exchange(is_outdated ? call.token_was_outdated : call.token_renewed, true);
-  // While connections are being replaced, even a fresh token may come from another member.
-  const bool may_pass_later = is_outdated || dialer_->connections().suspects_a_member();
-  if (!is_first && !may_pass_later) return finish(id, std::move(error));
-  forget_token(attempt.token);
-  if (is_first) return prepare(id);
-  // On etcd any change of any account outdates all signed tokens, so a later call may succeed.
+  if (!has_credentials()) return finish(id, std::move(error));
+  if (!call.authenticates) forget_token(attempt.token);
+  if (!std::exchange(call.token_renewed, true)) return prepare(id);
   error.code = Errc::unavailable;
   retry_after(id, call.backoff.next(*random_), std::move(error));
 }
@@ -300,6 +312,7 @@ void Caller::deadline_passed(CallId id) {
   }
   const Attempt& newest = call.under_way.back();
   const Endpoints::Index silent = newest.connection.endpoint;
+  time_write(call, newest, /*is_answered=*/false);
   if (dialer_->connections().note_timeout(newest.connection, newest.began)) {
     endpoints_->stalled(silent);
   }
@@ -361,7 +374,7 @@ void Caller::log_in(std::vector<std::string> passwords) {
   Request request{.method = std::string(kAuthenticate),
                   .message = message.SerializeAsString(),
                   .kind = CallKind::read,
-                  .deadline = executor_->now() + kAuthenticationTimeout};
+                  .deadline = executor_->now() + std::max(kAuthenticationTimeout, write_timeout())};
   auto done = [this, passwords = std::move(passwords)](Result<std::string> reply) {
     const bool is_refused = !reply && reply.error().reason == ErrorReason::login_refused;
     if (is_refused && passwords.size() > 1) return log_in({passwords.begin() + 1, passwords.end()});

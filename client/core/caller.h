@@ -19,6 +19,7 @@
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/store/executor.h"
+#include "conclave/store/write_timeout.h"
 
 namespace conclave::client {
 
@@ -49,6 +50,7 @@ class Caller {
   // The transport gets the same deadline as the call. It then has this long to report its status,
   // which tells whether the request was sent.
   static constexpr Duration kDeadlineGrace = std::chrono::milliseconds(30);
+  // Of one attempt to log in, unless write_timeout() is longer. Calls wait for further attempts.
   static constexpr Duration kAuthenticationTimeout = std::chrono::seconds(5);
 
   Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random& random,
@@ -75,6 +77,8 @@ class Caller {
   // Stops retrying the write. If no attempt is in flight, calls its callback before returning.
   void give_up(CallId id);
   bool is_idle() const { return calls_.empty(); }
+  // As Store::write_timeout().
+  Duration write_timeout() const { return write_timeout_.length(executor_->now()); }
 
   // Calls `done` with the token for a stream, and authenticates first if there is none yet; with ""
   // if the client needs no token.
@@ -98,7 +102,6 @@ class Caller {
     Done done;
     bool authenticates = false;  // it asks for a token, and so carries none
     bool token_renewed = false;
-    bool token_was_outdated = false;
     std::vector<Attempt> under_way;
     std::size_t attempts = 0;
     Backoff backoff = kRequestBackoff;
@@ -119,6 +122,7 @@ class Caller {
   void send(CallId id, Endpoints::Index endpoint);
   void silent(CallId id);
   bool is_stall(const Attempt& attempt) const;
+  void time_write(const Call& call, const Attempt& attempt, bool is_answered);
   void timed_out(const Attempt& attempt);
   void await_overtaken(CallId id, const Attempt& attempt);
   void answered(CallId id, std::size_t number, const CallStatus& status, std::string_view reply);
@@ -154,6 +158,7 @@ class Caller {
   std::vector<TokenDone> token_waiters_;
   // Guards the callbacks: the endpoints may outlive the Caller and deliver late responses.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+  WriteTimeout write_timeout_;
 };
 
 }  // namespace conclave::client

@@ -55,6 +55,9 @@ class StoreCore final : public Store {
   std::unique_ptr<WatchHandle> watch(Watch watch,
                                      std::function<void(const WatchNotice&)> sink) override;
   Monitor* monitor() override { return &monitor_; }
+  Duration write_timeout() const override {
+    return caller_ ? caller_->write_timeout() : Duration::zero();
+  }
   // From any thread.
   ClientCounters counters() const { return monitor_.counters(); }
 

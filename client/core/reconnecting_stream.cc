@@ -43,7 +43,7 @@ void ReconnectingStream::endpoint_stalled() {
     const bool has_worked = age >= least_stay_ + kStayResetTime;
     least_stay_ = has_worked ? kFirstStay : std::max(kFirstStay, 2 * least_stay_);
   }
-  leave_endpoint(kNoAnswerInTime);
+  leave_silent_stream();
 }
 
 ReconnectingStream::~ReconnectingStream() {
@@ -87,10 +87,20 @@ void ReconnectingStream::open_with(const std::string& token) {
   connection_ = dialer_->connections().current(endpoints_->current());
   opened_at_ = executor_->now();
   token_ = token;
+  sink_ = std::make_shared<Channel::StreamSink>();
+  sink_->message = owner_.received;
+  sink_->closed = [this](const CallStatus& status) { closed(status); };
+  // These call copies, because the owner may replace the sink's functions during the call.
+  const auto on_message = [sink = sink_](std::string_view bytes) {
+    const auto message = sink->message;
+    message(bytes);
+  };
+  const auto on_closed = [sink = sink_](const CallStatus& status) {
+    const auto ended = sink->closed;
+    ended(status);
+  };
   stream_ = endpoints_->channel(endpoint())
-                .open(method_, token,
-                      {.message = owner_.received,
-                       .closed = [this](const CallStatus& status) { closed(status); }});
+                .open(method_, token, {.message = on_message, .closed = on_closed});
   owner_.opened();
 }
 
@@ -103,8 +113,13 @@ void ReconnectingStream::succeeded() {
 void ReconnectingStream::leave_silent_endpoint() {
   const Endpoints::Index silent = endpoint();
   dialer_->connections().note_silence(connection_);
-  leave_endpoint(kNoAnswerInTime);
+  leave_silent_stream();
   endpoints_->stalled(silent);
+}
+
+void ReconnectingStream::leave_silent_stream() {
+  if (stream_ && owner_.left) owner_.left({std::move(stream_), std::move(sink_)});
+  leave_endpoint(kNoAnswerInTime);
 }
 
 void ReconnectingStream::renew_token() {

@@ -22,6 +22,11 @@ namespace conclave::client {
 // Threads: the executor's tasks.
 class ReconnectingStream {
  public:
+  // A stream that was left for its silence, but is still open. Its messages go to `sink`.
+  struct SilentStream {
+    std::unique_ptr<Stream> stream;
+    std::shared_ptr<Channel::StreamSink> sink;
+  };
   struct Owner {
     std::function<bool()> needs_it;
     std::function<void()> opened;
@@ -31,6 +36,8 @@ class ReconnectingStream {
     std::function<void(const Error& error)> refused;
     // Whether to try again after a refused login that a change of the password file may mend.
     bool waits_for_password = false;
+    // If set, it may keep a silent stream for its late answers. Precedes `dropped`.
+    std::function<void(SilentStream silent)> left{};
   };
 
   // `method` must outlive the object.
@@ -74,6 +81,7 @@ class ReconnectingStream {
   void connect_with(const std::string& token);
   void open_with(const std::string& token);
   void endpoint_stalled();
+  void leave_silent_stream();
   void leave_endpoint(std::string_view why);
   void reopen(std::string_view why);
   void closed(const CallStatus& status);
@@ -89,6 +97,7 @@ class ReconnectingStream {
   Owner owner_;
 
   std::unique_ptr<Stream> stream_;
+  std::shared_ptr<Channel::StreamSink> sink_;  // of stream_
   Instant opened_at_;
   Duration least_stay_{};  // a younger stream does not move when other requests stall
   ConnectionId connection_;

@@ -15,6 +15,7 @@ namespace {
 constexpr std::string_view kKeepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive";
 // All renewals share a stream, so one caller with a short deadline must not end it for the others.
 constexpr Duration kLeastPatience = std::chrono::milliseconds(250);
+constexpr std::size_t kFormerStreamsMax = 4;
 
 }  // namespace
 
@@ -24,15 +25,17 @@ Renewer::Renewer(Executor& executor, Endpoints& endpoints, Dialer& dialer, Calle
       endpoints_(&endpoints),
       silence_limit_(dial_timeout),
       // The pauses are short, because leases can expire during them.
-      stream_(executor, endpoints, dialer, caller, random, kKeepAliveMethod, kConnectBackoff,
-              {.needs_it = [this] { return !requests_.empty(); },
-               .opened =
-                   [this] {
-                     for (const auto& [id, request] : requests_) send(id);
-                   },
-               .received = [this](std::string_view bytes) { received(bytes); },
-               .dropped = [this] { stream_dropped(); },
-               .refused = [this](const Error& error) { fail_all(error); }}) {}
+      stream_(
+          executor, endpoints, dialer, caller, random, kKeepAliveMethod, kConnectBackoff,
+          {.needs_it = [this] { return !requests_.empty(); },
+           .opened =
+               [this] {
+                 for (const auto& [id, request] : requests_) send(id);
+               },
+           .received = [this](std::string_view bytes) { received(bytes); },
+           .dropped = [this] { stream_dropped(); },
+           .refused = [this](const Error& error) { fail_all(error); },
+           .left = [this](ReconnectingStream::SilentStream silent) { keep(std::move(silent)); }}) {}
 
 Renewer::~Renewer() {
   for (auto& [id, request] : requests_) {
@@ -53,6 +56,9 @@ void Renewer::renew(LeaseId id, Instant deadline, Done done) {
       executor_->run_at(deadline, [this, request_id] { deadline_passed(request_id); });
   // Leave a silent server early enough to ask the others before the deadline.
   request.patience = std::max(std::min(silence_limit_, (deadline - now) / 8), kLeastPatience);
+  // A slow cluster gets longer, but the lease must still outlast a member that freezes.
+  const Duration needed = std::min(renewal_timeout_.length(now), (deadline - now) / 4);
+  request.patience = std::max(request.patience, needed);
   request.silence_timer =
       executor_->run_at(now + request.patience, [this, request_id] { silent(request_id); });
   if (stream_.is_open()) {
@@ -93,12 +99,63 @@ void Renewer::received(std::string_view bytes) {
   const RequestId id = found->second.front();
   found->second.pop_front();
   if (found->second.empty()) unanswered_.erase(found);
+  renewal_timeout_.note_answer(requests_.at(id).sent_at, executor_->now());
   if (reply.ttl() <= 0) {
     return finish(id, Error{Errc::not_found, "etcdserver: requested lease not found"});
   }
   finish(id, Renewal{.sent_at = requests_.at(id).sent_at,
                      .ttl = std::chrono::seconds(reply.ttl()),
                      .header = from_wire(reply.header())});
+}
+
+void Renewer::keep(ReconnectingStream::SilentStream silent) {
+  if (formers_.size() >= kFormerStreamsMax) return;
+  const std::uint64_t number = ++last_former_;
+  silent.sink->message = [this, number](std::string_view bytes) { received_late(number, bytes); };
+  silent.sink->closed = [this, number](const CallStatus&) { formers_.erase(number); };
+  Former& former = formers_[number];
+  former.stream = std::move(silent.stream);
+  for (const auto& [lease, ids] : unanswered_) {
+    for (const RequestId id : ids)
+      former.unanswered[lease].emplace_back(id, requests_.at(id).sent_at);
+  }
+  close_needless_streams();
+}
+
+// Only good news is taken from a member that was left.
+void Renewer::received_late(std::uint64_t former, std::string_view bytes) {
+  etcdserverpb::LeaseKeepAliveResponse reply;
+  if (!reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    formers_.erase(former);
+    return;
+  }
+  auto& unanswered = formers_.at(former).unanswered[reply.id()];
+  if (unanswered.empty()) return;
+  const auto [id, sent_at] = unanswered.front();
+  unanswered.pop_front();
+  const std::uint64_t known = endpoints_->cluster_id();
+  const bool is_other_cluster = known != 0 && known != reply.header().cluster_id();
+  if (reply.ttl() <= 0 || is_other_cluster || !is_awaited(id)) return close_needless_streams();
+  renewal_timeout_.note_answer(sent_at, executor_->now());
+  give_up(id)(Renewal{.sent_at = sent_at,
+                      .ttl = std::chrono::seconds(reply.ttl()),
+                      .header = from_wire(reply.header())});
+}
+
+bool Renewer::is_awaited(RequestId id) const {
+  const auto found = requests_.find(id);
+  return found != requests_.end() && found->second.done;
+}
+
+void Renewer::close_needless_streams() {
+  std::erase_if(formers_, [this](const auto& former) {
+    for (const auto& [lease, sent] : former.second.unanswered) {
+      for (const auto& [id, sent_at] : sent) {
+        if (is_awaited(id)) return false;
+      }
+    }
+    return true;
+  });
 }
 
 void Renewer::silent(RequestId id) {
@@ -115,19 +172,25 @@ void Renewer::silent(RequestId id) {
   stream_.leave_silent_endpoint();
 }
 
-void Renewer::deadline_passed(RequestId id) {
+// Returns the request's callback. The request keeps its place on an open stream.
+Renewer::Done Renewer::give_up(RequestId id) {
   Request& request = requests_.at(id);
-  request.deadline_timer = 0;
+  executor_->cancel(std::exchange(request.deadline_timer, 0));
   Done done;
   done.swap(request.done);
-  const std::string failure = stream_.last_failure();
   if (!stream_.is_open()) {
     executor_->cancel(request.silence_timer);
     requests_.erase(id);
   }
   if (requests_.empty()) stream_.stop_dialing();
-  done(Error{Errc::timed_out,
-             failure.empty() ? "the lease was not renewed before the deadline" : failure});
+  close_needless_streams();
+  return done;
+}
+
+void Renewer::deadline_passed(RequestId id) {
+  const std::string failure = stream_.last_failure();
+  give_up(id)(Error{Errc::timed_out,
+                    failure.empty() ? "the lease was not renewed before the deadline" : failure});
 }
 
 void Renewer::finish(RequestId id, const Result<Renewal>& result) {
@@ -135,6 +198,7 @@ void Renewer::finish(RequestId id, const Result<Renewal>& result) {
   requests_.erase(id);
   executor_->cancel(request.deadline_timer);
   executor_->cancel(request.silence_timer);
+  close_needless_streams();
   if (request.done) request.done(result);
 }
 

@@ -7,9 +7,11 @@
 #include <memory>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 
 #include "conclave/client/core/reconnecting_stream.h"
 #include "conclave/store/store.h"
+#include "conclave/store/write_timeout.h"
 
 namespace conclave::client {
 
@@ -21,7 +23,10 @@ namespace conclave::client {
 // that response to a later request, and overestimate the lease's lifetime.
 //
 // Renewals are safe to repeat, so the renewer resends unanswered requests when the stream breaks.
-// The old stream delivers no more responses, so the lease's validity counts from the resend.
+// The lease's validity then counts from the resend.
+//
+// It also resends them when the stream is silent. But conclaved writes renewals to its log, so the
+// cause may be a slow disk. The silent stream therefore stays open, and the first response counts.
 //
 // Threads: the executor's tasks.
 class Renewer {
@@ -47,10 +52,20 @@ class Renewer {
     Executor::TimerId silence_timer = 0;
   };
   using RequestId = std::uint64_t;
+  // A stream that was left for its silence, and the requests on it with their times of sending.
+  struct Former {
+    std::unique_ptr<Stream> stream;
+    std::unordered_map<LeaseId, std::deque<std::pair<RequestId, Instant>>> unanswered;
+  };
 
   void send(RequestId id);
   void stream_dropped();
   void received(std::string_view bytes);
+  void keep(ReconnectingStream::SilentStream silent);
+  void received_late(std::uint64_t former, std::string_view bytes);
+  bool is_awaited(RequestId id) const;
+  void close_needless_streams();
+  Done give_up(RequestId id);
   void deadline_passed(RequestId id);
   void silent(RequestId id);
   void finish(RequestId id, const Result<Renewal>& result);
@@ -64,6 +79,9 @@ class Renewer {
   RequestId next_id_ = 1;
   // The requests on the present stream, oldest first.
   std::unordered_map<LeaseId, std::deque<RequestId>> unanswered_;
+  std::map<std::uint64_t, Former> formers_;
+  std::uint64_t last_former_ = 0;
+  WriteTimeout renewal_timeout_;  // learns from responses alone
 
   ReconnectingStream stream_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

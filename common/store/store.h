@@ -121,6 +121,10 @@ class Store {
 
   // Null if this store collects neither events nor counters.
   virtual Monitor* monitor() { return nullptr; }
+
+  // How long a write may need at present, to judge by the recent ones; 0: not known. The recipes
+  // give each attempt at least this time, so that they make progress on a slow cluster.
+  virtual Duration write_timeout() const { return {}; }
 };
 
 }  // namespace conclave

@@ -114,6 +114,7 @@ class TokenMachine {
 
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const { return retry_at_; }
+  Instant last_deadline() const { return request_.deadline; }
 
  private:
   enum class Step : std::uint8_t { read, grant, write, renew, revoke };

@@ -53,7 +53,8 @@ struct StopWatch {
   WatchId id{};
 };
 
-// A request times out after this long. The machine retries if it still needs the result.
+// A request times out after this long, unless the cluster is slow (see driver.h). The machine
+// retries if it still needs the result.
 constexpr Duration kRequestTimeout = std::chrono::seconds(3);
 
 // Whether the same request may succeed later.

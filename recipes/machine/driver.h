@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -43,6 +44,12 @@ auto if_alive(std::enable_shared_from_this<Owner>& owner, Task task) {
 //   on_get(present, request, answer)      on_txn(present, request, answer)
 //   on_grant(present, answer)             on_renew(present, answer)     on_revoke(present, answer)
 //   on_watch(present, id, notice)         or on_watch(present, notice), if it has a single watch
+//
+// A machine chooses the deadline of a get, a transaction or a grant for a healthy cluster. While
+// the cluster is slow, the driver extends it to Store::write_timeout(). So a machine keeps its
+// user's deadline with its timer, or else has
+//
+//   last_deadline()     the Instant beyond which the driver extends no deadline
 //
 // The host is the class that derives from the driver and owns the machine. It has
 //
@@ -133,20 +140,31 @@ class Driver : public std::enable_shared_from_this<Host> {
  private:
   Host& host() { return static_cast<Host&>(*this); }
 
+  // Reads get the time too, since etcd lets them wait for the writes before them.
+  Instant extended(Instant deadline) {
+    const Duration needed = store_.write_timeout();
+    if (needed == Duration::zero()) return deadline;
+    Instant later = executor().now() + needed;
+    if constexpr (requires { host().machine().last_deadline(); }) {
+      later = std::min(later, host().machine().last_deadline());
+    }
+    return std::max(deadline, later);
+  }
+
   void carry_out(SendGet& send) {
-    store_.get(std::move(send.get), send.deadline,
+    store_.get(std::move(send.get), extended(send.deadline),
                to_machine([request = send.request](Host& host, const Result<GetResult>& answer) {
                  host.machine().on_get(host.present(), request, answer);
                }));
   }
   void carry_out(SendTxn& send) {
-    send_txn(store_, std::move(send.txn), send.deadline,
+    send_txn(store_, std::move(send.txn), extended(send.deadline),
              to_machine([request = send.request](Host& host, const Result<TxnResult>& answer) {
                host.machine().on_txn(host.present(), request, answer);
              }));
   }
   void carry_out(SendGrant& send) {
-    store_.grant(send.ttl, send.id, send.deadline,
+    store_.grant(send.ttl, send.id, extended(send.deadline),
                  to_machine([](Host& host, const Result<Grant>& answer) {
                    host.machine().on_grant(host.present(), answer);
                  }));

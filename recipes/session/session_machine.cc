@@ -22,6 +22,7 @@ using machine::is_transient;
 
 constexpr Duration kGrantRetry = 100ms;
 constexpr Duration kGrantTimeout = 1s;
+constexpr Duration kFirstShortGrantDelay = 250ms;
 
 }  // namespace
 
@@ -54,9 +55,21 @@ void SessionMachine::open(Instant now) {
 }
 
 void SessionMachine::send_grant(Instant now) {
+  awaits_grant_ = true;
+  if (!grant_unknown_) {
+    next_send_ = now + kFirstShortGrantDelay;
+    return send_patient_grant();
+  }
   next_send_ = Instant::max();
   actions_.emplace_back(
       SendGrant{lease_, config_.ttl, std::min(now + kGrantTimeout, open_deadline_)});
+}
+
+// The grant is often a client's first write, so nobody knows yet whether silence means a slow
+// cluster or a frozen member. So the first attempt waits as long as the user allows, while short
+// ones beside it look for another member. The store grants an id only once.
+void SessionMachine::send_patient_grant() {
+  actions_.emplace_back(SendGrant{lease_, config_.ttl, open_deadline_});
 }
 
 void SessionMachine::send_renew(Instant now) {
@@ -88,7 +101,8 @@ void SessionMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
 }
 
 void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
-  if (phase_ != Phase::opening) return;
+  if (phase_ != Phase::opening || (answer && answer->id != lease_)) return;
+  awaits_grant_ = false;
   if (answer) {
     granted_ = true;
     acknowledge(now, answer->sent_at, answer->ttl);
@@ -226,7 +240,10 @@ void SessionMachine::on_timer(Instant now) {
   if (phase_ == Phase::opening && now >= open_deadline_) return fail_opening(last_error_, true);
   if (expire(now)) return;
   if (now < next_send_) return;
-  if (phase_ == Phase::opening && !granted_) return send_grant(now);
+  if (phase_ == Phase::opening && !granted_) {
+    if (awaits_grant_) grant_unknown_ = true;
+    return send_grant(now);
+  }
   if (phase_ == Phase::opening || phase_ == Phase::open) return send_renew(now);
   if (phase_ == Phase::closing) {
     next_send_ = Instant::max();

@@ -123,6 +123,7 @@ class SessionMachine {
  private:
   void draw_lease();
   void send_grant(Instant now);
+  void send_patient_grant();
   void send_renew(Instant now);
   void acknowledge(Instant now, Instant sent_at, Duration ttl);
   // Ends an open session whose time has run out; returns whether it did.
@@ -137,6 +138,7 @@ class SessionMachine {
   std::uint64_t cluster_id_ = 0;  // of the cluster that granted the lease
   bool grant_unknown_ = false;    // some grant of lease_ was sent and not answered
   bool granted_ = false;
+  bool awaits_grant_ = false;  // no answer has come since the last send_grant()
   Error last_error_{Errc::timed_out, "no answer from the cluster"};
   std::optional<Error> loss_;
   Instant open_deadline_{};

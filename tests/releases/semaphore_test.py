@@ -17,7 +17,7 @@ ROOT = ("--user", "root:secret")
 
 class OnConclaved(Rig):
     server = BIN / "conclaved"
-    passing_refusals = ()
+    refusals_of_former_releases = ()
 
     def make_roles(self, users):
         self.do("user", "add", "root:secret")
@@ -32,8 +32,9 @@ class OnConclaved(Rig):
         self.do("auth", "enable")
 
     def start_contenders(self, name, folder, package, threads):
+        refusals = () if folder == BIN else self.refusals_of_former_releases
         return self.start("/usr/bin/env", f"CONCLAVE_ENDPOINTS={self.endpoints}", f"PYTHONPATH={package}", sys.executable, "-B",
-                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT, *self.passing_refusals)
+                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT, *refusals)
 
     def turns(self):
         path = self.folder / "turns"
@@ -110,8 +111,8 @@ class OnConclaved(Rig):
 
 class OnEtcd(OnConclaved):
     server = PEERS / "etcd"
-    # While members of etcd restart, a client of any release may get these even after a new login.
-    passing_refusals = ("invalid auth token", "user name is empty")
+    # While members of etcd restart, a client up to 0.6 gives up on these if they come again after a new login.
+    refusals_of_former_releases = ("invalid auth token", "user name is empty")
 
     def check_rights_on_leases(self, admissions):
         """Not every version of etcd checks them in a nested transaction."""

@@ -341,7 +341,7 @@ TEST_F(AuthenticationTest, ComesFirstAndOnceForAll) {
   EXPECT_EQ(network_.take_call().token, "t1");
 }
 
-TEST_F(AuthenticationTest, IsRepeatedOnceForATokenThatExpired) {
+TEST_F(AuthenticationTest, IsRepeatedIfEvenAFreshTokenIsRejected) {
   open({"a:1"}, {.user = "ann", .password = "secret"});
   put();
   expect_authentication_and_answer("t1");
@@ -350,9 +350,59 @@ TEST_F(AuthenticationTest, IsRepeatedOnceForATokenThatExpired) {
   auto again = network_.take_call();
   EXPECT_EQ(again.token, "t2");
   again.answer(CallStatus{16, "etcdserver: invalid auth token"});
-  executor_.run();
-  ASSERT_TRUE(put_);
-  EXPECT_EQ(put_->error().code, Errc::permission_denied);
+  executor_.advance(milliseconds(100));
+  EXPECT_FALSE(put_);
+  expect_authentication_and_answer("t3");
+  EXPECT_EQ(network_.take_call().token, "t3");
+}
+
+TEST_F(AuthenticationTest, ASlowReadIsNotRepeatedWithoutAToken) {
+  open({"a:1", "b:1"}, {.user = "ann", .password = "secret"});
+  get();
+  expect_authentication_and_answer("t1");
+  const auto slow_read = network_.take_call();
+  executor_.advance(milliseconds(400));
+  put();
+  answer(CallStatus{16, "etcdserver: invalid auth token"});
+  executor_.advance(milliseconds(200));
+  EXPECT_EQ(network_.calls(), 1U);
+  expect_authentication_and_answer("t2");
+  EXPECT_EQ(network_.take_call().token, "t2");
+  EXPECT_EQ(network_.take_call().token, "t2");
+}
+
+TEST_F(AuthenticationTest, MayTakeAsLongAsTheCallAllows) {
+  open({"a:1"}, {.user = "ann", .password = "secret"});
+  put(60 * kSecond);
+  auto login = network_.take_call();
+  executor_.advance(5 * kSecond);
+  login.answer(CallStatus{kDeadlineExceeded, "Deadline Exceeded"});
+  executor_.advance(8 * kSecond);
+  EXPECT_FALSE(put_);
+  expect_authentication_and_answer("t1");
+  EXPECT_EQ(network_.take_call().token, "t1");
+}
+
+TEST_F(CallerTest, LearnsHowLongWritesTake) {
+  open({"a:1"});
+  const auto write = [this](Duration length) {
+    put_.reset();
+    put();
+    executor_.advance(length);
+    answer(etcdserverpb::PutResponse());
+  };
+  EXPECT_EQ(core_->write_timeout(), Duration::zero());
+  write(2 * kSecond);
+  EXPECT_EQ(core_->write_timeout(), 6 * kSecond);
+  for (int i = 0; i < 5; ++i) write(milliseconds(1));
+  EXPECT_LT(core_->write_timeout(), milliseconds(200)) << "a frozen member is left quickly again";
+  put_.reset();
+  put(3 * kSecond);
+  executor_.advance(3 * kSecond);
+  answer(CallStatus{kDeadlineExceeded, "Deadline Exceeded"});
+  EXPECT_EQ(core_->write_timeout(), 6 * kSecond);
+  executor_.advance(60 * kSecond);
+  EXPECT_EQ(core_->write_timeout(), Duration::zero());
 }
 
 TEST_F(AuthenticationTest, IsRepeatedUntilTheDeadlineForOutdatedTokens) {

@@ -121,6 +121,34 @@ TEST_F(RenewerTest, SilentServerIsLeftWhileThereIsTime) {
   ASSERT_TRUE(answer && *answer);
 }
 
+TEST_F(RenewerTest, ALateAnswerCountsAndTeachesPatience) {
+  open({"a:1", "b:1"});
+  Answer answer;
+  const Instant began = executor_.now();
+  renew(1, answer, 10 * kSecond);
+  executor_.advance(2 * kSecond);
+  ASSERT_EQ(network_.streams().size(), 2U);
+  LeaseKeepAliveResponse late;
+  late.set_id(1);
+  late.set_ttl(10);
+  network_.streams()[0]->reply(late);
+  executor_.run();
+  ASSERT_TRUE(answer && *answer);
+  EXPECT_EQ((*answer)->sent_at, began);
+  EXPECT_FALSE(network_.streams()[0]->alive());
+
+  Answer next;
+  renew(1, next, 20 * kSecond);
+  executor_.advance(kSecond);
+  reply(1, 10);
+  EXPECT_FALSE(next) << "this reply is for the copy of the first request";
+  executor_.advance(3 * kSecond);
+  reply(1, 10);
+  ASSERT_TRUE(next && *next);
+  EXPECT_EQ(network_.streams().size(), 2U);
+  EXPECT_EQ(executor_.timers(), 0U);
+}
+
 TEST_F(RenewerTest, WatchesLeaveASilentServerWithIt) {
   open({"a:1", "b:1"});
   const auto handle = core_->watch({.key = "x"}, [](const WatchNotice&) {});

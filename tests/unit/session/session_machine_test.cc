@@ -158,6 +158,20 @@ TEST_F(SessionMachineTest, AGrantWithALostAnswerIsRetriedAndRecognized) {
   EXPECT_EQ(machine_.valid_until(), kStart + 11s);
 }
 
+TEST_F(SessionMachineTest, OneGrantWaitsForASlowClusterWhileOthersLookForAnotherMember) {
+  machine_.open(kStart);
+  EXPECT_EQ(take<SendGrant>()->deadline, kStart + 5s);
+  machine_.on_timer(machine_.timer());
+  EXPECT_EQ(take<SendGrant>()->deadline, kStart + 1250ms);
+  machine_.on_grant(kStart + 1250ms, Error{Errc::unknown_outcome, "no answer"});
+  machine_.on_timer(machine_.timer());
+  EXPECT_EQ(take<SendGrant>()->deadline, kStart + 2350ms);
+  machine_.on_grant(kStart + 2s, Grant{machine_.lease() + 1, 10s, kStart});
+  EXPECT_FALSE(take<Opened>()) << "that is the answer for an earlier id";
+  machine_.on_grant(kStart + 4s, Grant{machine_.lease(), 10s, kStart});
+  EXPECT_TRUE(take<Opened>());
+}
+
 TEST_F(SessionMachineTest, SomebodyElsesLeaseIsNotTaken) {
   machine_.open(kStart);
   const LeaseId id = take<SendGrant>()->id;
