@@ -14,8 +14,11 @@ void OwnKeys::note_admitted(std::int64_t create_revision) {
 
 void OwnKeys::note_error(Request::Kind request, const Error& error) {
   if (request == Request::Kind::read || request == Request::Kind::other_write) return;
-  // Only `unavailable` guarantees that the store will never apply the request.
-  if (error.code != Errc::unavailable) unanswered_.insert(request);
+  if (error.code == Errc::unavailable || error.code == Errc::permission_denied) return;
+  // After another refusal the keys may exist, for etcd carries out the write that fills it. But
+  // only a request without an answer can create them later.
+  unanswered_.insert(request);
+  if (machine::is_transient(error.code)) may_arrive_late_ = true;
 }
 
 void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answer) {
@@ -52,7 +55,8 @@ void OwnKeys::remove_from_queues() {
     const bool late = unanswered_.contains(created_by);
     if (!queued_ && !late) return;
     actions_.emplace_back(session::RemoveKey{
-        .key = key, .uncertain = late && !CONCLAVE_PLANTED(forget_late_requests)});
+        .key = key,
+        .uncertain = late && may_arrive_late_ && !CONCLAVE_PLANTED(forget_late_requests)});
   };
   const bool has_zone = !requests_.zone_key().empty();
   if (has_zone) remove(requests_.zone_key(), Request::Kind::entry);
@@ -64,9 +68,10 @@ void OwnKeys::remove_holder(RunEnd run_end) {
       unanswered_.contains(Request::Kind::admission) && !CONCLAVE_PLANTED(forget_late_requests);
   const bool durable = config_.demand.durable;
   const bool ends_place_at_gate = (late && durable) || may_be_admitted_from_queue();
+  const bool may_appear = (late && !durable) || may_be_admitted_after_late_entry();
   session::RemoveKey removal{.key = requests_.holder_key(),
                              .create_revision = holder_revision_,
-                             .uncertain = (late && !durable) || may_be_admitted_after_late_entry(),
+                             .uncertain = may_appear && may_arrive_late_,
                              .outlives_session = durable,
                              .prerequisite = ends_place_at_gate ? requests_.gate_key() : ""};
   if (!requests_.receipt_key().empty()) {

@@ -126,6 +126,7 @@ void SessionCore::add_state_wait(machine::ChangeWait wait) {
 void SessionCore::after_actions() {
   wake_state_waiters();
   tell_monitor_of_jeopardy();
+  look_for_strays();
   if (!has_state_waits_) return;
   executor().cancel(std::exchange(jeopardy_timer_, 0));
   if (state() != SessionState::safe) return;
@@ -197,6 +198,7 @@ void SessionCore::end(const Error& reason) {
   // The store deletes the keys with the lease, and then rejects delayed requests that use it.
   for (const auto& [id, remover] : removers_) remover->stop();
   removers_.clear();
+  possible_strays_.clear();
   for (const auto& [key, one] : std::exchange(companions_, {})) one->on_session_lost(reason);
   watches_.clear();
   for (const auto& member : std::exchange(members_, {})) member->on_session_lost(reason);
@@ -235,11 +237,40 @@ void SessionCore::change_need(RenewalNeed from, RenewalNeed to) {
 void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> removed) {
   if (ended_) return;
   const std::uint64_t id = ++last_remover_;
+  std::optional<RemoveKey> stray;
+  if (what.uncertain && !CONCLAVE_PLANTED(forget_strays)) stray = what;
+  auto done = machine::if_alive(*this, [this, id, stray = std::move(stray)] {
+    if (stray) possible_strays_.insert_or_assign(stray->key, *stray);
+    removers_.erase(id);
+  });
   const auto remover =
-      std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed),
-                                   machine::if_alive(*this, [this, id] { removers_.erase(id); }));
+      std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed), std::move(done));
   removers_.emplace(id, remover);
   remover->start();
+}
+
+// Nothing proves that a lost request will never arrive, and its key would block a queue for as long
+// as the session lives. One request after each renewal finds all such keys, however many there are.
+void SessionCore::look_for_strays() {
+  if (possible_strays_.empty()) return;
+  if (std::exchange(looked_at_renewal_, renewed_until()) == renewed_until()) return;
+  store().lease_info(
+      lease(), /*with_keys=*/true, renewed_until(),
+      machine::if_alive(*this, [this](const Result<LeaseInfo>& lease) { remove_strays(lease); }));
+}
+
+void SessionCore::remove_strays(const Result<LeaseInfo>& lease) {
+  if (lease) {
+    for (const std::string& key : lease->keys) {
+      if (auto stray = possible_strays_.extract(key))
+        remove_key(std::move(stray.mapped()), nullptr);
+    }
+  } else if (!is_transient(lease.error().code)) {
+    // The store lists a lease's keys only to a user who may read them all.
+    for (auto& [key, stray] : std::exchange(possible_strays_, {})) {
+      remove_key(std::move(stray), nullptr);
+    }
+  }
 }
 
 }  // namespace conclave::session

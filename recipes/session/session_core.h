@@ -165,6 +165,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   void end(const Error& reason);
   void tell_monitor(ClientEvent::Kind kind, const std::string& what);
   void tell_monitor_of_jeopardy();
+  void look_for_strays();
+  void remove_strays(const Result<LeaseInfo>& lease);
 
   Random random_;
   SessionMachine machine_;
@@ -198,6 +200,10 @@ class SessionCore : public machine::Driver<SessionCore> {
   mutable std::optional<Error> loss_;  // under mutex_
 
   std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
+
+  // The keys that a lost request could still create, and that no remover watches any more.
+  std::map<std::string, RemoveKey> possible_strays_;
+  Instant looked_at_renewal_{};  // renewed_until() at the last look_for_strays()
 };
 
 }  // namespace conclave::session

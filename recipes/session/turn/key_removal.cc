@@ -42,6 +42,9 @@ void KeyRemoval::remove(Instant now) {
 void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_ || done_) return;
   if (!answer) {
+    // Whoever may not delete the key has probably not been allowed to create it.
+    const bool is_only_suspected = what_.uncertain && what_.create_revision == 0;
+    if (is_only_suspected && answer.error().code == Errc::permission_denied) return finish();
     if (answer.error().code != Errc::unavailable) maybe_removed_ = true;
     retry_at_ = now + backoff_.next();
     return;
@@ -51,15 +54,24 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
     acknowledged_ = true;
     actions_.emplace_back(Removed{answer->succeeded || maybe_removed_, request_ == 1});
   }
-  if (!what_.uncertain || CONCLAVE_PLANTED(forget_strays)) {
-    done_ = true;
-    return;
-  }
+  if (!what_.uncertain || CONCLAVE_PLANTED(forget_strays)) return finish();
   Watch watch;
   watch.key = what_.key;
   watch.start_revision = answer->revision + 1;
   watch.no_delete = true;
   actions_.emplace_back(StartWatch{{}, std::move(watch)});
+  is_watching_ = true;
+  retry_at_ = now + kStrayWatchTime;
+}
+
+void KeyRemoval::stop_watching() {
+  if (std::exchange(is_watching_, false)) actions_.emplace_back(StopWatch{});
+}
+
+void KeyRemoval::finish() {
+  stop_watching();
+  retry_at_ = Instant::max();
+  done_ = true;
 }
 
 void KeyRemoval::on_watch(Instant now, const WatchNotice& notice) {
@@ -70,22 +82,25 @@ void KeyRemoval::on_watch(Instant now, const WatchNotice& notice) {
     case WatchNotice::Kind::events:
       for (const Event& event : notice.events) {
         if (event.type != Event::Type::put) continue;
-        actions_.emplace_back(StopWatch{});
+        stop_watching();
         return remove(now);
       }
       return;
     case WatchNotice::Kind::compacted:
-      actions_.emplace_back(StopWatch{});
+      stop_watching();
       return remove(now);
     case WatchNotice::Kind::failed:
-      actions_.emplace_back(StopWatch{});
+      if (notice.error.code == Errc::permission_denied) return finish();
+      stop_watching();
       retry_at_ = now + backoff_.next();
       return;
   }
 }
 
 void KeyRemoval::on_timer(Instant now) {
-  if (!done_ && now >= retry_at_) remove(now);
+  if (done_ || now < retry_at_) return;
+  if (is_watching_) return finish();
+  remove(now);
 }
 
 std::vector<KeyRemovalAction> KeyRemoval::take_actions() {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -25,14 +26,17 @@ using KeyRemovalAction = std::variant<SendTxn, StartWatch, StopWatch, Removed>;
 
 // Deletes one key of a claim, and retries until the store acknowledges the deletion. If a request
 // that creates the key may still be in flight, the machine then watches the key and deletes it
-// whenever it reappears. It runs until done() is true or the session ends; the store deletes the
-// session's keys with its lease.
+// whenever it reappears, until kStrayWatchTime has passed without that. It runs until done() is
+// true or the session ends; the store deletes the session's keys with its lease.
 //
 // Retries are safe because the transaction compares the create revision. If that revision is
 // unknown or the key may reappear, it checks only that the key exists: the key contains our nonce,
 // so it cannot be another client's.
 class KeyRemoval {
  public:
+  // Longer than a member works on a write. Only a frozen member or network delivers one later.
+  static constexpr Duration kStrayWatchTime = std::chrono::seconds(10);
+
   explicit KeyRemoval(RemoveKey what) : what_(std::move(what)) {}
 
   void start(Instant now);
@@ -42,15 +46,18 @@ class KeyRemoval {
 
   std::vector<KeyRemovalAction> take_actions();
   Instant timer() const { return retry_at_; }
-  // The key is gone and cannot come back.
+  // Nothing is left to do. Only an `uncertain` key can still appear.
   bool done() const { return done_; }
 
  private:
   void remove(Instant now);
+  void stop_watching();
+  void finish();
 
   RemoveKey what_;
   bool done_ = false;
   bool acknowledged_ = false;
+  bool is_watching_ = false;
   bool maybe_removed_ = false;  // some attempt was sent and not answered
   std::uint64_t request_ = 0;
   Instant retry_at_ = Instant::max();
@@ -63,8 +70,7 @@ class KeyRemoval {
 class KeyRemover final : public machine::Driver<KeyRemover> {
  public:
   // The remover calls `removed` (may be empty) once, when the store acknowledges the deletion. It
-  // calls `done` when the key cannot reappear. If `what.uncertain` is set, it never calls `done`:
-  // it keeps watching for the key until it is stopped.
+  // calls `done` when it has nothing left to do.
   KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
              std::function<void()> done);
 

@@ -115,6 +115,7 @@ class LockSimulation final : public Simulation {
     }
     for (const auto& process : processes_) {
       if (!process->idle()) fail("somebody still waits in an empty queue");
+      process->check_at_rest(*this);
     }
   }
 

@@ -1,5 +1,7 @@
 #include "tests/sim/recipes/recipe_process.h"
 
+#include <string>
+
 // A simulated process crashes without closing its session, so the session and its claims still own
 // each other. A real crash would free them. The tests in tests/system/recipes do check for leaks.
 extern "C" const char* __asan_default_options() {  // NOLINT(bugprone-reserved-identifier)
@@ -46,6 +48,15 @@ void RecipeProcess::strike() {
 void RecipeProcess::heal() {
   client_.set_weather({});
   if (executor_.paused()) executor_.resume();
+}
+
+void RecipeProcess::check_at_rest(Simulation& simulation) {
+  if (executor_.crashed() || simulation.failed()) return;
+  // A renewal that is under way has a timer too.
+  for (int i = 0; i < 10 && executor_.timers() > 1; ++i) simulation.advance(20ms);
+  if (client_.watches() == 0 && executor_.timers() <= 1) return;
+  simulation.fail("an idle process has " + std::to_string(client_.watches()) + " watches and " +
+                  std::to_string(executor_.timers()) + " timers");
 }
 
 bool RecipeProcess::has_session() {

@@ -4,6 +4,7 @@
 
 #include "conclave/session/session_core.h"
 
+#include "tests/sim/recipes/simulation.h"
 #include "tests/support/simulated/model_client.h"
 #include "tests/support/simulated/sim_world.h"
 
@@ -30,6 +31,9 @@ class RecipeProcess {
   // Injects a fault into this process only: pauses it, or cuts it off from the store.
   void strike();
   void heal();
+  // Fails the simulation if the process, which must be idle, has a watch, or a timer other than
+  // that of its session's renewal.
+  void check_at_rest(Simulation& simulation);
 
  protected:
   // False: a session is being opened; ask again later.

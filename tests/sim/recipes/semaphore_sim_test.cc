@@ -154,6 +154,9 @@ class SemaphoreSimulation final : public Simulation {
     for (const auto& process : processes_) {
       if (!process->idle()) fail("somebody still waits, and nobody holds");
     }
+    // The last permit may have ended just now, and a session keeps its watches for a while.
+    advance(15s);
+    for (const auto& process : processes_) process->check_at_rest(*this);
   }
 
   void check_progress() {

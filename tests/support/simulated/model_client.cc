@@ -32,6 +32,14 @@ Result<Grant> ModelServer::grant(Duration ttl, LeaseId id) {
   return granted;
 }
 
+void ModelServer::after_sync(std::function<void()> apply) {
+  if (sync_time == 0s) return apply();
+  if (last_sync_begins_ <= world_.now()) {
+    last_sync_begins_ = std::max(world_.now(), last_sync_begins_ + sync_time);
+  }
+  world_.at(last_sync_begins_ + sync_time, std::move(apply));
+}
+
 void ModelServer::expire(LeaseId id) {
   const Instant expires_at = store_.expires_at(id);
   if (expires_at == Instant::max()) return;
@@ -78,7 +86,18 @@ Duration ModelClient::delay() {
 template <class T>
 void ModelClient::mutate(Instant deadline, std::function<Result<T>()> at_server, Done<T> done) {
   const auto answer = std::make_shared<Answer<T>>();
-  answer->done = std::move(done);
+  answer->done = [this, deadline, sent_at = executor_.now(),
+                  done = std::move(done)](Result<T> result) {
+    if (server_.sync_time > 0s) {
+      const Instant now = executor_.now();
+      if (result || now < deadline) {
+        write_timeout_.note_answer(sent_at, now);
+      } else {
+        write_timeout_.note_timeout(sent_at, now);
+      }
+    }
+    done(std::move(result));
+  };
   const auto give_later = [this, answer](Duration after, Result<T> result,
                                          ModelIdentity identity = {}) {
     world().after(after, [this, answer, identity, result = std::move(result)]() mutable {
@@ -117,9 +136,11 @@ void ModelClient::mutate(Instant deadline, std::function<Result<T>()> at_server,
       if (told) give_later(delay(), unknown);
       return;
     }
-    Result<T> result = at_server();
-    if (!reply_lost) return give_later(delay(), std::move(result), server_.identity());
-    if (told) give_later(delay(), unknown);
+    server_.after_sync([=, this] {
+      Result<T> result = at_server();
+      if (!reply_lost) return give_later(delay(), std::move(result), server_.identity());
+      if (told) give_later(delay(), unknown);
+    });
   });
 }
 
@@ -166,7 +187,10 @@ void ModelClient::get(Get get, Instant deadline, Done<GetResult> done) {
 void ModelClient::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const bool mutation = !is_read_only(txn);
   ++(mutation ? server_.traffic.writes : server_.traffic.reads);
-  const auto at_server = [this, txn = std::move(txn)] { return server_.store().txn(txn); };
+  const auto at_server = [this, mutation, txn = std::move(txn)]() -> Result<TxnResult> {
+    if (mutation && server_.refusal) return *server_.refusal;
+    return server_.store().txn(txn);
+  };
   if (mutation) {
     mutate<TxnResult>(deadline, at_server, std::move(done));
   } else {
@@ -222,23 +246,27 @@ void ModelClient::revoke(LeaseId id, Instant deadline, Done<void> done) {
 void ModelClient::renew(LeaseId id, Instant deadline, Done<Renewal> done) {
   ++server_.traffic.renewals;
   const Instant sent_at = executor_.now();
-  ask<Renewal>(
-      deadline,
-      [this, id, sent_at]() -> Result<Renewal> {
-        const Result<Duration> ttl = server_.store().renew(id, world().now());
-        if (!ttl) return ttl.error();
-        return Renewal{sent_at, *ttl};
-      },
-      std::move(done));
+  const auto at_server = [this, id, sent_at]() -> Result<Renewal> {
+    const Result<Duration> ttl = server_.store().renew(id, world().now());
+    if (!ttl) return ttl.error();
+    return Renewal{sent_at, *ttl};
+  };
+  // As on conclaved, a renewal waits for the disk.
+  server_.after_sync([this, deadline, at_server, done = std::move(done)] {
+    ask<Renewal>(deadline, at_server, done);
+  });
 }
 
-void ModelClient::lease_info(LeaseId id, bool, Instant deadline, Done<LeaseInfo> done) {
+void ModelClient::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<LeaseInfo> done) {
   ask<LeaseInfo>(
       deadline,
-      [this, id]() -> Result<LeaseInfo> {
+      [this, id, with_keys]() -> Result<LeaseInfo> {
         const Instant expires_at = server_.store().expires_at(id);
         LeaseInfo info;
         info.remaining = expires_at == Instant::max() ? Duration(-1) : expires_at - world().now();
+        for (const auto& [key, kv] : server_.store().keys()) {
+          if (with_keys && kv.lease == id) info.keys.push_back(key);
+        }
         return info;
       },
       std::move(done));
@@ -295,7 +323,7 @@ std::unique_ptr<WatchHandle> ModelClient::watch(Watch watch,
   });
   server_.subscribe(state->on_revision);
   schedule(state);
-  return std::make_unique<ModelWatchHandle>([state] {
+  return std::make_unique<ModelWatchHandle>([state, token = watch_token_] {
     state->ended = true;
     state->on_revision = nullptr;
   });

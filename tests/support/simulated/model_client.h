@@ -4,10 +4,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "conclave/store/store.h"
+#include "conclave/store/write_timeout.h"
 
 #include "tests/support/simulated/model_store.h"
 #include "tests/support/simulated/sim_world.h"
@@ -64,6 +66,13 @@ class ModelServer {
   // Called after each revision.
   std::function<void(const std::vector<Event>&)> on_change;
   ModelTraffic traffic;
+  // If set, a write waits for the sync that is under way, and then for its own.
+  Duration sync_time{};
+  // If set, each transaction with a write is refused so.
+  std::optional<Error> refusal;
+
+  // Calls `apply` when a write that arrives now is on disk.
+  void after_sync(std::function<void()> apply);
 
   Result<Grant> grant(Duration ttl, LeaseId id);
   void subscribe(const std::shared_ptr<std::function<void()>>& on_revision);
@@ -76,6 +85,7 @@ class ModelServer {
   World& world_;
   ModelStore store_;
   Instant away_until_{};
+  Instant last_sync_begins_{};
   ModelIdentity identity_{1, 1};
   std::int64_t restored_revision_ = 0;
   std::vector<std::weak_ptr<std::function<void()>>> subscribers_;
@@ -94,7 +104,12 @@ class ModelClient final : public Store {
   // Blocks the network in both directions for `length`.
   void cut_off(Duration length) { cut_until_ = std::max(cut_until_, world().now() + length); }
 
+  // The watches whose handles exist.
+  std::int64_t watches() const { return watch_token_.use_count() - 1; }
+
   Executor& executor() override { return executor_; }
+  // Only on a server with a sync_time.
+  Duration write_timeout() const override { return write_timeout_.length(executor_.now()); }
   std::uint64_t cluster_id() const override { return heard_.cluster_id; }
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void put(Put put, Instant deadline, Done<PutResult> done) override;
@@ -132,7 +147,9 @@ class ModelClient final : public Store {
   SimExecutor& executor_;
   Weather weather_;
   Instant cut_until_{};
-  ModelIdentity heard_;  // who answered last
+  WriteTimeout write_timeout_;
+  std::shared_ptr<bool> watch_token_ = std::make_shared<bool>();  // each handle has a copy
+  ModelIdentity heard_;                                           // who answered last
   // By key and last revision: the store that a broken watch has read. Other requests may reach a
   // restored store before the watch is made again.
   std::multimap<std::pair<std::string, std::int64_t>, ModelIdentity> broken_watches_;

@@ -79,6 +79,7 @@ class SimExecutor final : public Executor {
   void pause() { paused_ = true; }
   void resume();
   void crash();
+  std::size_t timers() const { return timers_.size(); }
   bool paused() const { return paused_; }
   bool crashed() const { return crashed_; }
 
