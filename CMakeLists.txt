@@ -20,7 +20,7 @@ option(CONCLAVE_SHARED "build the client and the recipes as shared libraries" OF
 if(PROJECT_IS_TOP_LEVEL AND BUILD_SHARED_LIBS)
   set(CONCLAVE_SHARED ON)
 endif()
-set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock plain_election semaphore registry)
+set(CONCLAVE_CLIENT_ROOMS base api store client machine session lock plain_election semaphore registry cache)
 if(NOT CONCLAVE_CORE_ONLY)
   list(APPEND CONCLAVE_CLIENT_ROOMS failover rollout once shards)
 endif()
@@ -47,6 +47,7 @@ conclave_add_rooms(
   recipes/election
   recipes/semaphore
   recipes/registry
+  recipes/cache
 )
 # Users link a recipe alone, and get the client with it. Here the recipes do without, so that their tests need no gRPC.
 if(PROJECT_IS_TOP_LEVEL)

@@ -10,8 +10,8 @@ file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.
      ${CMAKE_CURRENT_SOURCE_DIR}/system/*/CMakeLists.txt)
 if(CONCLAVE_CORE_ONLY)
   # These folders test the core, and need nothing else.
-  set(units auth base client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock machine
-      mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
+  set(units auth base cache client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock
+      machine mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
   list(JOIN units | units)
   list(FILTER test_lists INCLUDE REGEX "/(support|unit/(${units})|sim/(cluster|mutants|recipes)|system/(api|client|recipes))/[^/]*$")
 endif()

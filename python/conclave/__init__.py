@@ -7,6 +7,7 @@
 The work is done by a child process, `conclave pipe`, which also renews the session.
 """
 
+from ._cache import Cache, Update, View
 from ._connection import Connection, connect
 from ._election import Campaign, Election, Leader, Term, Terms
 from ._errors import (
@@ -31,6 +32,7 @@ from ._registry import Instance, Registration, Service
 __version__ = "0.7.0"
 
 __all__ = [
+    "Cache",
     "Campaign",
     "Changes",
     "Closed",
@@ -59,5 +61,7 @@ __all__ = [
     "Timeout",
     "Unavailable",
     "UnknownOutcome",
+    "Update",
+    "View",
     "connect",
 ]

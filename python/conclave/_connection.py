@@ -5,6 +5,7 @@ import os
 from collections.abc import Iterable, Mapping
 
 from . import _programs
+from ._cache import Cache
 from ._child import Message
 from ._election import Election
 from ._errors import InvalidArgument
@@ -183,6 +184,10 @@ class Connection:
             "metadata": dict(metadata or {}),
         }
         return Service(self._link, selector)
+
+    def cache(self, key: str, *, prefix: bool = False) -> Cache:
+        """A local copy of the key, or with `prefix` of all keys that begin with it."""
+        return Cache(self._link, key, prefix)
 
     def get(self, key: str) -> bytes | None:
         """The key's value, or None if the key does not exist."""

@@ -66,6 +66,8 @@ def error_of(op: str, code: str, message: str) -> Error:
         return NoInstance(message)
     if (op, code) == ("counters", "invalid_argument"):
         return ProgramError("counters need release 0.6 or later of the program conclave")
+    if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
+        return ProgramError("a cache needs release 0.7 or later of the program conclave")
     if op in ("put", "delete") and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
     if op in ("get", "put", "delete") and code == "timed_out":

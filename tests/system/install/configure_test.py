@@ -38,7 +38,7 @@ class Configure(Rig):
         # CMake takes the name of a room that is not built for a library of the system.
         self.assertNotIn("-lconclave_", rules)
         self.assertEqual(set(re.findall(r"\b(recipes|tools)/(\w+)/libconclave_", rules)),
-                         {("recipes", room) for room in "machine session lock election semaphore registry shards".split()})
+                         {("recipes", room) for room in "machine session lock election semaphore registry cache shards".split()})
         self.assertEqual(set(re.findall(r"^build bin/(conclave\w*):", rules, re.M)), {"conclaved"})
 
     def test_without_apt_the_set_up_only_looks(self) -> None:

@@ -10,6 +10,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
+#include "conclave/cache/key_view.h"
 #include "conclave/client/client.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/registry/directory.h"
@@ -44,6 +45,7 @@ extern Database database;
 
 Result<void> answer_503();
 void apply(const Event& event);
+void apply(const KeyChange& change);
 bool forward(const Request& request, const std::string& address);
 void hand_to_a_worker(Lock lock);
 bool install(const std::string& version);

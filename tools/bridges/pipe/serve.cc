@@ -16,6 +16,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/pipe/caches.h"
 #include "conclave/pipe/calls.h"
 #include "conclave/pipe/holds.h"
 #include "conclave/pipe/keys.h"
@@ -68,6 +69,7 @@ class Server {
         holds_(calls_),
         registrations_(calls_),
         services_(calls_),
+        caches_(calls_),
         events_(events) {
     calls_.executor().post([this] { tick(); });
   }
@@ -127,6 +129,8 @@ class Server {
     if (op == "set_status") return registrations_.set_status(call, request);
     if (op == "instances") return services_.instances(call, request);
     if (op == "pick") return services_.pick(call, request);
+    if (op == "cache") return caches_.read(call, request);
+    if (op == "close_cache") return caches_.close(call, request);
     if (op == "log") return events_.subscribe(calls_, call, request);
     if (op == "counters") return read_counters(calls_, call, request);
     if (op == "get" || op == "put" || op == "delete") {
@@ -166,6 +170,7 @@ class Server {
   Holds holds_;
   Registrations registrations_;
   Services services_;
+  Caches caches_;
   EventLog& events_;
   Executor::TimerId tick_timer_ = 0;
   std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled

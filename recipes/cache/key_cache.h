@@ -1,0 +1,94 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/result.h"
+#include "conclave/base/timeout.h"
+#include "conclave/cache/key_view.h"
+#include "conclave/session/handler.h"
+#include "conclave/store/store.h"
+
+namespace conclave {
+
+struct KeyCacheOptions {
+  std::string key{};
+  // Follow all keys that begin with `key`, which may then be empty.
+  bool prefix = false;
+  // How long open() waits until it has read all keys.
+  Timeout open_timeout = std::chrono::seconds(30);
+};
+
+struct KeyCacheStatus {
+  // True if the cache is following the changes, and the cluster has answered within the last 10 s.
+  // The cache asks every 5 s, so it takes several seconds to notice an outage.
+  bool current = false;
+  // The time since the cluster last answered.
+  std::chrono::milliseconds age{};
+  // Why the cluster does not answer, or refuses to. The cache keeps trying.
+  std::optional<Error> problem{};
+  // How often the cache has had to read all keys again, as after a compaction or a restore.
+  std::uint64_t reloads = 0;
+};
+
+// A copy of one key, or of all keys with a prefix, in this process's memory. It follows the store's
+// changes, and needs no session and only the right to read.
+//
+// Promises: each view has the keys as they were at one revision, so it never shows half of a
+// transaction. While the cluster is unreachable the last view stays, and status() says so. The
+// cache then catches up. If the store has compacted the missed changes, or was wiped or restored,
+// the cache reads all keys again.
+//
+// Caveats. Even a current cache lags a little, also behind your own writes. To act on a value
+// safely, compare its mod_revision in a transaction. A wiped or restored store can have the former
+// cluster id, the same number of keys and a higher revision. Only a background comparison of about
+// 1 kB per second then finds the difference, and views can mix both stores' keys until it does.
+//
+// Threads: any. Lifetime: the Client (or Store) should outlive it. You may only destroy or assign
+// to a moved-from cache.
+//
+//   Result<KeyCache> cache = KeyCache::open(client, {.key = "config/", .prefix = true});
+//   if (!cache) return cache.error();
+//   KeyView seen;
+//   while (Result<KeyView> view = cache->next(seen, stop)) {
+//     for (const KeyChange& change : view->changes_since(seen)) apply(change);
+//     seen = *view;
+//   }
+class KeyCache {
+ public:
+  // Blocks until the cache has read the keys. A key that does not exist is no error. Errors:
+  // timed_out, unavailable: the cluster did not answer in time; permission_denied and other
+  // refusals by the store; cancelled; invalid_argument: the key is empty, and is no prefix.
+  static Result<KeyCache> open(Store& store, const KeyCacheOptions& options,
+                               const std::stop_token& stop = {});
+
+  KeyCache(KeyCache&& other) noexcept = default;
+  KeyCache& operator=(KeyCache&& other) noexcept;
+  ~KeyCache();
+
+  // The newest view. It does not ask the cluster, and copies no key.
+  KeyView view() const;
+  KeyCacheStatus status() const;
+
+  // Blocks until the keys have changed since `seen`, and returns the newest view. A slow caller
+  // skips the views in between. After the cache has read all keys again, the new view may have no
+  // changes. Errors: cancelled: `stop` was requested, or the Client was destroyed; timed_out:
+  // `deadline` has passed.
+  Result<KeyView> next(const KeyView& seen, const std::stop_token& stop = {},
+                       std::optional<Instant> deadline = {}) const;
+  // The same with a handler; see session/handler.h. Destroying the cache cancels the wait.
+  void async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const;
+
+ private:
+  class Core;
+  explicit KeyCache(std::shared_ptr<Core> core);
+
+  std::shared_ptr<Core> core_;
+};
+
+}  // namespace conclave

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "conclave/store/types.h"
+
+namespace conclave {
+
+namespace cache {
+struct Node;
+}
+
+// How one key differs between two views.
+struct KeyChange {
+  std::string key{};
+  std::optional<KeyValue> before{};  // nullopt: the key was created
+  std::optional<KeyValue> after{};   // nullopt: the key was deleted
+};
+
+// The keys of a KeyCache (key_cache.h) at one revision of the store. Later changes of the store do
+// not affect a view. Views share their unchanged keys, so it is cheap to copy and to keep them.
+//
+// Threads: any number of threads may read a view. Lifetime: a view may outlive its cache and the
+// Client. The pointers that it returns are valid for as long as the view or a copy of it exists.
+class KeyView {
+ public:
+  // A view without keys, at revision 0.
+  KeyView() = default;
+  // `kvs` must be sorted by key, and have no key twice, like the result of a read.
+  KeyView(std::int64_t revision, const std::vector<KeyValue>& kvs);
+
+  // A restore of the store can make the revision of a later view lower.
+  std::int64_t revision() const { return revision_; }
+  std::size_t size() const { return size_; }
+  // nullptr if the view does not have the key. Takes logarithmic time.
+  const KeyValue* find(std::string_view key) const;
+  // The keys that begin with `prefix`, in their order.
+  std::vector<const KeyValue*> list(std::string_view prefix = {}) const;
+
+  // The keys that differ from those in `earlier`, in their order. A key that was written again
+  // differs even if its value is the same. The time depends on the number of changes, unless the
+  // cache has read all keys again between the two views.
+  std::vector<KeyChange> changes_since(const KeyView& earlier) const;
+  // The view that results from a watch event. Takes logarithmic time.
+  KeyView after(const Event& event) const;
+
+ private:
+  friend class KeyCache;
+
+  std::shared_ptr<const cache::Node> root_;
+  std::int64_t revision_ = 0;
+  std::size_t size_ = 0;
+};
+
+}  // namespace conclave
