@@ -366,6 +366,8 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   }
 
   void demote(std::unique_lock<std::mutex>& lock) {
+    // The leader's key must outlast the demotion, during which the work sends no heartbeats.
+    for (const Leadership& term : terms_) term.heartbeat(Timeout::kLongest);
     for (Backoff pauses = machine::kRetryBackoff; options_.on_demote;) {
       lock.unlock();
       const bool demoted = options_.on_demote().has_value();

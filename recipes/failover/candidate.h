@@ -26,7 +26,8 @@ struct CandidateOptions {
 
   // Promotes the service. The followers are told about the new leader only after this has returned.
   // `over` fires when the term must end. `term` may be used until on_demote has returned. After an
-  // error, on_demote is called and the next candidate becomes leader.
+  // error, on_demote is called and the next candidate becomes leader. An overdue term.heartbeat()
+  // acts like an operator who deletes the key: the next leader does not wait for on_demote.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
   // Demotes the service after on_leader. If it fails, it is called again, this process does not
   // campaign meanwhile, and a pending hand-over is cancelled.

@@ -24,6 +24,7 @@ class [[nodiscard]] MultiLock : private Holding {
   using Holding::async_lost;
   using Holding::async_release;
   using Holding::fence;
+  using Holding::heartbeat;
   using Holding::key;
   using Holding::lost;
   using Holding::valid;

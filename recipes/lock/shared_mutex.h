@@ -26,6 +26,7 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   using Holding::async_lost;
   using Holding::async_release;
   using Holding::fence;
+  using Holding::heartbeat;
   using Holding::key;
   using Holding::lost;
   using Holding::valid;

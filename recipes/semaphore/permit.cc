@@ -95,6 +95,10 @@ Result<void> Permit::release_unused(Timeout timeout) {
   return give_back(timeout);
 }
 
+void Permit::heartbeat(Timeout within) const {
+  expect_heartbeat(within, [terms = terms_] { terms->run_end = RunEnd::unfinished; });
+}
+
 std::int64_t Permit::weight() const {
   return terms_->own.weight;
 }

@@ -46,6 +46,10 @@ class [[nodiscard]] Permit : private Holding {
   using Holding::valid_until;
   using Holding::why_lost;
 
+  // See Holding::heartbeat(). If a heartbeat is overdue, even a durable permit is lost. Its run
+  // stays unfinished, with its checkpoint, and counts like that of a holder that has died.
+  void heartbeat(Timeout within) const;
+
   std::int64_t weight() const;
   // A number from 0 on that no other holder has. It is below the limit that was in force when the
   // permit was given.

@@ -32,6 +32,12 @@ void Holding::async_release(Handler<void> done) {
   session::async_release(claim_, std::chrono::seconds(5), std::move(done));
 }
 
+void Holding::let_go() {
+  // The claim lives on in its session, and nobody is left to send heartbeats.
+  heartbeat(Duration::max());
+  claim_.reset();
+}
+
 bool Holding::is_releasing() const {
   return claim_ && claim_->release_announced();
 }
@@ -61,6 +67,14 @@ std::optional<Error> Holding::why_lost() const {
 void Holding::async_lost(AsyncOptions options, Handler<void> done) const {
   CONCLAVE_CHECK(claim_, "async_lost() of a handle that was moved from");
   session::async_wait_for_loss(claim_, std::move(options), std::move(done));
+}
+
+void Holding::heartbeat(Timeout within) const {
+  expect_heartbeat(within, nullptr);
+}
+
+void Holding::expect_heartbeat(Timeout within, std::function<void()> on_overdue) const {
+  if (claim_) claim_->expect_heartbeat(within.length(), std::move(on_overdue));
 }
 
 Guard Holding::guard() const {

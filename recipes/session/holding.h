@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -46,15 +47,26 @@ class Holding {
   // True if the name is held and, by this machine's clock, the session has surely not expired.
   bool valid() const;
   Instant valid_until() const;
-  // Fires once: when the session is lost or closed, or an operator has deleted the key. It does not
-  // fire when the name is given back.
+  // Fires once: when the session is lost or closed, an operator has deleted the key, or a heartbeat
+  // is overdue. It does not fire when the name is given back.
   std::stop_token lost() const;
-  // Why the name was lost: not_held if its key was deleted, or else as Session::why_lost(). nullopt
-  // while it is held, and if it was given back before any loss.
+  // Why the name was lost: not_held if its key was deleted or a heartbeat was overdue, or else as
+  // Session::why_lost(). nullopt while it is held, and if it was given back before any loss.
   std::optional<Error> why_lost() const;
   // Calls `done` with success when lost() fires; see handler.h. Errors: cancelled: the name was
   // given back, or the stop was requested. timed_out: the deadline has passed.
   void async_lost(AsyncOptions options, Handler<void> done) const;
+
+  // The library renews the session on its own thread, so a holder that hangs keeps the name. To
+  // prevent that, call this after the acquisition, and again after each step of the work. If
+  // `within` passes without a further call or a release, the name is lost: valid() turns false,
+  // lost() fires, and the key is deleted, so that the next waiter gets the name. The session and
+  // its other holds are not affected.
+  //
+  // Each call replaces the previous limit, which valid_until() takes into account. A call after the
+  // loss does nothing. It never blocks, and sends nothing to the cluster. Your thread is not
+  // stopped and may wake up later, so the caveat above applies.
+  void heartbeat(Timeout within) const;
 
   // A condition, and a transaction, that hold only while the name is held; see fence.h.
   Guard guard() const;
@@ -71,8 +83,10 @@ class Holding {
   ~Holding();
 
   Result<void> give_back(Timeout timeout);
+  // heartbeat() with a task that runs on the executor just before the name is lost.
+  void expect_heartbeat(Timeout within, std::function<void()> on_overdue) const;
   // Drops the claim without releasing it, and leaves this handle in the moved-from state.
-  void let_go() { claim_.reset(); }
+  void let_go();
   // A release has begun that nobody waits for.
   bool is_releasing() const;
   LeaseId lease() const;

@@ -1,7 +1,9 @@
 #include "conclave/session/turn/claim.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "conclave/base/timeout.h"
 #include "conclave/store/caller_runs.h"
 
 namespace conclave::session {
@@ -9,6 +11,10 @@ namespace {
 
 // A healthy store may take this long to answer, so a shorter wait proves no outage.
 constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
+
+Error overdue_error() {
+  return {Errc::not_held, "no heartbeat came in time"};
+}
 
 }  // namespace
 
@@ -37,15 +43,61 @@ void Claim::start(Done done, std::function<void()> waiting) {
   run();
 }
 
+bool Claim::valid() const {
+  return held_.load() && (outlives_session_ || session_->valid()) && !is_overdue();
+}
+
 Instant Claim::valid_until() const {
   if (!held_.load()) return Instant::min();
-  return outlives_session_ ? Instant::max() : session_->valid_until();
+  return std::min(heartbeat_due_.load(),
+                  outlives_session_ ? Instant::max() : session_->valid_until());
+}
+
+bool Claim::is_overdue() const {
+  const Instant due = heartbeat_due_;
+  return due != Instant::max() && executor().now() >= due;
+}
+
+// A heartbeat and the loss both replace the same limit, so only one of them can happen.
+void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) {
+  if (!executor().runs_here()) return;
+  const Instant now = executor().now();
+  const Instant due = within >= Timeout::kLongest ? Instant::max() : now + within;
+  Instant former = heartbeat_due_;
+  while (now < former && !heartbeat_due_.compare_exchange_weak(former, due)) {
+  }
+  // The running timer finds a later time by itself, so frequent calls cost no tasks.
+  if (former <= due) return;
+  caller_runs::post_to_own_thread(executor(),
+                                  [self = shared_from_this(), on_overdue = std::move(on_overdue)] {
+                                    self->on_overdue_ = on_overdue;
+                                    self->check_heartbeat();
+                                  });
+}
+
+void Claim::check_heartbeat() {
+  executor().cancel(std::exchange(heartbeat_timer_, 0));
+  // A claim that has lost one of several keys is not `held_`, but still has the others.
+  if (machine_->phase() != ClaimMachine::Phase::holding) return;
+  Instant due = heartbeat_due_;
+  if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
+    if (due == Instant::max()) return;
+    heartbeat_timer_ =
+        executor().run_at(due, machine::if_alive(*this, [this] { check_heartbeat(); }));
+    return;
+  }
+  if (on_overdue_) on_overdue_();
+  // The holder hears of the loss before the next one can get in.
+  report(ClaimLost{overdue_error()});
+  machine_->release();
+  run();
 }
 
 std::optional<Error> Claim::why_lost() const {
   // A loss is published before `held_` is cleared.
   const bool is_held = held_;
   if (is_lost_) return first_loss_;
+  if (is_held && is_overdue()) return overdue_error();
   return is_held && !outlives_session_ ? session_->why_lost() : std::nullopt;
 }
 
@@ -56,6 +108,7 @@ void Claim::cancel() {
 }
 
 void Claim::release(Instant deadline, Done done) {
+  if (is_overdue()) check_heartbeat();
   if (!machine_ || machine_->phase() != ClaimMachine::Phase::holding) {
     if (const auto reason = std::exchange(loss_, std::nullopt)) return done(*reason);
     return done({});
@@ -217,6 +270,7 @@ void Claim::leave_session_if_done() {
   if (remover_ && removals_ > 0) return;
   // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
+  executor().cancel(std::exchange(heartbeat_timer_, 0));
   report(StopFollowing{});
   set_need(RenewalNeed::none);
   session_->dismiss(shared_from_this());

@@ -54,9 +54,11 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   bool is_lost() const { return is_lost_; }
   void on_session_lost(const Error& reason) override;
 
-  bool valid() const { return held_.load() && (outlives_session_ || session_->valid()); }
+  bool valid() const;
   Instant valid_until() const;
   std::optional<Error> why_lost() const;
+  // See Holding::heartbeat(). `on_overdue` may be empty, and must be the same in each call.
+  void expect_heartbeat(Duration within, std::function<void()> on_overdue);
   // A task that calls release() has been posted, or is about to be.
   void announce_release() {
     held_ = false;
@@ -88,6 +90,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void report(ClaimLost lost);
 
   void on_removed(bool own_key, Removed removed);
+  bool is_overdue() const;
+  void check_heartbeat();
   void set_need(RenewalNeed need);
   void count_hold();
   void return_nonce_if_clean();
@@ -126,6 +130,11 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   std::string key_;
   Fence fence_;
+
+  // Instant::max(): no limit. Instant::min(): the claim was given up because the limit had passed.
+  std::atomic<Instant> heartbeat_due_ = Instant::max();
+  Executor::TimerId heartbeat_timer_ = 0;
+  std::function<void()> on_overdue_;
 };
 
 }  // namespace conclave::session

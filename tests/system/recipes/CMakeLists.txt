@@ -52,6 +52,13 @@ function(recipe_on_our_stores recipe)
 endfunction()
 recipe_on_our_stores(semaphore)
 recipe_on_our_stores(registry)
+# A service's cache and heartbeats, and a restart of all members.
+conclave_test(recipes_service_test
+  SOURCES service_test.cc
+  LINKS conclave_cache conclave_client conclave_lock conclave_plain_election conclave_registry conclave_semaphore
+  LABELS processes)
+target_compile_definitions(recipes_service_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(recipes_service_test conclaved)
 
 # The other tests also use recipes that are built on the core.
 if(CONCLAVE_CORE_ONLY)

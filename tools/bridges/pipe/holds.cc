@@ -218,9 +218,9 @@ void Holds::keep(const Wait& wait, Hold hold) {
                                       }},
                            hold.handle);
   answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
-  Hold& kept = held_.emplace(id, std::move(hold)).first->second;
+  const Hold& kept = held_.emplace(id, std::move(hold)).first->second;
   calls_.answer(wait.call, std::move(answer));
-  expect_heartbeat(id, kept);
+  expect_heartbeat(kept);
   const auto on_lost = [this, id](const Result<void>& lost) {
     // The sender may have used the id again meanwhile.
     const auto found = held_.find(id);
@@ -230,12 +230,9 @@ void Holds::keep(const Wait& wait, Hold hold) {
   std::visit([&](const auto& handle) { handle.async_lost({}, on_lost); }, kept.handle);
 }
 
-void Holds::expect_heartbeat(RequestId id, Hold& hold) {
+void Holds::expect_heartbeat(const Hold& hold) {
   if (!hold.heartbeat) return;
-  Executor& executor = calls_.executor();
-  executor.cancel(hold.heartbeat_timer);
-  hold.heartbeat_timer = executor.run_at(executor.now() + *hold.heartbeat,
-                                         [this, id] { lose(id, "no heartbeat came in time"); });
+  std::visit([within = *hold.heartbeat](const auto& each) { each.heartbeat(within); }, hold.handle);
 }
 
 Result<void> Holds::heartbeat(Call& call, Request& request) {
@@ -243,16 +240,15 @@ Result<void> Holds::heartbeat(Call& call, Request& request) {
   if (Result<void> good = request.check(); !good) return good;
   const auto found = held_.find(id);
   if (found == held_.end()) return Error{Errc::not_held, "that request holds nothing"};
-  expect_heartbeat(id, found->second);
+  expect_heartbeat(found->second);
   calls_.answer(call, Json::object());
   return {};
 }
 
-void Holds::lose(RequestId id, const std::string& cause) {
+void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
   const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, hold.handle);
-  const std::string why = loss ? loss->message : cause;
-  // The holder hears of it before the next one can get in.
+  const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
       {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});
   give_back(id, [](const Result<void>&) {});
@@ -260,7 +256,6 @@ void Holds::lose(RequestId id, const std::string& cause) {
 
 void Holds::give_back(RequestId id, Handler<void> done) {
   auto entry = held_.extract(id);
-  calls_.executor().cancel(entry.mapped().heartbeat_timer);
   // The handle lives until the answer, so that its destructor has nothing left to do.
   const auto handle = std::make_shared<Handle>(std::move(entry.mapped().handle));
   const auto released = [handle, done = std::move(done)](Result<void> end) {
@@ -294,7 +289,6 @@ std::int64_t Holds::valid_until_ns() {
 
 void Holds::close(std::function<void()> done) {
   waits_->close();
-  for (const auto& [id, hold] : held_) calls_.executor().cancel(hold.heartbeat_timer);
   if (!session_) return done();
   // Revoking the lease removes all keys in one step, before the handles would one by one.
   session_->async_close([done = std::move(done)](const Result<void>&) { done(); });

@@ -50,7 +50,6 @@ class Holds {
     Handle handle;
     std::string what;  // "the lock deploy"
     std::optional<Duration> heartbeat{};
-    Executor::TimerId heartbeat_timer = 0;
   };
 
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt);
@@ -60,8 +59,8 @@ class Holds {
   void go_on(const WaitPointer& wait, const Error& error, std::optional<Duration> pause);
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
-  void expect_heartbeat(RequestId id, Hold& hold);
-  void lose(RequestId id, const std::string& cause = "the session has ended");
+  static void expect_heartbeat(const Hold& hold);
+  void lose(RequestId id);
   void give_back(RequestId id, Handler<void> done);
 
   Calls& calls_;
