@@ -28,7 +28,7 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   CONCLAVE_CHECK(!limit.frozen && has_room(limit, seen.usage, demand) &&
                      zone_has_room(limit, seen.usage, demand),
                  "an admission keeps the limits");
-  CONCLAVE_CHECK(seen.first || config_.only_if_free, "only a try passes older waiters");
+  CONCLAVE_CHECK(seen.first || !seen.ahead.empty(), "nobody passes waiters that it has not read");
   CONCLAVE_CHECK(holder_of_id(seen.holders, demand.id) == nullptr, "an id has one holder");
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);

@@ -40,8 +40,9 @@ constexpr Duration kRetryWhileFull = std::chrono::seconds(1);
 constexpr const char* kExpiredWhileWaiting = "the session ran out while waiting";
 
 // One contender for a semaphore. It joins the queue, waits until it is first, admits itself when
-// there is room, and holds the permit. An older waiter may admit it earlier, in a batch. README.md
-// lists the classes that handle the special cases.
+// there is room, and holds the permit. An older waiter may admit it earlier, in a batch. It passes
+// waiters that have stalled only if it leaves room for them all. README.md lists the classes that
+// handle the special cases.
 class PermitMachine final : public session::ClaimMachine {
  public:
   explicit PermitMachine(PermitConfig config)
@@ -79,14 +80,14 @@ class PermitMachine final : public session::ClaimMachine {
     const Level level = seen.own_gate != 0 ? Level::gate : Level::zone;
     if (level != seen.level) return requests_.look(level);
 
-    // 2. Wait until no older waiter is left.
-    if (!seen.first && !config_.only_if_free && !CONCLAVE_PLANTED(overtake_at_gate)) {
-      return Obstacle{.kind = Obstacle::Kind::older_waiter, .key = seen.older};
+    // 2. Wait until no older waiter is left, or until they have stalled and there is room for all.
+    if (seen.first) {
+      bypass_.note_first();
+    } else if (!CONCLAVE_PLANTED(overtake_at_gate)) {
+      if (auto step = bypass_.behind_waiters(moment.now, seen)) return *std::move(step);
     }
     const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
     if (!limit) return limit.error();
-    // Only try_acquire() gets here while others are ahead. It may pass them if all have room.
-    if (auto step = bypass_.try_behind_waiters(moment.now, seen, *limit)) return *std::move(step);
 
     // 3. Wait for room, first in the contender's zone if it has one, and then in the semaphore.
     if (level == Level::zone) return pass_zone(moment, seen, *limit);
@@ -213,6 +214,7 @@ class PermitMachine final : public session::ClaimMachine {
     Result<Reading> seen = requests_.read(asked_, *answer);
     if (!seen) return leave(seen.error());
     phase_ = Phase::waiting;
+    requests_.set_surveying(false);
     failures_.mark_overdue_holders(*seen, moment.now);
     if (seen->own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
       return hold_found(moment, *seen->own_holder);
@@ -274,9 +276,11 @@ class PermitMachine final : public session::ClaimMachine {
     if (watches_.leave_fast_path_if_due(moment.now)) {
       if (phase_ == Phase::holding) watches_.watch_holder(read_revision_);
       // A waiter opens its watches after its next read, so start a read unless one is coming.
-      if (underway() && !pending_ && retry_at_ == Instant::max()) read(moment.now);
+      if (underway() && !pending_ && retry_at_ == Instant::max()) recheck_at_ = moment.now;
     }
-    if (!pending_ && moment.now >= std::min(retry_at_, recheck_at_)) read(moment.now);
+    if (pending_) return;
+    if (moment.now >= recheck_at_) bypass_.survey_if_near();
+    if (moment.now >= std::min(retry_at_, recheck_at_)) read(moment.now);
   }
 
   Instant timer() const override {

@@ -92,7 +92,8 @@ Compare PermitRequests::no_older_waiter(Level level) const {
 }
 
 Request PermitRequests::new_request(Request::Kind kind, Level level) const {
-  Request request{.kind = kind, .level = level};
+  Request request{.kind = kind, .level = level, .is_survey = is_surveying_};
+  if (request.is_survey) return request;
   // A contender with an id has to see the other holders' ids, which the table does not have.
   if (config_.cache && config_.cache->holders && demand_.id.empty() && level != Level::zone) {
     request.known_holders = config_.cache->holders;
@@ -137,9 +138,9 @@ Txn PermitRequests::read_state(const Request& request) const {
   }
   if (is_pinned) txn.success.emplace_back(Get{.key = keys_.latest_pin(demand_.id)});
   if (level == Level::gate && most_behind_ > 0) txn.success.emplace_back(read_behind());
-  if (!reads_holders_if_behind(level)) return txn;
+  if (!reads_holders_if_behind(request)) return txn;
   add_holder_reads(txn.failure, request, keys_.holders);
-  if (config_.only_if_free) {
+  if (config_.only_if_free || request.is_survey) {
     if (!request.known_holders) txn.failure.emplace_back(timers_and_runs);
     Get older = read_prefix(keys_.gate);
     if (level != Level::outside) older.key = gate_key_;
@@ -153,8 +154,9 @@ Txn PermitRequests::read_state(const Request& request) const {
   return txn;
 }
 
-bool PermitRequests::reads_holders_if_behind(Level level) const {
-  return config_.only_if_free || (level == Level::outside && !demand_.id.empty());
+bool PermitRequests::reads_holders_if_behind(const Request& request) const {
+  return config_.only_if_free || request.is_survey ||
+         (request.level == Level::outside && !demand_.id.empty());
 }
 
 // A store sorts a whole range before it applies the limit. So the range covers only the tickets
@@ -200,7 +202,7 @@ Result<Reading> PermitRequests::read(const Request& request, const TxnResult& re
       note_older(*older, reading);
     }
   }
-  if (reading.first || reads_holders_if_behind(level)) {
+  if (reading.first || reads_holders_if_behind(request)) {
     const GetResult* written = next();
     const GetResult* all = request.known_holders ? next() : written;
     if (all == nullptr) return malformed_answer();
@@ -247,6 +249,9 @@ void PermitRequests::note_holders(const Request& request, const GetResult& writt
                                   const GetResult& all, Reading& reading) const {
   for (auto kv = all.kvs.begin(); !reading.limit && kv != all.kvs.end(); ++kv) {
     if (auto holder = Holder::decode(keys_, *kv)) reading.limit = transient_limit_of({*holder});
+  }
+  for (auto kv = all.kvs.begin(); request.is_survey && kv != all.kvs.end(); ++kv) {
+    reading.latest_admission = std::max(reading.latest_admission, kv->create_revision);
   }
   if (!request.known_holders) {
     reading.table = std::make_shared<HolderTable>(keys_, reading.revision, all.kvs);

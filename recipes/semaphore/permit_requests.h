@@ -29,8 +29,9 @@ struct Reading : Picture {
   LeaseId older_lease = 0;
   std::vector<KeyValue> timers{};
   std::int64_t latest_pin_ms = 0;  // when a permit with the contender's id was last pinned
-  // Only try_acquire() reads all older waiters, newest first, to see if there is room after them.
+  // Only a try or a survey reads all older waiters, newest first, to see if there is room for all.
   std::map<std::string, Holder> ahead{};
+  std::int64_t latest_admission = 0;  // the newest holder's create revision; only in a survey
   // The waiters that the first one at the gate might admit with itself, oldest first.
   std::vector<KeyValue> behind{};
 
@@ -60,6 +61,8 @@ class PermitRequests {
   bool is_admissible() const { return most_behind_ >= 0; }
   // Makes look(Level::zone) read the runs, too. Returns false if it does so already.
   bool start_reading_runs_in_zone() { return !std::exchange(runs_in_zone_, true); }
+  // Makes the next requests surveys: behind other waiters, they also read those and all holders.
+  void set_surveying(bool surveying) { is_surveying_ = surveying; }
 
   Request look(Level level) const;
   // Like look(Level::outside) if somebody waits, but cheaper, because it does not check that.
@@ -104,7 +107,7 @@ class PermitRequests {
   Get read_behind() const;
   Result<Reading> read_brief(const Request& request, const TxnResult& response) const;
   Result<void> note_limit(const GetResult& read, Reading& reading) const;
-  bool reads_holders_if_behind(Level level) const;
+  bool reads_holders_if_behind(const Request& request) const;
   void note_holders(const Request& request, const GetResult& written, const GetResult& all,
                     Reading& reading) const;
   bool needs_details(const Reading& reading) const;
@@ -126,6 +129,7 @@ class PermitRequests {
   std::string unstored_limit_{};   // the limit that draw_ticket() got, unless the store has it
   std::int64_t most_behind_ = -1;  // how many others the contender may admit; -1: not admissible
   bool runs_in_zone_ = false;
+  bool is_surveying_ = false;
 };
 
 }  // namespace conclave::semaphore

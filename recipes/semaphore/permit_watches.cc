@@ -109,8 +109,8 @@ void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& 
   watch_if(all && needs_limit && !CONCLAVE_PLANTED(sleep_through_new_limit), kLimit,
            {.key = keys.limit});
   // The first waiter must notice when a holder misses its deadline, in order to count the failure.
-  watch_if(all && !seen.timers.empty() && obstacle.recheck_at != Instant::max(), kTimers,
-           {.key = keys.timers, .range_end = prefix_end(keys.timers), .no_put = true});
+  watch_if(all && needs_limit && !seen.timers.empty() && obstacle.recheck_at != Instant::max(),
+           kTimers, {.key = keys.timers, .range_end = prefix_end(keys.timers), .no_put = true});
 }
 
 bool PermitWatches::on_notice(WatchId id, const WatchNotice& notice, std::int64_t read_revision) {

@@ -34,6 +34,8 @@ struct PlantedBugs {
   bool deadline_by_wall_clock = false;
   // A try is refused whenever somebody waits, although there is room for both.
   bool refuse_behind_waiters = false;
+  // A waiter passes a stalled one, and takes the room that those ahead need.
+  bool pass_without_room = false;
   // A batch goes on behind a waiter that does not fit, or that admits itself.
   bool batch_passes_waiters = false;
   // A batch counts each waiter as a weight of 1.

@@ -8,6 +8,15 @@
 #include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
+namespace {
+
+// How long the oldest waiter may leave its room unused. The time grows with the place in the queue,
+// so that the waiters do not all pass at once.
+Duration patience_behind(const Reading& seen) {
+  return std::chrono::milliseconds(std::min<std::size_t>(500 + 50 * seen.ahead.size(), 2000));
+}
+
+}  // namespace
 
 Obstacle QueueBypass::no_room(const StoredLimit& limit) {
   return {.why = limit.frozen ? "is frozen" : "is full"};
@@ -41,18 +50,54 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
   return admitter_.admit(seen, *limit, now_ms);
 }
 
-std::optional<Step> QueueBypass::try_behind_waiters(Instant now, const Reading& seen,
-                                                    const StoredLimit& limit) {
-  if (seen.ahead.empty()) return std::nullopt;
-  if (!has_room_after_waiters(seen, limit)) return no_room(limit);
-  const std::string& oldest = seen.ahead.rbegin()->first;
-  if (std::exchange(oldest_ticket_, oldest) != oldest) oldest_since_ = now;
-  // Wait longer the further back we are, so that the waiters do not all skip the queue at once.
-  const std::chrono::milliseconds patience(
-      std::min<std::size_t>(500 + 50 * seen.ahead.size(), 2000));
-  const Instant end = oldest_since_ + patience;
-  if (now >= end) return std::nullopt;
-  return Obstacle{.kind = Obstacle::Kind::older_waiter, .key = seen.older, .recheck_at = end};
+std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen) {
+  if (seen.ahead.empty()) return wait_behind(now, seen);
+  const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
+  // The limit may change again before a waiter is first, so only a try fails here.
+  if (!limit) return config_.only_if_free ? Step(limit.error()) : wait_behind(now, seen);
+  const bool room = has_room_after_waiters(seen, *limit);
+  if (!room && config_.only_if_free) return no_room(*limit);
+  observe_oldest(now, seen, *limit);
+  if (!stall_) return wait_behind(now, seen);
+  requests_.set_surveying(!config_.only_if_free);
+  const bool is_confirmed = stall_->is_confirmed;
+  if (is_confirmed && (room || CONCLAVE_PLANTED(pass_without_room))) return std::nullopt;
+  return Obstacle{.kind = Obstacle::Kind::older_waiter,
+                  .key = seen.older,
+                  .recheck_at = (is_confirmed ? now : stall_->since) + patience_behind(seen)};
+}
+
+// Each admission fails one that another waiter has on its way. So a stall counts only from the
+// latest admission on, or a stream of passing waiters could starve one that is merely slow.
+void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit) {
+  const auto& [ticket, waiter] = *seen.ahead.rbegin();
+  const Demand oldest{.weight = waiter.weight, .zone = waiter.zone};
+  if (limit.frozen || !has_room(limit, seen.usage, oldest) ||
+      !zone_has_room(limit, seen.usage, oldest)) {
+    return stall_.reset();
+  }
+  if (!stall_ || stall_->ticket != ticket ||
+      (!stall_->is_confirmed && seen.latest_admission > stall_->revision)) {
+    stall_ = Stall{.ticket = ticket, .since = now, .revision = seen.revision};
+  }
+  if (now >= stall_->since + patience_behind(seen)) stall_->is_confirmed = true;
+}
+
+// A dead waiter causes no event, and a release must not wake the whole queue. So a waiter looks
+// again by a timer: the more seldom, the further back it is and the longer nothing has moved.
+Obstacle QueueBypass::wait_behind(Instant now, const Reading& seen) {
+  constexpr std::int64_t kAlwaysNearWaiters = 32;
+  constexpr Duration kPausePerWaiter = std::chrono::milliseconds(500);
+  constexpr Duration kShortestPause = std::chrono::seconds(1);
+  constexpr Duration kIdlePause = std::chrono::seconds(5);
+  const bool has_moved = std::exchange(older_count_, seen.older_count) != seen.older_count;
+  if (has_moved) older_count_since_ = now;
+  const std::optional<SemaphoreLimit> limit = seen.limit ? seen.limit->limit : config_.demand.limit;
+  const bool may_fit = limit && older_count_ < limit->total_weight();
+  is_near_ = older_count_ <= kAlwaysNearWaiters || (may_fit && !has_moved);
+  const Duration pause = std::max(std::clamp(now - older_count_since_, kShortestPause, kIdlePause),
+                                  kPausePerWaiter * older_count_);
+  return {.kind = Obstacle::Kind::older_waiter, .key = seen.older, .recheck_at = now + pause};
 }
 
 bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const {

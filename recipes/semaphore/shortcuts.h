@@ -20,20 +20,38 @@ class QueueBypass {
   // holder has the same id, takes over its permit if that is durable, and otherwise waits for it.
   std::optional<Step> on_arrival(const Reading& seen, Request::Kind last_request,
                                  std::int64_t now_ms);
-  // Lets try_acquire() wait behind older waiters if there are enough permits for them and for us.
-  // If the queue does not move, its first waiter may be dead, so we skip the queue after a while.
-  std::optional<Step> try_behind_waiters(Instant now, const Reading& seen,
-                                         const StoredLimit& limit);
+  // Decides for a contender that is not first. If the oldest waiter has room and does not take it,
+  // it may be dead. After a while, the contender then passes, if there is room for it and for all
+  // who are ahead. Without that room a try fails, and any other contender keeps waiting.
+  std::optional<Step> behind_waiters(Instant now, const Reading& seen);
+  // Call this before a read that a timer has caused. Only such a read begins the surveys, so a
+  // queue that moves pays nothing for them.
+  void survey_if_near() {
+    if (is_near_ && !config_.only_if_free) requests_.set_surveying(true);
+  }
+  void note_first() { is_near_ = false; }
   bool has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const;
 
  private:
+  // An oldest waiter that has had room since `since`, while nobody was admitted.
+  struct Stall {
+    std::string ticket;
+    Instant since;
+    std::int64_t revision = 0;  // the store's, at that time
+    bool is_confirmed = false;
+  };
+
   static Obstacle no_room(const StoredLimit& limit);
+  Obstacle wait_behind(Instant now, const Reading& seen);
+  void observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit);
 
   const PermitConfig& config_;
   PermitRequests& requests_;
   Admitter& admitter_;
-  std::string oldest_ticket_{};
-  Instant oldest_since_{};
+  std::optional<Stall> stall_{};
+  std::int64_t older_count_ = 0;  // in the latest reading
+  Instant older_count_since_{};
+  bool is_near_ = false;  // so few are ahead that a survey is worth its cost
 };
 
 // Saves requests on the way into a queue that the session has lately found busy. The contender does

@@ -24,7 +24,8 @@ struct Request {
   Level level = Level::outside;  // the queue that the transaction reads
   Txn txn{};
   bool admits_others = false;
-  bool is_brief = false;  // it reads only the limit, or only the waiter ahead
+  bool is_brief = false;   // it reads only the limit, or only the waiter ahead
+  bool is_survey = false;  // see PermitRequests::set_surveying()
   // If set, the transaction reads only the holders that were written after `known_revision`, and
   // the others come from this table.
   std::shared_ptr<HolderTable> known_holders{};

@@ -70,18 +70,27 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
 
 void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
   if (!terms.demand.zone.empty() || !terms.demand.id.empty()) return;
-  gate_at_request_[terms.ticket_end.substr(1)] = gate_;
+  gate_at_request_[terms.ticket_end.substr(1)] = {now_(), gate_};
 }
 
 void SemaphoreChecker::check_order(const Holder& admitted) {
   const auto ahead = gate_at_request_.extract(admitted.key.substr(admitted.key.rfind('+') + 1));
   if (ahead.empty()) return;
-  for (const auto& [key, create_revision] : ahead.mapped()) {
+  const auto& [asked_at, gate] = ahead.mapped();
+  std::string passed;
+  std::int64_t total = 0;
+  for (const auto& [key, create_revision] : gate) {
     const auto waiter = gate_.find(key);
-    if (waiter != gate_.end() && waiter->second == create_revision) {
-      fail(admitted.key + " has overtaken " + key);
-    }
+    if (waiter == gate_.end() || waiter->second != create_revision) continue;
+    passed = key;
+    total += waiter_weights_.at(key);
   }
+  if (passed.empty()) return;
+  ++tally.passes;
+  for (const auto& [key, holder] : holders_) total += holder.weight;
+  const std::string what = admitted.key + " has overtaken " + passed;
+  if (total > limit_.limit.total_weight()) fail(what + ", and left no room");
+  if (now_() - asked_at < std::chrono::milliseconds(500)) fail(what + " at once");
 }
 
 void SemaphoreChecker::measure_stall() {

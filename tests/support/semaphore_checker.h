@@ -30,6 +30,7 @@ struct SemaphoreTally {
   int new_limits = 0;
   int taken_up = 0;
   int sessions_lost = 0;
+  int passes = 0;   // waiters that were let in before older ones
   int batches = 0;  // revisions that have admitted several waiters
   // The longest time for which there was room for the first waiter at the gate, and the longest
   // from an admission until its process knew. Only a run without faults can bound them.
@@ -43,7 +44,8 @@ struct SemaphoreTally {
 //   within the limit of that revision, for its zone too.
 // - No two holders have the same id or the same slot, and each knows its own slot. A holder does
 //   not queue as well.
-// - A waiter without a zone or an id is let in only after those who were at the gate when it asked.
+// - A waiter without a zone or an id is let in only after those who were at the gate when it asked,
+//   unless it has waited for half a second and leaves room for them all.
 // - Each run that failed is counted once, and only such runs are. No run counts as overdue before
 //   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
@@ -105,9 +107,9 @@ class SemaphoreChecker {
   std::set<std::pair<std::string, std::int64_t>> taken_;  // keys and their create revisions
   using Gate = std::map<std::string, std::int64_t>;       // the waiters' create revisions, by key
   Gate gate_;
-  std::map<std::string, Gate> gate_at_request_;  // by the contender's nonce
-  std::map<std::string, Instant> admitted_at_;   // by the holder's key
-  std::string could_enter_;                      // the first key at the gate, if it has room
+  std::map<std::string, std::pair<Instant, Gate>> gate_at_request_;  // by the contender's nonce
+  std::map<std::string, Instant> admitted_at_;                       // by the holder's key
+  std::string could_enter_;  // the first key at the gate, if it has room
   Instant could_enter_since_{};
 };
 

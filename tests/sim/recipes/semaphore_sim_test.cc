@@ -51,7 +51,8 @@ class SemaphoreSimulation final : public Simulation {
                      {"too heavy", tally.too_heavy}, {"failures", tally.failures},
                      {"freezes", tally.freezes},     {"new limits", tally.new_limits},
                      {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost},
-                     {"refused", tally.refused},     {"batches", tally.batches}};
+                     {"refused", tally.refused},     {"batches", tally.batches},
+                     {"passes", tally.passes}};
     return report;
   }
 
@@ -232,8 +233,36 @@ SimReport run_calm_crowd(std::uint64_t seed) {
   return crowd.report;
 }
 
+// Waiters of a dead machine stay in the queue for the whole run, and need up to half of the limit.
+SimReport run_behind_the_dead(std::uint64_t seed) {
+  SemaphoreHabits habits = crowd_habits(seed);
+  habits.longest_work = seed % 3 == 0 ? 2s : 40ms;
+  CalmCrowd crowd(seed, habits, 6, 8);
+  crowd.advance(200ms);
+  const semaphore::Keys& keys = crowd.checker.keys();
+  for (std::uint64_t nonce = 1; nonce <= 1 + seed / 2 % 2; ++nonce) {
+    const Put dead{.key = keys.gate + semaphore::ticket(crowd.server.store().revision(), nonce),
+                   .value = "weight=2\n"};
+    crowd.apply(dead);
+  }
+  SemaphoreTally& tally = crowd.checker.tally;
+  for (int round = 0; round < 3; ++round) {
+    tally = {};
+    crowd.advance(20s);
+    if (tally.passes == 0) crowd.fail("nobody passes the dead waiters");
+  }
+  crowd.report.counts = {{"passes", tally.passes}};
+  return crowd.report;
+}
+
+TEST(SemaphoreCrowdSimulation, PassesDeadWaitersAndLeavesTheirRoom) {
+  expect_no_violation(24, run_behind_the_dead, {"passes"});
+  expect_bugs_found(24, run_behind_the_dead,
+                    {{PLANTED_BUG(semaphore, pass_without_room), "left no room"}});
+}
+
 TEST(SemaphoreCrowdSimulation, HoldsUnderFaults) {
-  expect_no_violation(100, run_crowd, {"batches", "ended", "refused", "sessions lost"});
+  expect_no_violation(100, run_crowd, {"batches", "ended", "refused", "sessions lost", "passes"});
 }
 
 TEST(SemaphoreWakeUps, NobodyOversleepsInACrowd) {

@@ -349,6 +349,79 @@ TEST_F(PermitMachineTest, ACrowdQueuesInsteadOfTryingAgainAndAgain) {
   EXPECT_LE(requests, 4 * kSize);
 }
 
+class StalledWaiterTest : public PermitMachineTest {
+ protected:
+  // Lets the waiter's timer run out so many times.
+  static void look_again(Contender& waiter, int times) {
+    for (int i = 0; i < times; ++i) {
+      waiter.moment.now = waiter.machine().timer();
+      waiter.machine().on_timer(waiter.moment);
+      waiter.run();
+    }
+  }
+  Contender& join(Demand demand = {}) {
+    Contender& contender =
+        contenders_.emplace_back(store_, PermitConfig{.demand = std::move(demand)});
+    contender.run();
+    return contender;
+  }
+  // Returns a first waiter that has room, and has not heard of it.
+  Contender& stall(std::int64_t limit, Demand demand) {
+    set_limit(limit);
+    Contender& holder = join({.weight = limit});
+    Contender& waiter = join(std::move(demand));
+    holder.machine().release();
+    holder.remove_keys();
+    return waiter;
+  }
+
+  std::list<Contender> contenders_;
+};
+
+TEST_F(StalledWaiterTest, OthersPassItAndLeaveItsRoom) {
+  Contender& stalled = stall(5, {.weight = 2, .zone = "x"});
+  for (const Demand& demand : {Demand{}, Demand{.zone = "x"}, Demand{.id = "a", .durable = true}}) {
+    Contender& waiter = join(demand);
+    const Instant start = waiter.moment.now;
+    look_again(waiter, 1);
+    EXPECT_FALSE(waiter.holds());
+    look_again(waiter, 1);
+    EXPECT_TRUE(waiter.holds());
+    EXPECT_LT(waiter.moment.now - start, 2s);
+  }
+  Contender& too_many = join();
+  look_again(too_many, 10);
+  EXPECT_FALSE(too_many.holds());
+  stalled.wake();
+  stalled.run();
+  EXPECT_TRUE(stalled.holds());
+}
+
+TEST_F(StalledWaiterTest, ASlowOneGetsAPauseBetweenThoseWhoPass) {
+  stall(8, {});
+  Contender& early = join();
+  Contender& late = join();
+  look_again(early, 1);
+  look_again(late, 1);
+  look_again(early, 1);
+  ASSERT_TRUE(early.holds());
+  look_again(late, 1);
+  EXPECT_FALSE(late.holds());
+  look_again(late, 1);
+  EXPECT_TRUE(late.holds());
+}
+
+TEST_F(StalledWaiterTest, AWaiterOfAFullSemaphoreLooksSeldom) {
+  set_limit(2);
+  join({.weight = 2});
+  join();
+  Contender& second = join();
+  const Instant start = second.moment.now;
+  look_again(second, 20);
+  EXPECT_FALSE(second.holds());
+  EXPECT_GT(second.moment.now - start, 80s);
+}
+
 class BatchTest : public PermitMachineTest {
  protected:
   // A contender of this release, in a session of its own, that has got as far as it can.
