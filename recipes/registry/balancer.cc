@@ -1,6 +1,7 @@
 #include "conclave/registry/balancer.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <map>
 
@@ -136,9 +137,8 @@ std::size_t& Balancer::turn_of(Group& group) {
 void Balancer::report_failure(const Instance& instance, Instant now) {
   expire_failures(now);
   const Instant until = Timeout(options_.avoid_for).deadline_from(now);
-  const bool is_new =
-      failures_.insert_or_assign({instance.service, instance.id, instance.address}, until).second;
-  if (is_new) ++failures_version_;
+  failures_.insert_or_assign({instance.service, instance.id, instance.address}, until);
+  ++failures_version_;
   next_expiry_ = std::min(next_expiry_, until);
 }
 
@@ -151,19 +151,34 @@ void Balancer::expire_failures(Instant now) {
 }
 
 void Balancer::find_avoided(Pool& pool) const {
+  pool.reported.clear();
   pool.avoided.clear();
   pool.failures_version = failures_version_;
   const std::string& name = pool.view->instances().front()->instance.service;
+  std::vector<std::pair<Instant, std::size_t>> latest_first;
   for (auto at = failures_.lower_bound({name, "", ""}); at != failures_.end(); ++at) {
     const auto& [service, id, address] = at->first;
     if (service != name) break;
     const auto found = pool.index_by_id.find(id);
     if (found == pool.index_by_id.end()) continue;
     if (pool.candidates[found->second].known->instance.address != address) continue;
-    pool.avoided.push_back(found->second);
+    latest_first.emplace_back(at->second, found->second);
   }
   // If every instance has failed, requests still have to go somewhere.
-  if (pool.avoided.size() == pool.candidates.size()) pool.avoided.clear();
+  if (latest_first.size() == pool.candidates.size()) return;
+  // An instance that is really dead fails again, and so replaces one whose report is older.
+  std::ranges::sort(latest_first, std::greater());
+  const bool by_count = options_.policy == BalancePolicy::round_robin;
+  const std::int64_t total =
+      by_count ? std::ssize(pool.candidates) : pool.candidates.back().weights_up_to;
+  std::int64_t avoided = 0;
+  for (const auto& [until, index] : latest_first) {
+    pool.reported.push_back(index);
+    if (2 * avoided >= total) continue;
+    pool.avoided.push_back(index);
+    avoided += by_count ? 1 : pool.candidates[index].known->instance.weight;
+  }
+  std::ranges::sort(pool.reported);
   std::ranges::sort(pool.avoided);
 }
 
@@ -179,7 +194,7 @@ std::vector<std::size_t> Balancer::Pool::skipped_by_retry(
   indexes.erase(std::unique(indexes.begin(), indexes.end()), indexes.end());
   if (indexes.size() == candidates.size()) return avoided;
   std::vector<std::size_t> both;
-  std::ranges::set_union(indexes, avoided, std::back_inserter(both));
+  std::ranges::set_union(indexes, reported, std::back_inserter(both));
   if (both.size() == candidates.size()) return indexes;
   return both;
 }

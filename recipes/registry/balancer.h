@@ -103,6 +103,10 @@ class Balancer {
   // Makes the next picks avoid the instance, until BalancerOptions::avoid_for has passed since its
   // last reported failure. If its id is registered with another address, that address gets requests
   // at once. Report faults of the instance, such as a refused connection, and not bad requests.
+  //
+  // If many instances fail, the fault may be the caller's own. So a first attempt avoids only the
+  // most recently reported ones, up to half of the service by weight and rounded up to a whole
+  // instance. A retry avoids them all.
   void report_failure(const Instance& instance, Instant now = BootClock::now());
 
  private:
@@ -131,8 +135,9 @@ class Balancer {
     std::map<std::string_view, std::size_t> index_by_id;
     Group preferred;  // the preferred zone, or all candidates if too little of it is available
     Group all;
-    std::size_t zone_size = 0;         // the preferred zone's instances, including unavailable ones
-    std::vector<std::size_t> avoided;  // indexes of candidates, in ascending order
+    std::size_t zone_size = 0;  // the preferred zone's instances, including unavailable ones
+    std::vector<std::size_t> reported;   // indexes of candidates, in ascending order
+    std::vector<std::size_t> avoided;    // the part of `reported` that a first attempt skips
     std::uint64_t failures_version = 0;  // the version that `avoided` was built from
     std::shared_ptr<Pick::Load> under_way = std::make_shared<Pick::Load>(0);
 
@@ -158,7 +163,7 @@ class Balancer {
   std::map<std::string, Pool> pools_;  // by the service's name
   // Until when each reported instance is avoided, by its service, id and address.
   std::map<std::tuple<std::string, std::string, std::string>, Instant> failures_;
-  std::uint64_t failures_version_ = 0;    // grows when failures_ gains or loses an entry
+  std::uint64_t failures_version_ = 0;    // grows when failures_ changes
   Instant next_expiry_ = Instant::max();  // no entry of failures_ expires before this time
 };
 

@@ -265,6 +265,34 @@ TEST_P(BalancerFailureTest, AReportedInstanceIsAvoidedUntilItsTimeHasPassed) {
   EXPECT_EQ(ids_of(picks(balancer, later, {}, kEnd + seconds(2))), "x1");
 }
 
+TEST_P(BalancerFailureTest, OnlyTheLatestReportsCountUpToHalfOfTheService) {
+  const View view = in_zones({"x1", "x2", "x3", "x4", "y1", "y2", "y3", "y4", "y5", "y6"});
+  for (const std::string zone : {"", "y"}) {
+    Balancer balancer = balancer_in(zone);
+    Instant now = kStart;
+    const auto report = [&](const char* id) {
+      balancer.report_failure(view->find(id)->instance, now += Duration(1));
+    };
+    for (const char* id : {"x1", "x2", "x3", "x4", "y1", "y2", "y3", "y4", "y5"}) report(id);
+    EXPECT_EQ(ids_of(picks(balancer, view)), "x1 x2 x3 x4 y6");
+    report("x1");
+    EXPECT_EQ(ids_of(picks(balancer, view)), "x2 x3 x4 y1 y6");
+    EXPECT_EQ(ids_of(picks(balancer, view, {"x2"})), "y6");
+  }
+}
+
+TEST(Balancer, ReportsDoNotLeaveAllRequestsToTheLightInstances) {
+  const auto view = service({{.id = "a"},
+                             {.id = "b"},
+                             {.id = "c", .weight = 1},
+                             {.id = "d"},
+                             {.id = "e", .weight = 1},
+                             {.id = "f", .weight = 1}});
+  Balancer balancer({.seed = 7, .avoid_for = std::chrono::hours(1)});
+  for (const char* id : {"a", "b", "d"}) balancer.report_failure(view->find(id)->instance);
+  EXPECT_GT(shares(balancer, view)["a"], 3600);
+}
+
 TEST_P(BalancerFailureTest, AnAvoidedInstanceIsBetterThanNone) {
   Balancer balancer = balancer_in("x");
   const View view = in_zones({"x1", "y1"});
