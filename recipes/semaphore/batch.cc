@@ -20,6 +20,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   // A waiter that found no stored limit has not been checked against the limit in force.
   const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
   std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;
+  for (const auto& [ticket, passed] : seen.ahead) room -= passed.weight;
   std::vector<std::pair<const KeyValue*, session::Fields>> admitted;
   for (const KeyValue& waiter : seen.behind) {
     const std::int64_t weight = weight_of(waiter.value);

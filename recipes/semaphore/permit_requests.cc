@@ -146,6 +146,7 @@ Txn PermitRequests::read_state(const Request& request) const {
     if (level != Level::outside) older.key = gate_key_;
     txn.failure.emplace_back(std::move(older));
     if (!demand_.zone.empty()) txn.failure.emplace_back(read_prefix(keys_.queue(demand_.zone)));
+    if (request.is_survey && most_behind_ > 0) txn.failure.emplace_back(read_behind());
   } else {
     txn.failure.emplace_back(Get{.key = keys_.run(run_id_)});
     txn.failure.emplace_back(Get{.key = keys_.timer(demand_.id)});
@@ -289,7 +290,8 @@ void PermitRequests::note_key(const KeyValue& kv, Reading& reading) const {
   }
   if (kv.key.starts_with(keys_.timers)) return reading.timers.push_back(kv);
   const bool at_gate = kv.key.starts_with(keys_.gate);
-  if (at_gate && reading.first) return reading.behind.push_back(kv);
+  const bool is_behind = reading.first || (reading.level == Level::gate && kv.key < gate_key_);
+  if (at_gate && is_behind) return reading.behind.push_back(kv);
   if (!at_gate && kv.key == keys_.latest_pin(demand_.id)) {
     reading.latest_pin_ms = latest_pin_ms(kv.value);
   }

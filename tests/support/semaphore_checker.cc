@@ -54,12 +54,18 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
   for (const auto& [key, holder] : holders_) {
     if (waiters_.contains(key.substr(key.rfind('+') + 1))) fail(key + " waits and holds");
   }
+  Instant batch_asked_at = now_();
+  for (const Holder& holder : admitted) {
+    const auto asked = gate_at_request_.find(holder.key.substr(holder.key.rfind('+') + 1));
+    if (asked != gate_at_request_.end())
+      batch_asked_at = std::min(batch_asked_at, asked->second.first);
+  }
   for (const Holder& holder : admitted) {
     // A takeover of a durable permit with the same weight is no new admission, so it is not
     // checked.
     const auto earlier = left.find(holder.run);
     if (earlier == left.end() || earlier->second != holder.weight) check_admission(holder);
-    check_order(holder);
+    check_order(holder, batch_asked_at);
     admitted_at_[holder.key] = now_();
   }
   if (admitted.size() > 1) ++tally.batches;
@@ -73,13 +79,12 @@ void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
   gate_at_request_[terms.ticket_end.substr(1)] = {now_(), gate_};
 }
 
-void SemaphoreChecker::check_order(const Holder& admitted) {
+void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_at) {
   const auto ahead = gate_at_request_.extract(admitted.key.substr(admitted.key.rfind('+') + 1));
   if (ahead.empty()) return;
-  const auto& [asked_at, gate] = ahead.mapped();
   std::string passed;
   std::int64_t total = 0;
-  for (const auto& [key, create_revision] : gate) {
+  for (const auto& [key, create_revision] : ahead.mapped().second) {
     const auto waiter = gate_.find(key);
     if (waiter == gate_.end() || waiter->second != create_revision) continue;
     passed = key;
@@ -90,7 +95,7 @@ void SemaphoreChecker::check_order(const Holder& admitted) {
   for (const auto& [key, holder] : holders_) total += holder.weight;
   const std::string what = admitted.key + " has overtaken " + passed;
   if (total > limit_.limit.total_weight()) fail(what + ", and left no room");
-  if (now_() - asked_at < std::chrono::milliseconds(500)) fail(what + " at once");
+  if (now_() - batch_asked_at < std::chrono::milliseconds(500)) fail(what + " at once");
 }
 
 void SemaphoreChecker::measure_stall() {

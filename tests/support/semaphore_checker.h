@@ -45,7 +45,7 @@ struct SemaphoreTally {
 // - No two holders have the same id or the same slot, and each knows its own slot. A holder does
 //   not queue as well.
 // - A waiter without a zone or an id is let in only after those who were at the gate when it asked,
-//   unless it has waited for half a second and leaves room for them all.
+//   unless room is left for them all, and it or a waiter of its batch has waited half a second.
 // - Each run that failed is counted once, and only such runs are. No run counts as overdue before
 //   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
@@ -85,7 +85,7 @@ class SemaphoreChecker {
   void waiter_changed(const Event& event);
   bool may_refuse(const semaphore::PermitTerms& terms) const;
   void check_admission(const semaphore::Holder& admitted);
-  void check_order(const semaphore::Holder& admitted);
+  void check_order(const semaphore::Holder& admitted, Instant batch_asked_at);
   void measure_stall();
   void check_count(const semaphore::StoredLimit& before,
                    const std::map<std::string, semaphore::Run>& runs_before);
