@@ -17,9 +17,12 @@ std::string single_quoted(const std::string& key) {
 }  // namespace
 
 std::string Right::text() const {
-  std::string words =
-      std::string(reads ? "read" : "") + (writes ? "write " : " ") + single_quoted(key);
+  const std::string type = std::string(reads ? "read" : "") + (writes ? "write " : " ");
+  const std::string open_end = prefix_end("");
+  if (key == open_end && range_end == open_end) return type + "'' --prefix";
+  std::string words = type + single_quoted(key);
   if (range_end.empty()) return words;
+  if (range_end == open_end) return words + " --from-key";
   return words + " " + (range_end == prefix_end(key) ? "--prefix" : single_quoted(range_end));
 }
 

@@ -121,8 +121,11 @@ void needs_of_mirror(Needs& needs) {
 }
 
 void needs_of_range(Needs& needs) {
-  if (needs.name().empty()) return;
+  const bool has_key = !needs.name().empty();
+  if (!has_key && (needs.command.operands.empty() || !needs.command.operands.front().empty()))
+    return;
   const auto range = key_range(needs.command, 0);
+  needs.lacks_name = range.key.empty();  // the empty prefix stands for all keys
   add_right(needs.rights, {true, needs.command.verb->name == "del", range.key, range.range_end});
 }
 
@@ -158,6 +161,7 @@ constexpr RightsRow kRightsTable[] = {
     {"mirror", needs_of_mirror},
     {"get", needs_of_range},
     {"del", needs_of_range},
+    {"watch", needs_of_range},
     {"put",
      [](Needs& needs) {
        add_right(needs.rights, {true, true, needs.name()});
