@@ -5,7 +5,7 @@ conclave_room(client
           core/reconnecting_stream.cc core/renewer.cc core/settings_check.cc core/txn_batcher.cc core/verdict.cc core/watch_hub.cc
           grpc/grpc_channel.cc grpc/loop.cc grpc/poller.cc grpc/process_settings.cc
           grpc/address_rotation.cc grpc/tls_curves.cc grpc/tls_files.cc grpc/txn_stream.cc
-          environment.cc settings/duration_text.cc settings/variables.cc
+          environment.cc settings/assignments.cc settings/duration_text.cc settings/variables.cc
   DEPENDS base api store
   LIBRARIES gRPC::grpc++ OpenSSL::SSL
   PUBLIC_HEADERS call_kind.h client.h environment.h executor.h raw.h store.h tls_options.h txn.h types.h)

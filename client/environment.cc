@@ -1,7 +1,5 @@
 #include "conclave/client/environment.h"
 
-#include <algorithm>
-#include <array>
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
@@ -32,21 +30,13 @@ constexpr const char* kUserVariable = "CONCLAVE_USER";
 constexpr const char* kPasswordVariable = "CONCLAVE_PASSWORD";
 constexpr const char* kPasswordFileVariable = "CONCLAVE_PASSWORD_FILE";
 
-// CONCLAVE_PASSWORD_FILE is not among these, because it has no effect without a user.
-bool sets_connection(const client::Variables& variables) {
-  constexpr std::array kNames{kEndpointsVariable, kCacertVariable, kCertVariable,
-                              kKeyVariable,       kUserVariable,   kPasswordVariable};
-  return std::ranges::any_of(kNames,
-                             [&](const char* name) { return !variables.value(name).empty(); });
-}
-
 // Having found no settings file is an error if one was named, or if one may be hidden from this
 // user. The default address may be another store, with other locks.
 Result<void> check_no_file_is_meant(const std::optional<std::string>& named) {
   if (named && (client::counts_as_unset(*named) || *named == "/dev/null")) return {};
   const std::string path = named.value_or(client::kClientSettingsPath);
   std::error_code failure;
-  const std::filesystem::file_type type = std::filesystem::status(path, failure).type();
+  const std::filesystem::file_type type = std::filesystem::symlink_status(path, failure).type();
   if (!named && type == std::filesystem::file_type::not_found) return {};
   const std::string origin = named ? std::string(client::kSettingsFileVariable) + ": " : "";
   const std::string reason = failure ? failure.message() : "it is not a regular file";
@@ -152,7 +142,7 @@ Result<ClientOptions> client_options_from_environment(
   const client::Variables::Reader environment =
       variable ? variable : client::Variables::Reader(client::process_variable);
   client::Variables variables(environment);
-  if (!sets_connection(variables)) {
+  if (variables.value(kEndpointsVariable).empty()) {
     const Result<bool> added = variables.add_settings_file();
     if (!added) return added.error();
     if (!*added) {

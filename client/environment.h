@@ -18,15 +18,15 @@ namespace conclave {
 //   CONCLAVE_PASSWORD, CONCLAVE_PASSWORD_FILE        password, password_file (- is standard input)
 //   CONCLAVE_DIAL_TIMEOUT, CONCLAVE_COMMAND_TIMEOUT  dial_timeout, request_timeout, such as 500ms
 //
-// An empty variable counts as unset. If the environment sets no endpoint, TLS file, user or
-// password, the unset variables come from /etc/conclave/connection.conf, or from the file that
-// CONCLAVE_SETTINGS_FILE names. Otherwise that file is ignored, so that its credentials go to no
-// other cluster. The defaults of ClientOptions apply if the default file does not exist, or if
-// CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command, this call fails if the named file
-// does not exist, or if the process may not search the file's directory.
+// An empty variable counts as unset. If the environment sets no endpoints, the unset variables come
+// from /etc/conclave/connection.conf, or from the file that CONCLAVE_SETTINGS_FILE names. Otherwise
+// that file is ignored, so that its credentials go to no other cluster. A user or a certificate in
+// the environment never gets the file's password or key. The defaults of ClientOptions apply if the
+// default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command,
+// this call fails if the named file does not exist, or if the process may not search the file's
+// directory.
 //
-// The file has lines NAME=VALUE, which may begin with `export` and have quotes around the value. A
-// comment begins with # and needs a line of its own.
+// The file has shell variables, NAME=VALUE. The manual's page on the command line has the format.
 //
 // This call ignores CONCLAVE_PASSWORD_COPY. So if `conclave` got its password through a pipe and
 // runs your program, and your program runs as another user, the password file cannot be read. Give

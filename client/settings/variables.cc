@@ -3,26 +3,20 @@
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
+#include <vector>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
-#include "conclave/base/text/text.h"
+#include "conclave/client/settings/assignments.h"
 
 namespace conclave::client {
 
 std::pair<std::string, std::string> setting_of(std::string_view line) {
-  constexpr std::string_view kExport = "export ";
-  line = trimmed(line);
-  if (line.starts_with(kExport)) line.remove_prefix(kExport.size());
-  if (line.starts_with('#') || line.find('=') == std::string_view::npos) return {};
-  const std::string name(trimmed(take_until(line, '=')));
-  line = trimmed(line);
-  if (line.size() >= 2 && line.front() == line.back() &&
-      (line.front() == '"' || line.front() == '\'')) {
-    line = line.substr(1, line.size() - 2);
-  }
-  return {name, std::string(line)};
+  const std::vector<Assignment> found = assignments_in(line, {});
+  if (found.empty()) return {};
+  return {found.front().name, found.front().value};
 }
 
 std::optional<std::string> process_variable(const std::string& name) {
@@ -38,18 +32,47 @@ Result<bool> Variables::add_settings_file() {
   const Result<std::string> bytes = read_file(path);
   if (!bytes) return Error{Errc::io, bytes.error().message};
   const std::string text = saved_text(*bytes);
+  for (Assignment& one : assignments_in(text, environment_)) {
+    if (is_overridden(one.name)) continue;
+    from_file_[one.name] = {std::move(one.value), path + ":" + std::to_string(one.line_number)};
+  }
+  if (const auto user = from_file_.find("CONCLAVE_USER"); user != from_file_.end()) {
+    std::string& login = user->second.value;
+    if (is_overridden("CONCLAVE_PASSWORD")) login = login.substr(0, login.find(':'));
+  }
+  if (const std::string list = value("CONCLAVE_ENDPOINTS");
+      list.find_first_of("$`\"'") != std::string::npos) {
+    return Error{Errc::io,
+                 printable(origin("CONCLAVE_ENDPOINTS") +
+                           " has an unset variable, a command or an open quote: " + list)};
+  }
+  // The default address may be another store, with other locks.
+  if (!value("CONCLAVE_ENDPOINTS").empty()) return true;
+  std::string complaint = path + " has no CONCLAVE_ENDPOINTS";
   int line_number = 0;
   for (const std::string_view line : split_at(text, '\n')) {
     ++line_number;
-    auto [name, written] = setting_of(line);
-    if (name.empty() || !counts_as_unset(environment_(name).value_or(""))) continue;
-    from_file_[name] = {std::move(written), path + ":" + std::to_string(line_number)};
+    if (line.substr(0, line.find('#')).find("ENDPOINT") == std::string_view::npos) continue;
+    complaint +=
+        "; write " + path + ":" + std::to_string(line_number) + " as CONCLAVE_ENDPOINTS=HOST:PORT";
+    break;
   }
-  // The default address may be another store, with other locks.
-  if (value("CONCLAVE_ENDPOINTS").empty()) {
-    return Error{Errc::io, path + " has no CONCLAVE_ENDPOINTS"};
+  return Error{Errc::io, complaint};
+}
+
+// A password belongs to its user, and a key to its certificate. A certificate names a user too,
+// whom the file's login would replace.
+bool Variables::is_overridden(const std::string& name) const {
+  const auto is_set = [this](const std::string& variable) {
+    return !counts_as_unset(environment_(variable).value_or(""));
+  };
+  const bool is_password = name == "CONCLAVE_PASSWORD" || name == "CONCLAVE_PASSWORD_FILE";
+  if (is_password && (is_set("CONCLAVE_USER") || is_set("CONCLAVE_PASSWORD") ||
+                      is_set("CONCLAVE_PASSWORD_FILE"))) {
+    return true;
   }
-  return true;
+  const bool is_identity = is_password || name == "CONCLAVE_USER" || name == "CONCLAVE_KEY";
+  return is_set(name) || (is_identity && is_set("CONCLAVE_CERT"));
 }
 
 std::string Variables::value(const std::string& name) const {

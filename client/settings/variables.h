@@ -12,13 +12,13 @@
 // How the `conclave` command and client_options_from_environment() find the CONCLAVE_ variables.
 namespace conclave::client {
 
-// `conclave setup install` writes it, and a command that has no setting of its connection reads it.
+// `conclave setup install` writes it, and a command that is given no endpoints reads it.
 inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
 // Names another file in its place.
 inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
 
-// Returns the name and the value of a line NAME=VALUE. The line may begin with `export`, and have
-// quotes around its value. The name is empty for a line that sets nothing, such as a comment.
+// Returns the name and the value of a line NAME=VALUE, as assignments_in() reads it. The name is
+// empty for a line that sets nothing, such as a comment.
 std::pair<std::string, std::string> setting_of(std::string_view line);
 
 // A lone CR is what remains of an empty value in a file with Windows line ends.
@@ -30,7 +30,8 @@ inline bool counts_as_unset(std::string_view value) {
 std::optional<std::string> process_variable(const std::string& name);
 
 // The variables of an environment and, after add_settings_file(), those of the settings file. If
-// both set a variable, the environment's value counts.
+// both set a variable, the environment's value counts. Its login or certificate replaces the
+// file's as a whole.
 class Variables {
  public:
   using Reader = std::function<std::optional<std::string>(const std::string& name)>;
@@ -38,7 +39,7 @@ class Variables {
   explicit Variables(Reader environment) : environment_(std::move(environment)) {}
 
   // Reads the settings file, and returns false if there is none. Call this only if the user has
-  // given no endpoint, TLS file or login, so that the file's credentials go to no other cluster.
+  // given no endpoints, so that the file's credentials go to no other cluster.
   // Errors: io: the file cannot be read, or has no endpoints.
   Result<bool> add_settings_file();
 
@@ -52,6 +53,8 @@ class Variables {
     std::string value;
     std::string place;  // FILE:LINE
   };
+
+  bool is_overridden(const std::string& name) const;
 
   Reader environment_;
   std::map<std::string, Setting> from_file_;  // only the variables that the environment lacks

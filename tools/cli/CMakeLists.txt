@@ -14,7 +14,7 @@ cli_folder(store_sources accounts accounts.cc)
 conclave_batch(store_verbs conclave_cli_store ${store_sources})
 
 cli_folder(sources args account_requests.cc arguments.cc help.cc help_outline.cc input_rules.cc likely_mistakes.cc line_wrap.cc
-  member_requests.cc numbers.cc parse.cc password_copy.cc requests.cc secrets.cc suggestions.cc
+  member_requests.cc numbers.cc parse.cc password_copy.cc requests.cc secrets.cc settings.cc suggestions.cc
   txn_script.cc unread_variables.cc)
 cli_folder(sources verbs check_flags.cc context.cc recipe_rights.cc serving.cc verb_table.cc)
 cli_folder(sources completion completion.cc)

@@ -1,5 +1,3 @@
-#include <algorithm>
-#include <array>
 #include <cstdio>
 #include <cstring>
 #include <span>
@@ -10,6 +8,7 @@
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
+#include "conclave/cli/args/settings.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/verbs/context.h"
@@ -21,32 +20,6 @@
 namespace {
 
 using conclave::client::process_variable;
-
-// Any explicit setting of the connection turns the whole file off, so that its credentials go to no
-// other cluster.
-conclave::Result<conclave::cli::Arguments> parse_with_settings(
-    const std::vector<std::string>& words) {
-  using namespace conclave;  // NOLINT: the command's own main
-  using namespace cli;       // NOLINT
-  constexpr std::array kConnectionFlags{kEndpointsFlag, kCacertFlag,   kCertFlag,        kKeyFlag,
-                                        kUserFlag,      kPasswordFlag, kPasswordFileFlag};
-  auto arguments = parse_arguments(words, all_verbs(), process_variable);
-  if (!arguments || arguments->help || arguments->verb == nullptr ||
-      arguments->verb->name.starts_with("setup ") ||
-      std::ranges::any_of(kConnectionFlags, [&](FlagId flag) { return arguments->has(flag); })) {
-    return arguments;
-  }
-  client::Variables variables(process_variable);
-  const Result<bool> has_file = variables.add_settings_file();
-  if (!has_file) return has_file.error();
-  if (!*has_file) return arguments;
-  arguments = parse_arguments(
-      words, all_verbs(), [&](const std::string& name) { return variables.value(name); },
-      [&](const std::string& name) { return variables.origin(name); });
-  if (!arguments) return Error{Errc::io, arguments.error().message};
-  arguments->has_installed_settings = true;
-  return arguments;
-}
 
 // The bytes of all arguments, which the kernel lays out one after another.
 std::span<char> command_line(int argc, char** argv) {
@@ -67,7 +40,7 @@ int main(int argc, char** argv) {
   conclave::client::turn_off_deadlock_search();
   conclave::client::keep_openssl_at_exit();
   const std::vector<std::string> words(argv + 1, argv + argc);
-  auto arguments = parse_with_settings(words);
+  auto arguments = parse_with_settings(words, all_verbs(), process_variable);
   if (!arguments) return fail(arguments.error());
   if (arguments->help || words.empty()) {
     const std::string_view command =

@@ -56,6 +56,30 @@ class OnStore(Rig):
         self.admin("conclave --user ann:third auth disable")
         self.assertEqual(self.passwd("ann", "fourth"), "")
 
+    def test_a_login_keeps_the_cluster_of_the_settings_file(self) -> None:
+        self.add_ann()
+        self.shell("conclave setup install conclave-ca/app.bundle --root app --force")
+        start = "export CONCLAVE_SETTINGS_FILE=app/etc/conclave/connection.conf CONCLAVE_COMMAND_TIMEOUT=60s; "
+        self.shell(start + "conclave put x 1", 1)
+        self.shell(start + "conclave --user ann:secret semaphore jobs --limit 1 -- conclave put x 1")
+        self.assertNotIn("CONCLAVE_KEY", self.shell(start + "conclave --user ann:secret semaphore jobs -- env").stdout)
+        self.shell(start + "echo secret | CONCLAVE_USER=ann conclave --password-file - put x 2")
+        typed = "printf 'conclave --user ann:secret semaphore ' | conclave completion bash --answer"
+        self.until("a completion", lambda: "jobs" in self.shell(f"{start} {typed} || true").stdout)
+        package = pathlib.Path(__file__).resolve().parents[3] / "python"
+        program = 'import conclave; print(conclave.connect(user="ann", password="secret").get("x"))'
+        self.assertIn("2", self.shell(f"{start} PYTHONPATH={package} python3 -Bc '{program}'").stdout)
+        self.shell("printf 'CONCLAVE_ENDPOINTS=%s\\nCONCLAVE_CACERT=missing.pem' " + self.url + " >wrong.conf")
+        self.assertIn("wrong.conf:2", self.shell("CONCLAVE_SETTINGS_FILE=wrong.conf conclave get x", 1).stderr)
+
+    def test_the_verbs_of_keys_name_the_right_that_they_lack(self) -> None:
+        self.admin("conclave user add bob:secret && conclave role add some && conclave user grant-role bob some")
+        for line in "watch w/ --prefix", "put p 1", "get g h", "del d --prefix", "get x --from-key", "get '' --prefix":
+            said = self.admin(f"conclave --user bob:secret {line}", 1).stderr
+            self.admin(said.partition("the user needs: ")[2].replace("ROLE", "some") or "false")
+            if not line.startswith("watch"):
+                self.admin(f"conclave --user bob:secret {line}")
+
     def test_the_console_lets_nobody_in_by_its_certificate_and_says_who_can_log_in(self) -> None:
         port = self.port()
         self.start("/bin/sh", "-c", f". conclave-ca/admin.env; exec {BIN}/conclave console --listen 127.0.0.1:{port} 2>said")

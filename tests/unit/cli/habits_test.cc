@@ -164,8 +164,8 @@ TEST_F(HabitsTest, ASettingsFileThatIsNotUsedGetsAWarning) {
   variables_ = {{"CONCLAVE_SETTINGS_FILE", "/dev/null/missing"}};
   EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("missing, which cannot be read")));
   EXPECT_THAT(address_warnings("lock a --endpoints h:1"), IsEmpty());
-  variables_ = {{"CONCLAVE_SETTINGS_FILE", "/proc/self/exe"}};
-  EXPECT_THAT(address_warnings("lock a --user ann"), ElementsAre(HasSubstr("because a login")));
+  variables_ = {{"CONCLAVE_SETTINGS_FILE", "/proc/self"}};
+  EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("is not a regular file")));
   for (const char* off : {"", "/dev/null"}) {
     variables_ = {{"CONCLAVE_SETTINGS_FILE", off}};
     EXPECT_THAT(address_warnings("lock a"), IsEmpty());

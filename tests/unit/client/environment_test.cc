@@ -93,14 +93,59 @@ TEST_F(OptionsFromEnvironmentTest, TheFileIsReadHoweverItWasSaved) {
   }
 }
 
-TEST_F(OptionsFromEnvironmentTest, AVariableOfTheConnectionTurnsTheFileOff) {
-  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_DIAL_TIMEOUT=9s\nCONCLAVE_COMMAND_TIMEOUT=wrong\n");
-  const Values each{{"CONCLAVE_ENDPOINTS", "b:2"}, {"CONCLAVE_CACERT", pem_},
-                    {"CONCLAVE_CERT", pem_},       {"CONCLAVE_KEY", pem_},
-                    {"CONCLAVE_USER", "ann:x"},    {"CONCLAVE_PASSWORD", "x"}};
-  for (const auto& [name, value] : each) {
-    EXPECT_EQ(read({{name, value}}).value().dial_timeout, ClientOptions().dial_timeout) << name;
+TEST_F(OptionsFromEnvironmentTest, TheFileIsReadAsShellVariables) {
+  for (const char* text :
+       {"CONCLAVE_ENDPOINTS=a:1,b:2 # it's ours", "CONCLAVE_ENDPOINTS=\"a:1,b:2\"\t# \"ours\"",
+        "#!/bin/sh\nset -a\nexport\tCONCLAVE_ENDPOINTS=a:1, b:2;",
+        "declare -x CONCLAVE_ENDPOINTS='a:1',\"b:2\"",
+        "CONCLAVE_ENDPOINTS=a:1,b:2; export CONCLAVE_ENDPOINTS",
+        "export CONCLAVE_KEY= CONCLAVE_ENDPOINTS=a:1,b:2 CONCLAVE_CERT= # none",
+        "CONCLAVE_ENDPOINTS=a:1,\\\r\n  b:2", "CONCLAVE_ENDPOINTS=\"\n  a:1\n  b:2\n\"",
+        "NOTE=\"open\nCONCLAVE_ENDPOINTS=\"a:1,b:2\"",
+        "CONCLAVE_USER= CONCLAVE_ENDPOINTS=${NONE:-a:1},${OTHER:-c:3}",
+        "A=a; PORT=1\nCONCLAVE_ENDPOINTS=\"$A:${PORT}\",$OTHER"}) {
+    save(text);
+    const Result<ClientOptions> options = read({{"OTHER", "b:2"}});
+    ASSERT_TRUE(options) << text << ": " << options.error().message;
+    EXPECT_EQ(options->endpoints, (Endpoints{"a:1", "b:2"})) << text;
   }
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_CACERT=~/a\\ file.pem");
+  EXPECT_EQ(read({{"HOME", directory_.path()}}).value().tls.ca_file, pem_);
+}
+
+TEST_F(OptionsFromEnvironmentTest, APasswordInTheFileIsTakenAsWritten) {
+  const std::string password = R"($HOME \$ it's #1; x)";
+  for (const std::string& login :
+       {"CONCLAVE_USER=ann:" + password,
+        std::string(R"(CONCLAVE_USER=ann CONCLAVE_PASSWORD='$HOME \$ it'\''s #1; x')"),
+        "CONCLAVE_USER=ann # see: below\nCONCLAVE_PASSWORD=" + password,
+        "CONCLAVE_USER=\"ann:" + password + "\" # ours"}) {
+    save("CONCLAVE_ENDPOINTS=a:1\n" + login);
+    const ClientOptions options = read({{"HOME", "/home"}}).value();
+    EXPECT_EQ(options.user, "ann");
+    EXPECT_EQ(options.password, password);
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, CredentialsReplaceThoseOfTheFileAndKeepItsCluster) {
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_USER=bob\nCONCLAVE_PASSWORD=his\nCONCLAVE_KEY=" + pem_);
+  const Values each{{"CONCLAVE_CACERT", pem_},  {"CONCLAVE_CERT", pem_},
+                    {"CONCLAVE_KEY", pem_},     {"CONCLAVE_USER", "ann:x"},
+                    {"CONCLAVE_PASSWORD", "x"}, {"CONCLAVE_PASSWORD_FILE", pem_}};
+  for (const auto& [name, value] : each) {
+    const ClientOptions options = read({{name, value}}).value();
+    EXPECT_EQ(options.endpoints, Endpoints{"a:1"}) << name;
+    EXPECT_EQ(options.tls.key_file, name == "CONCLAVE_CERT" ? "" : pem_) << name;
+    EXPECT_EQ(options.password == "his", name == "CONCLAVE_CACERT" || name == "CONCLAVE_KEY")
+        << name;
+  }
+  EXPECT_THAT(complaint({{"CONCLAVE_USER", "ann"}}), testing::HasSubstr("needs CONCLAVE_PASSWORD"));
+}
+
+TEST_F(OptionsFromEnvironmentTest, EndpointsTurnTheFileOff) {
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_DIAL_TIMEOUT=9s\nCONCLAVE_COMMAND_TIMEOUT=wrong\n");
+  EXPECT_EQ(read({{"CONCLAVE_ENDPOINTS", "b:2"}}).value().dial_timeout,
+            ClientOptions().dial_timeout);
   const Values others{{"CONCLAVE_COMMAND_TIMEOUT", "3s"},
                       {"CONCLAVE_ENDPOINTS", "\r"},
                       {"CONCLAVE_USER", ""},
@@ -113,6 +158,7 @@ TEST_F(OptionsFromEnvironmentTest, AVariableOfTheConnectionTurnsTheFileOff) {
 }
 
 TEST_F(OptionsFromEnvironmentTest, AUserHasExactlyOnePassword) {
+  save("CONCLAVE_ENDPOINTS=a:1\n");
   for (const Values& values : {Values{{"CONCLAVE_USER", "ann:a:b \r"}},
                                Values{{"CONCLAVE_USER", "ann"}, {"CONCLAVE_PASSWORD", "a:b \r"}}}) {
     const ClientOptions options = read(values).value();
@@ -132,7 +178,7 @@ TEST_F(OptionsFromEnvironmentTest, AUserHasExactlyOnePassword) {
 TEST_F(OptionsFromEnvironmentTest, AnErrorNamesTheVariableAndItsLine) {
   const std::vector<std::pair<std::string, std::string>> mistakes{
       {"CONCLAVE_ENDPOINTS", "a"},       {"CONCLAVE_ENDPOINTS", ","},
-      {"CONCLAVE_ENDPOINTS", "a:1 # b"}, {"CONCLAVE_ENDPOINTS", "a:1;b:2"},
+      {"CONCLAVE_ENDPOINTS", "$UNSET"},  {"CONCLAVE_ENDPOINTS", "a:1;b:2"},
       {"CONCLAVE_DIAL_TIMEOUT", "soon"}, {"CONCLAVE_COMMAND_TIMEOUT", "0"},
       {"CONCLAVE_CACERT", pem_ + ".no"}, {"CONCLAVE_USER", "ann"}};
   for (const auto& [name, value] : mistakes) {
@@ -142,8 +188,17 @@ TEST_F(OptionsFromEnvironmentTest, AnErrorNamesTheVariableAndItsLine) {
     std::ofstream(file_) << "# ours\r\nCONCLAVE_ENDPOINTS=a:1\r\n" << name << '=' << value;
     EXPECT_THAT(complaint(), testing::StartsWith(name + " (" + file_ + ":3)"));
   }
-  save("CONCLAVE_ENDPOINTS=\n");
+  for (const char* list : {"$UNSET:1", "$(hostname):1", "\"a:1"}) {
+    save(std::string("CONCLAVE_ENDPOINTS=") + list);
+    EXPECT_THAT(complaint(), testing::StartsWith("CONCLAVE_ENDPOINTS (" + file_ + ":1)"));
+  }
+  save("# CONCLAVE_ENDPOINTS=a:1\n");
   EXPECT_EQ(complaint(), file_ + " has no CONCLAVE_ENDPOINTS");
+  for (const char* line :
+       {"CONCLAVE_ENDPOINTS=", "CONCLAVE_ENDPOINTS: a:1", "CONCLAVE_ENDPOINT=a:1"}) {
+    save(std::string("A='two\nlines'\n") + line);
+    EXPECT_THAT(complaint(), testing::HasSubstr(file_ + ":3"));
+  }
 }
 
 }  // namespace

@@ -36,6 +36,9 @@ class Arguments {
   std::string get(TextFlag flag) const { return value(flag).text; }
   std::vector<std::string> get(RepeatedFlag flag) const;
   std::string raw_text(FlagId flag) const;  // as typed, with the characters that its kind loses
+  // The flag or the variable that gave the value, with its file and line if it has any.
+  const std::string& origin(FlagId flag) const { return value(flag).origin; }
+  bool is_from_settings_file(FlagId flag) const { return origin(flag).ends_with(')'); }
   // The parts of a text that is separated by commas, without empty ones.
   std::vector<std::string> list(TextFlag flag) const;
   // A list of NAME=VALUE. Errors: invalid_argument, naming the flag.
@@ -49,10 +52,9 @@ class Arguments {
 
   const Verb* verb = nullptr;  // null: the command line names none
   bool help = false;
-  bool help_is_short = false;           // asked for with -h
-  std::optional<Error> help_error{};    // follows the help if -h may be meant for a program
-  bool has_installed_settings = false;  // the connection is that of the settings file
-  std::string group{};                  // for `conclave lease --help`: "lease"
+  bool help_is_short = false;         // asked for with -h
+  std::optional<Error> help_error{};  // follows the help if -h may be meant for a program
+  std::string group{};                // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
   std::vector<std::string> warnings;  // about input that is accepted, but looks like a mistake

@@ -1,6 +1,7 @@
 #include "conclave/cli/args/unread_variables.h"
 
 #include <filesystem>
+#include <optional>
 #include <string_view>
 #include <system_error>
 
@@ -64,16 +65,20 @@ std::vector<std::string> default_address_warnings(const Arguments& arguments,
   if (const std::string unread = unread_variables(arguments, environment); !unread.empty()) {
     warnings.push_back(unread + consequence);
   }
-  const std::string path = environment(client::kSettingsFileVariable).value_or("");
+  const std::optional<std::string> named = environment(client::kSettingsFileVariable);
+  const std::string path = named.value_or(client::kClientSettingsPath);
   // These values turn the settings file off on purpose.
   if (client::counts_as_unset(path) || path == "/dev/null") return warnings;
   std::error_code failure;
-  std::string why = "is ignored because a login or a TLS file is given";
-  if (!std::filesystem::is_regular_file(path, failure)) {
-    why = failure ? "cannot be read (" + failure.message() + ")" : "is not a regular file";
-  }
-  warnings.push_back(std::string(client::kSettingsFileVariable) + " names " + printable(path) +
-                     ", which " + why + consequence);
+  const auto type = std::filesystem::symlink_status(path, failure).type();
+  if (!named && type == std::filesystem::file_type::not_found) return warnings;
+  if (std::filesystem::is_regular_file(path, failure)) return warnings;
+  const std::string file =
+      named ? std::string(client::kSettingsFileVariable) + " names " + printable(path) + ", which"
+            : path;
+  const std::string why =
+      failure ? " cannot be read (" + failure.message() + ")" : " is not a regular file";
+  warnings.push_back(file + why + consequence);
   return warnings;
 }
 

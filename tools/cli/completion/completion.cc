@@ -11,9 +11,11 @@
 #include <vector>
 
 #include "conclave/cli/args/secrets.h"
+#include "conclave/cli/args/settings.h"
 #include "conclave/cli/args/spec.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/verb_table.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/console/reading/status.h"
 
 namespace conclave::cli {
@@ -257,10 +259,10 @@ std::string answer_for(Shell shell, const TypedLine& line,
 Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> words) {
   words.emplace_back("version");
   const auto variables = connection_variables(own);
-  auto typed = parse_arguments(words, all_verbs(), [&](const std::string& name) {
+  auto typed = parse_with_settings(words, all_verbs(), [&](const std::string& name) {
     const auto found =
         std::ranges::find(variables, name, [](const auto& one) { return one.first; });
-    return found == variables.end() ? std::nullopt : std::optional(found->second);
+    return found == variables.end() ? client::process_variable(name) : std::optional(found->second);
   });
   if (!typed) return typed.error();
   if (auto read = typed->read_password_files(read_password_file); !read) return read.error();

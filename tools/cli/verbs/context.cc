@@ -2,6 +2,7 @@
 
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -12,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include <fcntl.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -23,6 +25,7 @@
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/client/core/failure_text.h"
+#include "conclave/client/endpoint.h"
 #include "conclave/client/settings/variables.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/unreachable_notice.h"
@@ -77,6 +80,34 @@ bool can_be_read_again(const std::string& path) {
   // After a change of user, the password may have come from the copy of another process's file.
   const bool is_out_of_reach = path.starts_with("/proc/") && ::access(path.c_str(), R_OK) != 0;
   return path != "-" && place && !place->in_place && !is_out_of_reach;
+}
+
+// Client::connect() would notice these mistakes too, but could not name the settings file's line.
+Result<void> check_settings_of_file(const Arguments& arguments) {
+  const auto wrong = [&](FlagId flag, const std::string& complaint) {
+    return Error{Errc::io, printable(arguments.origin(flag) + complaint)};
+  };
+  const std::vector<std::string> endpoints = arguments.list(kEndpointsFlag);
+  if (endpoints.empty() && arguments.is_from_settings_file(kEndpointsFlag)) {
+    return wrong(kEndpointsFlag, " names no address");
+  }
+  for (const std::string& endpoint : endpoints) {
+    const auto parsed = client::parse_endpoint(endpoint);
+    if (!parsed && arguments.is_from_settings_file(kEndpointsFlag))
+      return wrong(kEndpointsFlag, ": " + parsed.error().message);
+  }
+  for (const TextFlag flag : {kCacertFlag, kCertFlag, kKeyFlag}) {
+    if (!arguments.is_from_settings_file(flag)) continue;
+    const std::string path = arguments.get(flag);
+    if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
+      const std::string reason = std::generic_category().message(errno);
+      return wrong(flag, ": " + path + ": cannot be read: " + reason);
+    }
+    const TextFlag partner = flag == kCertFlag ? kKeyFlag : kCertFlag;
+    if (flag != kCacertFlag && !arguments.has(partner))
+      return wrong(flag, " needs " + variable_of(partner));
+  }
+  return {};
 }
 
 }  // namespace
@@ -169,6 +200,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   // gRPC would log a failed handshake to stderr, which our own error message already reports. The
   // guardian was forked before this line, so the command does not inherit the variable.
   ::setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe): one thread yet
+  if (const Result<void> good = check_settings_of_file(arguments); !good) return good.error();
   ClientOptions options;
   options.endpoints = endpoints_of(arguments);
   if (options.endpoints.empty()) {
@@ -229,15 +261,17 @@ void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientO
 
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments) {
   std::vector<std::pair<std::string, std::string>> variables;
-  // The command reads that file by itself, unless it names another cluster.
-  if (arguments.has_installed_settings) return variables;
+  // The command reads the settings file by itself, unless it names another cluster.
+  const auto is_given = [&](FlagId flag) {
+    return arguments.has(flag) && !arguments.is_from_settings_file(flag);
+  };
   for (const FlagId flag : std::array<FlagId, 3>{kEndpointsFlag, kDialTimeoutFlag, kUserFlag}) {
-    if (arguments.has(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
+    if (is_given(flag)) variables.emplace_back(variable_of(flag), arguments.raw_text(flag));
   }
   // A password from a file or a pipe stays out of the environment. The variable that is not used is
   // set to nothing, in case the command would inherit it.
   std::vector<TextFlag> files{kCacertFlag, kCertFlag, kKeyFlag};
-  if (arguments.has(kPasswordFileFlag)) {
+  if (is_given(kPasswordFileFlag)) {
     variables.emplace_back(variable_of(kPasswordFlag), "");
     if (can_be_read_again(arguments.get(kPasswordFileFlag))) {
       files.push_back(kPasswordFileFlag);
@@ -247,12 +281,14 @@ std::vector<std::pair<std::string, std::string>> connection_variables(const Argu
       variables.emplace_back(variable_of(kPasswordFileFlag), kept);
       variables.emplace_back(kPasswordCopyVariable, key);
     }
-  } else if (arguments.has(kUserFlag)) {
+  } else if (is_given(kUserFlag) ||
+             (arguments.has(kUserFlag) && !arguments.has(kPasswordFileFlag) &&
+              is_given(kPasswordFlag))) {
     variables.emplace_back(variable_of(kPasswordFlag), arguments.raw_text(kPasswordFlag));
     variables.emplace_back(variable_of(kPasswordFileFlag), "");
   }
   for (const TextFlag flag : files) {
-    if (!arguments.has(flag)) continue;
+    if (!is_given(flag)) continue;
     std::error_code unknown;  // on failure, the name is kept
     const auto path = std::filesystem::absolute(arguments.get(flag), unknown);
     variables.emplace_back(variable_of(flag), unknown ? arguments.get(flag) : path.string());

@@ -1,0 +1,24 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace conclave::client {
+
+struct Assignment {
+  std::string name;
+  std::string value;
+  int line_number = 0;
+};
+
+// Reads a file of shell variables, without running anything; docs/command-line.md has the format.
+// $NAME is taken from the lines above, or else from `environment`. What cannot be resolved stays in
+// the value as it was written, so that the error about that value shows it. Pure.
+std::vector<Assignment> assignments_in(
+    std::string_view text,
+    const std::function<std::optional<std::string>(const std::string& name)>& environment);
+
+}  // namespace conclave::client
