@@ -80,7 +80,8 @@ struct PermitOptions {
 };
 
 // Admits a limited number of holders at once, across all machines. Within each zone it admits
-// contenders in the order of their requests.
+// contenders in the order of their requests. A contender passes a waiter that has stalled only if
+// it leaves room for all who are ahead.
 //
 // Promises: at every revision the holders' total weight is within the limit in force at the latest
 // admission, and likewise for each zone's cap, even if clients die, pause or lose responses.
