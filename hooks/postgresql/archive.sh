@@ -87,6 +87,7 @@ complete_archive() {
   if is_archiving; then
     # An archiver that is killed may leave half a file in the archive.
     if is_running && [[ $status == stopping ]]; then
+      stopped_pid=$pid
       await_shutdown
       await_archiver || true
       kill_server
@@ -107,5 +108,4 @@ complete_archive() {
       ask_walsender "CREATE_REPLICATION_SLOT conclave_archived_$timeline PHYSICAL" > /dev/null 2>&1 || true
     fi
   fi
-  run rm -f "$state/has-led"
 }

@@ -82,7 +82,7 @@ clone() {
   check_room
   say "clones $CONCLAVE_LEADER, because $1"
   take_base_backup "$new"
-  run rm -f "$state/clone-size" "$state/has-led"
+  run rm -f "$state/clone-size"
   if has_data; then
     stop_server
     save_settings

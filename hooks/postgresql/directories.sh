@@ -9,6 +9,16 @@ is_replaceable() { [[ $1 == /* && $1 != "$data"/* && ! -L $1 ]] && ! mountpoint 
 
 is_empty() { [[ -z $(run find "$1/" -mindepth 1 -print -quit 2> /dev/null) ]]; }
 
+has_no_processes() { [[ -z $(processes) ]]; }
+
+# Renames the directory $1, in which no server can start, to $2. A start that is about to fail may still have it open.
+move_directory() {
+  run mv -T "$1" "$2"
+  local data=$2
+  within 1000 has_no_processes || kill_server
+  run rm -f "$2/postmaster.pid"
+}
+
 # The directory $1 takes its tablespaces with it. Otherwise a server that is started on it would write into the live ones.
 move_aside() {
   local suffix link location
@@ -26,7 +36,8 @@ move_aside() {
     fi
     run ln -sfn "$location$suffix" "$link"
   done
-  run mv -T "$1" "$data$suffix"
+  move_directory "$1" "$data$suffix"
+  if [[ -L $data$suffix/postmaster.opts ]]; then run rm -f "$data$suffix/postmaster.opts"; fi
   say "$2 in $data$suffix"
 }
 
@@ -49,11 +60,12 @@ save_settings() {
   done < <(sed -n 's/^# includes //p' <<< "$configuration" | xargs -rd '\n' realpath -ms)
 }
 
-# Makes the directory $1 the data directory.
+# Makes the directory $1 the data directory. It cannot start yet, because it may have settings with which it would promote itself.
 install_data() {
   if [[ -d $state/settings ]]; then run cp -a --remove-destination "$state/settings/." "$1"; fi
   run touch "$1/standby.signal"
-  run rm -f "$1/recovery.signal"
+  run rm -f "$1/recovery.signal" "$state/has-led"
+  link_options "$1"
   run find "$1" -maxdepth 1 -type f,d -exec sync {} +
   run mv -T "$1" "$data"
   run sync "${data%/*}"

@@ -68,6 +68,14 @@ gather_facts() (
   printf -v file '%s/pg_wal/%08X.history' "$data" "$timeline"
   if ((timeline > 1)) && [[ -e $file ]]; then history=$(run cat "$file" | entries_of); fi
   printf '%s\n' "timeline=$timeline" "history=${history//$'\n'/;}" "last_start=$last_start" "last_end=$last_end"
+  # The control file forgets the role when somebody starts the server as a standby. The note is out of date if it is from an
+  # earlier timeline, or if the data have been replaced since.
+  [[ ! -e $data/backup_label && $state/has-led -nt $data/backup_label.old ]] || return 0
+  local led_at began=0/0
+  [[ -z $history ]] || began=${history##* }
+  if read -r led_at 2> /dev/null < "$state/has-led" && [[ $led_at =~ ^[0-9]+$ ]] && ((led_at > $(bytes_of "$began"))); then
+    echo was_primary=yes
+  fi
 )
 
 # This takes another connection, so it is asked only before a rewind and in a stall. An archive may have older WAL.

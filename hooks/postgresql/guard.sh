@@ -10,6 +10,9 @@
 #
 # PID is a process that lives as long as the conclave that would demote this server. After a power cut, or once that
 # conclave has been killed, the link leads nowhere. No setting is involved, and base backups leave postmaster.opts out.
+#
+# A service manager may start the server at any moment. So a hook that needs the server to stay down puts the same link there,
+# without a permit, before it stops the server. Only `boot_as_standby` removes the link.
 
 is_guarded() { [[ -L $data/postmaster.opts ]]; }
 # In a container, root may not look into the processes of other users.
@@ -67,8 +70,20 @@ raise_guard() {
   run_script 'mkdir "$1"; cat "$2" > "$1/postmaster.opts" 2> /dev/null || true' "$state/term.$name" "$options"
   find_guardian
   grant_permit "$guardian" || fail "$owner cannot follow the link $state/permit"
-  run_script 'ln -sfn "$1" "$2/postmaster.opts"; exec sync "$2"' "../${state##*/}/permit/postmaster.opts" "$data"
+  link_options "$data"
 }
+
+link_options() { run_script 'ln -sfn "$1" "$2/postmaster.opts"; exec sync "$2"' "../${state##*/}/permit/postmaster.opts" "$1"; }
+
+# From now on, every start fails before it touches the data. A server that has started already goes on running.
+bar_starts() {
+  revoke_permit || return
+  has_data && ! is_guarded || return 0
+  run cp "$data/postmaster.opts" "$state/postmaster.opts" 2> /dev/null || true
+  link_options "$data"
+}
+
+write_standby_signal() { run_script 'true >> "$1/standby.signal"; exec sync "$1/standby.signal" "$1"' "$data"; }
 
 # From now on, the server starts as a standby that never promotes itself. If this fails, it does not start at all.
 boot_as_standby() {

@@ -18,6 +18,8 @@ is_running() {
   { mapfile -t lines < "$data/postmaster.pid"; } 2> /dev/null || return 1
   pid=${lines[0]:-} status=${lines[7]:-starting}
   status=${status%% *}
+  # A server writes its status once it is past the guard. Without a permit, it is about to exit instead.
+  if [[ -z ${lines[7]:-} ]] && is_guarded && ! has_permit; then status=stopping; fi
   # The directory of the socket may be relative to the data directory.
   if [[ ${lines[4]:-} == [!/@]* ]]; then lines[4]=$data/${lines[4]}; fi
   address=(-h "${lines[4]:-localhost}" -p "${lines[3]:-5432}" -U "$superuser" -d postgres)

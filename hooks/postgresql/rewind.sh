@@ -9,11 +9,13 @@ save_discarded() {
   if [[ ${PG_REWIND_KEEPS:-data} == wal ]]; then
     original=$data/pg_wal
   else
-    needs_kb=$(run du -skL "$data" | cut -f1) free_kb=$(df -k --output=avail "$state" | tail -n 1)
+    needs_kb=$(run du -skL --exclude 'postmaster.*' "$data" | cut -f1) free_kb=$(df -k --output=avail "$state" | tail -n 1)
     ((needs_kb < free_kb)) || fail "has transactions that the leader lacks, and no room for a copy of $data;" \
       "free $needs_kb kB, or set PG_REWIND_KEEPS=wal"
   fi
-  if ! said=$(run cp -RLp --reflink=auto "$original" "$copy" 2>&1); then
+  # The guard is a link to nowhere, and the lock files of a start that it refuses come and go.
+  if ! said=$(run mkdir "$copy" 2>&1 && run find "$original/" -mindepth 1 -maxdepth 1 ! -name 'postmaster.*' ! -name '.s.PGSQL.*' \
+    -exec cp -RLp --reflink=auto -t "$copy" {} + 2>&1); then
     # The part that was copied may be what fills the disk.
     run rm -rf "$copy"
     fail "has transactions that the leader lacks, and cannot keep a copy of them: ${said%%$'\n'*}"
@@ -22,7 +24,7 @@ save_discarded() {
   move_aside "$copy" "has transactions that the leader lacks, and keeps them"
 }
 
-# Rewinds the stopped server to the position $1. If that proves impossible, it prints why.
+# Rewinds the server to the position $1. If that proves impossible, it prints why. Call stop_server first.
 rewind() {
   local work=$state/rewind fork=$1 said
   # Until the leader's next checkpoint, pg_rewind sees the leader's former timeline.
@@ -34,7 +36,7 @@ rewind() {
   save_discarded "$fork"
   save_settings
   # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
-  run mv -T "$data" "$work"
+  move_directory "$data" "$work"
   run sync "${data%/*}"
   run rm -f "$work/standby.signal"
   # pg_rewind needs a clean shutdown, and all WAL since the fork.

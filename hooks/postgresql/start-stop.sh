@@ -1,7 +1,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
 # Starts and stops the server.
 
-is_shut_down() { is_gone || has_state '^shut down'; }
+# These are about the postmaster that was told to shut down. A service manager may have started another one since.
+stopped_pid=
+has_stopped() { is_gone || [[ $pid != "$stopped_pid" ]]; }
+has_reacted() { has_stopped || [[ $status == stopping ]]; }
+is_shut_down() { has_stopped || has_state '^shut down'; }
 
 # Sets `is_killed`. A process that outlasts SIGKILL hangs on a disk, and will run no further instruction. A hook that starts
 # no server afterwards sets `kill_rounds`, and then does not wait for the end of such a process.
@@ -26,8 +30,9 @@ kill_stuck_server() {
 # shellcheck disable=SC2120  # on-demote gives the argument.
 begin_shutdown() {
   if is_running; then
+    stopped_pid=$pid
     kill -INT "$pid" 2> /dev/null || true
-    if is_frozen || ! within "${1:-500}" is_stopping; then kill_stuck_server; fi
+    if is_frozen || ! within "${1:-500}" has_reacted; then kill_stuck_server; fi
   else
     kill_server
   fi
@@ -63,8 +68,8 @@ end_logical_senders() {
 
 # Waits for the last checkpoint. Afterwards, the server may still be sending WAL to a slow replica or to the archive.
 await_shutdown() {
-  within 100 is_gone || patiently 10 is_shut_down || kill_stuck_server
-  within 500 is_gone || true
+  within 100 has_stopped || patiently 10 is_shut_down || kill_stuck_server
+  within 500 has_stopped || true
 }
 
 stop_writes() {
@@ -72,11 +77,23 @@ stop_writes() {
   await_shutdown
 }
 
-stop_server() {
-  # If the server went away under pg_ctlcluster, systemd would take its start for a failure.
-  [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"
+# If the server went away under pg_ctlcluster, systemd would take its start for a failure.
+await_launch() { [[ -z ${unfinished:-} ]] || patiently "$NO_LIMIT" has_exited "$unfinished"; }
+
+# For a restart, which anybody may complete.
+end_server() {
+  await_launch
   if is_running; then stop_writes; fi
   kill_server
+}
+
+# The server stays down until `start_server`, whoever tries to start it. It is stopped even if that cannot be ensured.
+stop_server() {
+  local is_barred=yes
+  await_launch
+  bar_starts || is_barred=
+  end_server
+  [[ -n $is_barred ]] || fail "has stopped the server, but cannot write in $data to keep it from starting"
 }
 
 # Sets `logs` to the file that gets the server's standard error. With logging_collector, the messages go to another file soon after
@@ -139,7 +156,8 @@ launch() {
   remove_stale_locks
   mark_log
   if [[ -n $cluster ]]; then
-    # For root, this starts the cluster's systemd unit.
+    # For root, this starts the cluster's systemd unit. After several starts that the guard has refused, systemd would refuse this one.
+    if ((EUID == 0)) && [[ -d /run/systemd/system ]]; then systemctl reset-failed "postgresql@${cluster/\//-}.service" &> /dev/null || true; fi
     run_patiently pg_ctlcluster "$cluster" start || true
   else
     run_patiently run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -D "$data" -l "$data.log" ${port:+-o "-p $port"} || true
@@ -153,7 +171,7 @@ start_server() {
   lend_settings ''
   if is_stopping; then await_package; fi
   while is_stopping; do
-    stop_server
+    end_server
     boot_as_standby || fail "cannot write in $data"
     # After a failure, the control file shows whether the WAL needs higher sizes than the configuration has.
     if [[ -n $has_tried ]]; then

@@ -289,11 +289,13 @@ class Effects(WithCopies):
 
     def test_an_upstream_on_the_command_line(self) -> None:
         leader, replica = self.group(2)
-        for mend in self.assert_stays_detached, lambda server: self.follow(server, leader):
+        for mend in lambda server: self.follow(server, leader), self.assert_stays_detached:
             self.assertTrue(replica.pg_ctl("restart", "-o", f"-c primary_conninfo='host=127.0.0.1 port={leader.port}'"))
             self.until("the stream", lambda: replica.follows(leader))
             self.assertIn("primary_conninfo is on the server's command line", self.warnings(replica, leader))
             mend(replica)
+        self.assertFalse(replica.pg_ctl("restart"))
+        self.follow(replica, leader)
         self.assertNotIn("command line", self.warnings(replica, leader))
 
     def test_a_line_that_follows_the_hooks_own_does_not_undo_a_detach(self) -> None:

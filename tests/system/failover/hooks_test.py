@@ -375,6 +375,17 @@ class Debian(Hooks):
         server.as_owner("pg_ctlcluster", f"{VERSION}/shop", "start")
         return server
 
+    def test_systemd_forgets_the_starts_that_the_guard_has_refused(self) -> None:
+        server = self.cluster("a")
+        server.sql("CREATE TABLE writes (id int)")
+        server.stop()
+        (server.mount_privately(pathlib.Path("/run")) / "systemd/system").mkdir(parents=True)
+        systemctl, calls = server.folder / "systemctl", server.folder / "calls"
+        systemctl.write_text(f'#!/bin/sh\necho "$@" >> {calls}\n')
+        systemctl.chmod(0o755)
+        self.succeeds(server, "on-leader", PATH=f"{server.folder}:{os.environ['PATH']}")
+        self.assertEqual(calls.read_text().splitlines()[0], f"reset-failed postgresql@{VERSION}-shop.service")
+
     def test_clone_failover_and_rewind(self) -> None:
         first, second = self.cluster("a"), self.cluster("b")
         first.sql("CREATE TABLE writes (id int)")
