@@ -1,7 +1,10 @@
 # shellcheck shell=bash disable=SC2034,SC2153,SC2154  # server.sh sets some variables, and the hooks use the others.
 # What `check` and `monitor` ask a running server, and how they judge its answers.
 # shellcheck source-path=SCRIPTDIR
-. "${BASH_SOURCE[0]%/*}/copies.sh"
+{
+  . "${BASH_SOURCE[0]%/*}/copies.sh"
+  . "${BASH_SOURCE[0]%/*}/replies.sh"
+}
 
 # The server-wide value of synchronous_commit. A setting for a role or a database may apply to this session and hide that value,
 # which is then taken from the files. The view pg_settings is slow, so the monitor asks it only once for each session.
@@ -32,10 +35,13 @@ read_state() {
 # After this long without a message, a standby tests whether the leader can still be reached.
 QUIET_S=5
 
+# A commit carries the time of the primary's clock, so its age is measured by that clock.
+PRIMARY_NOW="(SELECT last_msg_send_time + (now() - last_msg_receipt_time) FROM pg_stat_wal_receiver)"
+
 # With the default delay of 30 s, PostgreSQL ends such a query by itself.
 REPLAY_IS_BLOCKED="EXISTS (SELECT FROM pg_stat_activity startup WHERE backend_type = 'startup' AND $STARTUP_WAITS_FOR_QUERY
   AND current_setting('max_standby_streaming_delay')::interval NOT BETWEEN '0 s' AND '30 s'
-  AND coalesce(pg_last_xact_replay_timestamp(), '-infinity') < now() - interval '10 s'
+  AND coalesce(pg_last_xact_replay_timestamp(), '-infinity') < coalesce($PRIMARY_NOW, 'infinity') - interval '10 s'
   AND EXISTS (SELECT FROM pg_stat_activity WHERE xact_start < now() - interval '10 s' OR state = 'disabled'))"
 
 # Nobody reads a slot on a former primary. On the primary, a consumer may be away until its WAL exceeds the usual amount.
@@ -60,30 +66,28 @@ REPLICA_NAME="CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_ap
   btrim(substring(current_setting('primary_conninfo') FROM 'application_name=(''[^'']*''|[^ ]+)'), chr(39)),
   nullif(current_setting('cluster_name'), ''), 'walreceiver') END"
 
-# The connection of a dead replica stays for a minute, but a live one replies every 10 s.
-LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_name <> 'conclave' AND replay_lsn IS NOT NULL
-  AND reply_time > now() - interval '15 s'"
-
 # What changes slowly. `read_details` parses the row.
 DETAILS_QUERY="SELECT CASE WHEN pg_is_in_recovery() THEN $REPLAY_IS_BLOCKED END,
   CASE WHEN pg_is_in_recovery() THEN (SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup') END, ($IDLE_SLOTS),
   (SELECT string_agg(substr(slot_name, 19), ' ') FROM pg_replication_slots WHERE slot_name ~ '^conclave_archived_[0-9]+\$'),
   (SELECT count(DISTINCT (client_addr, application_name)) FILTER (WHERE sync_priority > 0) || '|' || count(*) FILTER (WHERE sync_priority = 0)
-    FROM $LIVE_REPLICAS), ($EXEMPTIONS),
+    FROM $LIVE_REPLICAS), ($LAST_REPLIES), ($EXEMPTIONS),
   current_setting('wal_level'), current_setting('max_wal_senders')::int >= 2, current_setting('listen_addresses'), $REPLICA_NAME"
 read_details() {
-  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count is_exempt exempted \
+  local replies
+  IFS='|' read -r is_blocked startup idle_slots archived_timelines synchronous_count other_count replies is_exempt exempted \
     wal_level has_senders listens replica_name <<< "$1"
+  note_replies "$replies"
   is_replaced=
   if runs_replaced_program; then is_replaced=yes; fi
 }
 
 # While the primary goes on alone, this prints how many replicas could acknowledge a commit under the operator's own setting.
 list_future_acknowledgers() {
-  local row each fields count=0
+  local row each fields count=0 live=${LIVE_REPLICAS/"$NO_REPLIES"/$old_replies}
   if [[ -n ${commit_level:-} ]] && ask_server "SELECT concat(translate((SELECT setting FROM pg_file_settings
         WHERE lower(name) = 'synchronous_standby_names' AND name <> '${ALONE_LINE%% *}' ORDER BY seqno DESC LIMIT 1), chr(9) || chr(10), '  '),
-      ' ', (SELECT string_agg(chr(9) || application_name, '') FROM (SELECT DISTINCT client_addr, application_name FROM $LIVE_REPLICAS) live))"; then
+      ' ', (SELECT string_agg(chr(9) || application_name, '') FROM (SELECT DISTINCT client_addr, application_name FROM $live) live))"; then
     IFS=$'\t' read -ra fields <<< "$row"
     # Without such a setting, no commit will wait.
     [[ ${fields[0]:-} == *[!\ ]* ]] || return 0

@@ -243,6 +243,41 @@ class Alone(WithCopies):
         self.assertNotIn("synchronous", (leader.data / "postgresql.auto.conf").read_text().lower())
 
 
+class Clocks(WithCopies):
+    def pair(self, ahead_s: int, *settings: str) -> list[Server]:
+        servers = [Server(self, name) for name in "ab"]
+        servers[1].set_clock(ahead_s)
+        return self.group(2, *settings, servers=servers)
+
+    def test_a_replica_with_a_slow_clock_can_acknowledge(self) -> None:
+        leader, _ = self.pair(-300, SYNCHRONOUS)
+        monitor = self.monitor(leader)
+        for copies in "2", "1":
+            self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES=copies)
+            self.assertIn("acknowledgers 1", self.lines(monitor, "leader", leader))
+            self.assertIn("acknowledgers 1", self.warnings(leader, leader))
+
+    def test_a_silent_replica_with_a_fast_clock_cannot(self) -> None:
+        leader, replica = self.pair(300, SYNCHRONOUS, "wal_sender_timeout = 0")
+        monitor = self.monitor(leader)
+        for number, count in (signal.SIGSTOP, 0), (signal.SIGCONT, 1):
+            replica.signal(number, "walreceiver")
+            self.assertIn("copies 2", self.warnings(leader, leader))
+            self.until("the monitor's count", lambda: f"acknowledgers {count}" in self.lines(monitor, "leader", leader))
+            self.until("the check's count", lambda: f"acknowledgers {count}" in self.warnings(leader, leader))
+
+    def test_a_query_that_holds_up_a_replica_with_a_slow_clock(self) -> None:
+        leader, replica = self.pair(-3600, "max_standby_streaming_delay = -1")
+        leader.sql("INSERT INTO writes VALUES (1)")
+        self.until("the row", lambda: rows(replica) == ["1"])
+        monitor = self.monitor(replica)
+        with contextlib.closing(replica.connect()) as report:
+            report.query("BEGIN; SELECT * FROM writes")
+            leader.sql("ALTER TABLE writes ADD COLUMN more int")
+            self.until("the monitor's doubt", lambda: self.lines(monitor, "follower", leader)[-1] == "check")
+            self.refuses(replica, "check", "holds up the replay", CONCLAVE_ROLE="follower", CONCLAVE_LEADER=leader.value)
+
+
 class Replay(WithCopies):
     def lag(self, server: Server) -> int:
         self.position(server)

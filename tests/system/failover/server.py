@@ -118,6 +118,12 @@ class Server:
         self.enter = [*self.enter, "unshare", "--mount", "sh", "-ec", 'mount --bind "$0" "$1"; shift; exec "$@"', str(own), str(path)]
         return own
 
+    def set_clock(self, ahead_s: int) -> None:
+        """Applies from the next start of the server."""
+        library = self.folder / "wrong_clock.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("wrong_clock.c")], check=True)
+        self.environment.update(LD_PRELOAD=str(library), CLOCK_AHEAD_S=str(ahead_s))
+
     def as_owner(self, *words: object) -> None:
         self.rig.assertTrue(self.try_as_owner(*words), self.rig.recent())
 
