@@ -5,8 +5,12 @@
 # A comment could not do that, because ALTER SYSTEM drops all comments when it rewrites the file, but keeps the spelling of names.
 ALONE_LINE="SYNCHRONOUS_standby_NAMES = ''"
 
-# The note exists from before the setting is lowered until the operator's own setting is in effect again.
-is_alone() { [[ -e $state/alone ]]; }
+# The note `alone` only remembers the order. It has a word while a hook changes the setting, and is empty once that is lowered.
+# An operator can change the setting at any time, so the server's synchronous_standby_names ($1) decides.
+is_alone() {
+  if [[ -z $1 ]]; then [[ -e $state/alone ]] || has_alone_line; else [[ -s $state/alone ]]; fi
+}
+is_order_undone() { [[ -n $1 && -e $state/alone && ! -s $state/alone ]]; }
 
 has_alone_line() {
   local text
@@ -37,7 +41,8 @@ apply_standby_names() {
 
 # A clone or a restored backup may have the line without the note. If the server ignores the reload, the checks report its setting.
 stop_going_alone() {
-  is_alone || has_alone_line || return 0
+  [[ -e $state/alone ]] || has_alone_line || return 0
+  write_file "$state/alone" <<< changing 2> /dev/null || true
   remove_alone_line
   if is_running; then
     if [[ $status == ready ]]; then apply_standby_names || true; else kill -HUP "$pid" 2> /dev/null || true; fi

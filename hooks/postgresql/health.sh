@@ -111,7 +111,11 @@ list_copies() {
     names=$(setting synchronous_standby_names)
   fi
   count_copies "$level" "$names"
-  if is_alone; then
+  if [[ $role == leader && -n ${commit_level:-} ]] && ((copies > 1)) && is_order_undone "$names"; then
+    echo "warning does not go on alone any more, because synchronous_standby_names has been set again; commits wait for a replica" \
+      "unless you repeat --go-alone"
+  fi
+  if is_alone "$names"; then
     copies=1
     if [[ $role == leader ]] && ((wanted > 1)); then list_future_acknowledgers; fi
   elif ((copies < wanted)); then
@@ -128,7 +132,7 @@ list_copies() {
   if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
     echo "copies $((copies < ${1:-copies} ? copies : ${1:-copies}))"
   fi
-  ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone || return 0
+  ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone "$names" || return 0
   local had_patroni=no
   if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
   [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"

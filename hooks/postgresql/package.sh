@@ -31,5 +31,5 @@ stop_if_replaced() {
 # enough copies. Call read_state and read_details first.
 should_make_way() {
   [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
-    ! is_alone && [[ -z $(judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names") ]]
+    ! is_alone "$standby_names" && [[ -z $(judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names") ]]
 }

@@ -188,6 +188,22 @@ class Alone(WithCopies):
         self.until("the replica", lambda: "acknowledgers 1" in self.lines(monitor, "leader", leader))
         self.assertIn("acknowledgers 1", self.warnings(leader, leader))
 
+    def test_the_server_decides_whether_it_goes_on_alone(self) -> None:
+        [leader] = self.group(1, SYNCHRONOUS)
+        monitor = self.monitor(leader)
+        for statement in f"SET {SYNCHRONOUS}", "RESET ALL":
+            self.go_alone(leader)
+            self.assertEqual(self.lines(monitor, "leader", leader)[1:], ["acknowledgers 0", "copies 1", "ok"])
+            self.change(leader, f"ALTER SYSTEM {statement}")
+            self.until("two copies", lambda: "copies 2" in self.lines(monitor, "leader", leader))
+            for report in "".join(self.reports), self.warnings(leader, leader):
+                self.assertRegex(report, "warning does not go on alone any more.*\ncopies 2\nacknowledgers 0")
+        self.go_alone(leader)
+        (leader.folder / "data.conclave/alone").unlink()
+        self.assertEqual(self.warnings(leader, leader), "acknowledgers 0\ncopies 1")
+        self.succeeds(leader, "set-copies", CONCLAVE_WANTED_COPIES="2")
+        self.assertEqual(self.warnings(leader, leader), "copies 2\nacknowledgers 0")
+
     def test_a_line_that_was_removed_without_a_reload_ends_on_order(self) -> None:
         [leader] = self.group(1, SYNCHRONOUS)
         self.go_alone(leader)
