@@ -109,18 +109,36 @@ class OnConclaved(Folders):
     def watched(self) -> tuple[str, Process]:
         """A folder whose monitor names A's server. Its regular checks are too rare to notice anything."""
         server = self.conclave("watch", "nothing")
-        folder = self.monitored()
+        folder = self.monitored(on_detach="true")
         self.write(f"{A}.answer", f"watch-pid {server.pid}\nok 5\n")
         return folder, server
 
     def test_a_crash_counts_as_soon_as_the_watched_process_ends(self) -> None:
         folder, server = self.watched()
-        self.two(folder, "--check-interval", "1h", "--fall", 100)
+        self.two(folder, "--check-interval", "1h", "--copies", 2)
+        self.crash(server)
+        self.logs("not healthy: the server is gone")
+        self.sees(f"{A} demote")
+
+    def crash(self, server: Process) -> None:
         self.sees(f"{A} asked leader")
         self.write(f"{A}.answer", "crashed\nerror the server is gone\nfail 5\n")
+        asked = len(self.events(f"{A} asked"))
         server.send_signal(signal.SIGKILL)
-        self.serves("db", B)
-        self.logs("not healthy: the server is gone")
+        self.sees(f"{A} asked", asked + 1)
+
+    def assert_crash_waits(self, *flags: object) -> None:
+        folder, server = self.watched()
+        self.two(folder, "--check-interval", "1h", *flags)
+        self.crash(server)
+        time.sleep(1)  # for a demotion
+        self.assertEqual(self.events(f"{A} demote"), [])
+
+    def test_a_crash_waits_if_writes_may_be_lost(self) -> None:
+        self.assert_crash_waits("--max-lag", 100)
+
+    def test_a_crash_waits_for_a_fall_that_was_given(self) -> None:
+        self.assert_crash_waits("--copies", 2, "--fall", 100)
 
     def test_the_end_of_the_watched_process_is_no_failure_by_itself(self) -> None:
         folder, server = self.watched()
@@ -136,10 +154,12 @@ class OnConclaved(Folders):
 
     def test_a_check_reports_a_crash_and_is_told_the_protocol(self) -> None:
         check = f'[ "$CONCLAVE_HOOK_PROTOCOL" = 2 ] && echo crashed {REPORT} && [ ! -e "$CONCLAVE_VALUE.gone" ]'
-        self.two(self.database(check=check), "--fall", 1000)
+        self.two(self.database(check=f'{check} || {{ echo "$CONCLAVE_VALUE fails" >> events; false; }}',
+                               priority_from="echo 1", on_detach="true"), "--copies", 2, "--check-interval", "3s")
         self.assertEqual(self.events(f"{A} demote"), [])
         self.touch(f"{A}.gone")
-        self.serves("db", B)
+        self.sees(f"{A} demote")
+        self.assertLess(len(self.events(f"{A} fails")), 3)
 
     def test_the_copies_are_set_by_each_folder_in_the_given_order(self) -> None:
         note = 'echo "$CONCLAVE_VALUE copies {} $CONCLAVE_WANTED_COPIES of $CONCLAVE_COPIES" >> events'

@@ -122,6 +122,15 @@ class Copies(WithCopies):
                 leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
         self.assertEqual(self.lines(monitor, "leader", leader), ["check"])
 
+    def test_a_crash_is_not_reported_if_a_role_commits_without_a_replica(self) -> None:
+        leader, _ = self.group(2, SYNCHRONOUS)
+        self.change(leader, "CREATE ROLE batch LOGIN; ALTER ROLE batch SET synchronous_commit = local")
+        monitor = self.monitor(leader)
+        self.assertIn("copies 2", self.lines(monitor, "leader", leader))
+        leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
+        self.until("the crash", lambda: not leader.processes(f"{PROGRAMS}/postgres"))
+        self.assertEqual(self.lines(monitor, "leader", leader), ["check"])
+
     def test_more_copies_count_only_when_commits_wait_for_them(self) -> None:
         [leader] = self.group(1)
         monitor = self.monitor(leader)

@@ -70,6 +70,25 @@ TEST_F(ServiceHealthTest, ACrashCountsAtOnceButNotInAPromotionOrForAnEarlierRole
   EXPECT_EQ(check(true), true);
 }
 
+TEST_F(ServiceHealthTest, ALeadersCrashWaitsUnlessItsWritesHaveEnoughCopies) {
+  health_.on_order({.kind = Order::Kind::lead});
+  health_.on_report(Report::promoted);
+  EXPECT_FALSE(health_.counts_crash_at_once({}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.reported_copies = 2}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.wanted_copies = 1, .reported_copies = 1}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.wanted_copies = 2, .reported_copies = 1}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.wanted_copies = 3, .reported_copies = 2}));
+  EXPECT_TRUE(health_.counts_crash_at_once({.wanted_copies = 2}));
+  EXPECT_TRUE(health_.counts_crash_at_once({.wanted_copies = 2, .reported_copies = 2}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.is_fall_given = true, .wanted_copies = 2}));
+}
+
+TEST_F(ServiceHealthTest, AFollowersCrashWaitsOnlyForAFallThatWasGiven) {
+  become_follower();
+  EXPECT_TRUE(health_.counts_crash_at_once({}));
+  EXPECT_FALSE(health_.counts_crash_at_once({.is_fall_given = true}));
+}
+
 TEST_F(ServiceHealthTest, TheRoleIsWhatTheLastHookHasEstablished) {
   EXPECT_EQ(role(), "none");
   order_to_follow();

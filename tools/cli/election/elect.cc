@@ -166,6 +166,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   }
   if (const auto limits = read_data_limits(arguments, request); !limits) return limits.error();
   request.candidate.has_no_service = !has_service;
+  request.is_fall_given = arguments.has(kFallFlag);
   if (arguments.get(kStayFlag)) request.candidate.lifetime = election::Lifetime::many_terms;
   request.candidate.service.insists_on_clean_up = has_folder || request.candidate.max_lag;
   if (arguments.has(kFailsafeFlag)) request.failsafe_address = arguments.get(kFailsafeFlag);

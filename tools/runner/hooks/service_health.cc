@@ -58,6 +58,13 @@ ServiceHealth::Expectation ServiceHealth::expectation() const {
   return {role, is_of_past ? "" : order_.value, serial_};
 }
 
+bool ServiceHealth::counts_crash_at_once(const CrashRule& rule) const {
+  if (rule.is_fall_given) return false;
+  if (phase_ == Phase::following || phase_ == Phase::follower) return true;
+  return rule.wanted_copies >= 2 &&
+         (rule.reported_copies == 0 || rule.reported_copies >= rule.wanted_copies);
+}
+
 std::optional<bool> ServiceHealth::on_check(Instant now, std::uint64_t serial, bool has_passed,
                                             bool has_crashed) {
   if (!followed_at_) followed_at_ = now;

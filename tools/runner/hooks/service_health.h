@@ -27,6 +27,13 @@ class ServiceHealth {
     std::uint64_t serial = 0;   // changes whenever a hook is ordered or has succeeded
   };
 
+  // What decides whether a crash has to wait for `fall` failures.
+  struct CrashRule {
+    bool is_fall_given = false;        // by the user
+    std::int64_t wanted_copies = 0;    // --copies
+    std::int64_t reported_copies = 0;  // by the latest check that could ask; 0: not reported
+  };
+
   ServiceHealth(int rise, int fall) : count_(rise, fall), fall_(fall) {}
 
   // Returns false for an order that the hooks are not to get: the candidate repeats its order to
@@ -36,6 +43,9 @@ class ServiceHealth {
 
   Expectation expectation() const;
   bool is_healthy() const { return count_.state() == HealthCount::State::healthy; }
+  // A leader that is restarted within `fall` checks keeps the writes that only it has. So that wait
+  // is skipped only if no write is at stake, and never if the user has chosen its length.
+  bool counts_crash_at_once(const CrashRule& rule) const;
   // `serial`: that of the expectation with which the run began. Returns whether the service is
   // healthy, if that has changed. A failure with `has_crashed` counts as `fall` failures.
   std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed,

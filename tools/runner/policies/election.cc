@@ -431,8 +431,12 @@ class ElectionPolicy final : CandidacyPort {
   }
 
   void on_check(std::uint64_t serial, const HookReport& report) {
+    const bool counts_crash = candidacy_.health().counts_crash_at_once(
+        {.is_fall_given = request_.is_fall_given,
+         .wanted_copies = request_.candidate.copies,
+         .reported_copies = report.copies != 0 ? report.copies : notes_.copies});
     const std::optional<bool> is_healthy = candidacy_.health().on_check(
-        BootClock::now(), serial, report.error.empty(), report.has_crashed);
+        BootClock::now(), serial, report.error.empty(), report.has_crashed && counts_crash);
     note_keeper_.on_check(report, candidacy_.health().is_healthy());
     pass_on_notes();
     if (!is_healthy) return;

@@ -38,6 +38,7 @@ struct ElectionRequest {
   std::vector<FolderWatch> folders{};
   std::vector<HookFile> hook_files{};  // the programs of the hooks, as far as they are known
   std::optional<std::string> failsafe_address{};
+  bool is_fall_given = false;  // --fall then also holds for a crash
 
   bool has_check() const;
   // Returns `variables` together with the variables that every hook and every monitor gets.
