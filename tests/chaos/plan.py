@@ -39,6 +39,8 @@ SETTINGS = {
         "standby": ("plain", "feedback", "reports"),
         "logging": ("file", "collector"),
         "slots": ("none", "none", "physical"),
+        "restart": ("no", "always"),
+        "clocks": ("equal", "minutes-apart"),
     },
     "redis": {
         "persistence": ("append-only", "append-only", "dump", "none"),
@@ -54,7 +56,9 @@ OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
 # No seed picks these, because their speed is that of the machine, they have to build a release, or they have weekly seeds of their own.
-ON_REQUEST = {("disk", "real"), *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
+# The hooks of earlier releases fail with the last two settings of PostgreSQL.
+ON_REQUEST = {("disk", "real"), ("restart", "always"), ("clocks", "minutes-apart"),
+              *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
 # A database's machine is never behind NAT, because its virtual address needs the switch.
 IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART}

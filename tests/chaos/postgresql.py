@@ -1,7 +1,9 @@
 """Debian's PostgreSQL, set up as docs/postgresql.md says, and its usual Python client."""
+import pathlib
 import random
 import re
 import shutil
+import subprocess
 
 import psycopg2
 
@@ -24,6 +26,14 @@ LINES = {
     ("logging", "collector"): "logging_collector = on\nlog_directory = '/var/log/postgresql'",
 }
 
+WRONG_CLOCK = pathlib.Path(__file__).resolve().parents[1] / "system/failover/wrong_clock.c"
+CLOCKS_AHEAD_S = (0, -300, 420)
+# Like systemd's Restart=always, this starts the server 0.1 s after its end, unless its unit has been stopped.
+RESTARTER = f"""while sleep 0.1; do
+  read -r pid < /var/lib/postgresql/{VERSION}/main/postmaster.pid && [ -e "/proc/$pid" ] && continue
+  [ -e /run/unit-is-stopped ] || pg_ctlcluster {VERSION} main start || true
+done"""
+
 
 def create_cluster(host: Host, *lines: str) -> None:
     """Does what Debian's package does, with these further lines of configuration."""
@@ -34,6 +44,22 @@ def create_cluster(host: Host, *lines: str) -> None:
     host.write(f"{CONFIGURATION}/conf.d/site.conf", "\n".join(["shared_buffers = 16MB", *lines]))
     control = f"pg_ctlcluster {VERSION} main"
     host.enable("postgresql", Unit(f"{control} start", stop_line=f"{control} stop -m fast", reload_line=f"{control} reload"))
+
+
+def restart_always(host: Host) -> None:
+    unit = host.units["postgresql"]
+    host.add_script("restarter", RESTARTER)
+    watch = "setsid -f flock -no /run/restarter.lock restarter &> /dev/null"
+    unit.line = f"rm -f /run/unit-is-stopped; {watch}; {unit.line}"
+    unit.stop_line = f"touch /run/unit-is-stopped; {unit.stop_line}"
+    host.do(watch)
+
+
+def set_clock(host: Host, ahead_s: int) -> None:
+    """Only PostgreSQL gets the wrong time, from its next start on."""
+    library = "/usr/local/wrong_clock.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", host.file(library), WRONG_CLOCK], check=True)
+    host.write(f"{CONFIGURATION}/environment", f"LD_PRELOAD = '{library}'\nCLOCK_AHEAD_S = '{ahead_s}'")
 
 
 class Connection:
@@ -90,6 +116,8 @@ class PostgreSQL(Database):
         if self.settings["slots"] == "physical":
             lines += [f"primary_slot_name = '{host.name.replace('-', '_')}'", "max_slot_wal_keep_size = 200MB"]
         create_cluster(host, *lines)
+        if self.settings["clocks"] == "minutes-apart":
+            set_clock(host, CLOCKS_AHEAD_S[self.hosts.index(host)])
         host.do(f"echo 'host app app 10.0.0.0/24 password' >> {CONFIGURATION}/pg_hba.conf")
         if host is self.hosts[0]:
             host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"
@@ -100,6 +128,8 @@ class PostgreSQL(Database):
             host.do(f"cd {CONFIGURATION}; cp -p postgresql.conf postgresql.base.conf; "
                     "echo \"include 'postgresql.base.conf'\" > postgresql.conf")
         host.do(self.manual.block(PAGE, "wal_log_hints = on"))
+        if self.settings["restart"] == "always":
+            restart_always(host)
 
     def replicate_by_hand(self) -> None:
         """Each replica connects under a name of its own. The primary commits without waiting for them."""
