@@ -106,6 +106,9 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
 def build_with_programs(output: str, programs: Path, platform: str) -> Path:
     files = sources()
     files.update({f"conclave/bin/{name}": (programs / name).read_bytes() for name in PROGRAMS})
+    # `conclave elect --database` looks for them beside the program.
+    for hook in sorted(HERE.parent.glob("hooks/*/*")):
+        files[f"conclave/bin/{hook.relative_to(HERE.parent)}"] = hook.read_bytes()
     # Those of the libraries that are linked into the programs.
     for licence in sorted(programs.glob("licenses/*")):
         files[f"{INFO}/licenses/{licence.name}"] = licence.read_bytes()

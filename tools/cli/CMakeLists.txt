@@ -31,6 +31,14 @@ cli_folder(sources status status.cc)
 cli_folder(sources console console.cc)
 cli_folder(sources setup setup.cc setup_restore.cc)
 
+# --database finds the hooks from the program's own folder, so that an install can be moved.
+file(RELATIVE_PATH installed_hooks ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_DATADIR}/conclave/hooks)
+cli_folder(sources args database_flag.cc)
+set_source_files_properties(args/database_flag.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON
+  COMPILE_DEFINITIONS CONCLAVE_INSTALLED_HOOKS="${installed_hooks}")
+file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/hooks ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/hooks SYMBOLIC)
+
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
   DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock

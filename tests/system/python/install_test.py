@@ -42,6 +42,8 @@ class Wheel(Installed):
         self.assert_runs_the_readme()
         version = self.run_ok(self.python, "-c", "import conclave; print(conclave.__version__)")
         self.assertIn(version.strip(), self.run_ok(self.folder / "venv/bin/conclave", "version"))
+        [hook] = self.folder.glob("venv/lib/*/site-packages/conclave/bin/hooks/redis/on-leader")
+        self.assertTrue(os.access(hook, os.X_OK))
 
         page = (SOURCE / "docs/python.md").read_text()
         [example] = [each for each in re.findall(r"```python\n(.*?)```", page, re.S) if "conclave_server" in each]

@@ -21,7 +21,7 @@ const std::vector<HelpOutline>& help_outlines() {
         {"Other ways to hold a lock", "shared also detach renew downgrade"},
         {"For operators", "list break"}}},
       {"elect",
-       "stay ttl hooks register list step-down",
+       "database stay ttl hooks list step-down",
        {{"Campaigning", ""},
         {"Choosing the leader", "priority priority-from max-lag copies never-lead preempt"},
         {"Hooks",

@@ -10,6 +10,7 @@
 
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
+#include "conclave/cli/args/database_flag.h"
 #include "conclave/cli/args/help.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/suggestions.h"
@@ -202,6 +203,7 @@ class Parser {
     if (auto checked = check_operands(); !checked) return checked.error();
     if (arguments_.verb != nullptr) {
       if (auto cleaned = clean_operands(); !cleaned) return cleaned.error();
+      if (auto expanded = expand_database(); !expanded) return expanded.error();
       if (auto checked = check_combinations(); !checked) return checked.error();
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
@@ -526,6 +528,16 @@ class Parser {
       std::string& word = arguments_.operands[i];
       word = cleaned_input(kind, word);
       if (auto checked = check_input(kind, word, subject_of(verb, i)); !checked) return checked;
+    }
+    return {};
+  }
+
+  Result<void> expand_database() {
+    const auto values = flags_of_database(arguments_);
+    if (!values) return wrong(values.error().message);
+    for (const auto& [name, text] : *values) {
+      arguments_.values_[flag_of(name)] = {
+          .text = text, .given = !text.empty(), .origin = dashed(kDatabaseFlag)};
     }
     return {};
   }

@@ -1,5 +1,6 @@
 #include <string_view>
 
+#include "conclave/cli/args/database_flag.h"
 #include "conclave/cli/election/elect_flags.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
@@ -15,6 +16,9 @@ constexpr std::string_view kOtherActions =
     "leader listen list break hand-over step-down pause resume history forget go-alone";
 
 constexpr Flag kElectFlags[] = {
+    {kDatabaseFlag,
+     {.help = "postgresql or redis: use the recommended flags and the shipped hooks; they are "
+              "listed above"}},
     kTtlRow,
     {kTimeoutFlag,
      {.help = "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only "
@@ -123,7 +127,7 @@ constexpr Flag kElectFlags[] = {
       .excludes = "VALUE COMMAND check leader listen list break pause resume forget"}},
     {kGoAloneFlag,
      {.help = "let a leader with --copies accept writes without a replica, until one has caught "
-              "up; there is no failover meanwhile",
+              "up; a replica that may lack those writes is not promoted",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break hand-over step-down pause resume "
                   "history forget"}},
@@ -161,6 +165,17 @@ constexpr std::string_view kElectDetails =
     "its key and value, and leads until it gets a signal. To show or change an election "
     "without campaigning, leave VALUE out and give a flag such as --leader or --step-down.\n"
     "\n"
+    "With --database postgresql or redis, VALUE is the server's HOST:PORT, and the flag stands "
+    "for these:\n"
+    "  --stay --ttl 10 --copies 2 --failsafe HOST:7400 --register NAME\n"
+    "  --hooks /usr/share/conclave/hooks/DATABASE\n"
+    "\n"
+    "The failsafe port is 7400 for PostgreSQL on 5432, 7401 for Redis on 6379, and otherwise "
+    "PORT. Hooks that were installed with this program are used wherever they are. A flag that "
+    "you give wins, and --copies 1 leaves --copies out. Your --hooks are added to the shipped "
+    "ones, unless they have a priority-from. With an action such as --list, --database has no "
+    "effect.\n"
+    "\n"
     "With --check, only a healthy candidate campaigns, and an unhealthy leader is demoted. "
     "Unless you give --check-timeout, a check may take a quarter of --ttl, and at least 2 s, "
     "or 7.5 s if a folder of --hooks has priority-from. "
@@ -191,9 +206,8 @@ constexpr Verb kElectionRows[] = {
      .holds_turn = true,
      .summary = "campaign for leadership, or show who leads",
      .details = kElectDetails,
-     .example = "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
-                "  conclave elect db 10.0.0.7:5432 --stay --copies 2 --register db \\\n"
-                "    --failsafe 10.0.0.7:7400 --hooks /usr/share/conclave/hooks/postgresql\n"
+     .example = "  conclave elect db 10.0.0.7:5432 --database postgresql\n"
+                "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
                 "  conclave elect db --leader\n"
