@@ -29,6 +29,17 @@ find_append_only_file() {
   done
 }
 
+# Whether the files still get every write, although Redis is rewriting them. They do not if the rewrite follows a full
+# synchronization, or has turned appendonly on. Since version 7, that shows in a temporary file. It needs `note`.
+appends_during_rewrite() {
+  local -A later=()
+  local name=${note##*/}
+  [[ -n ${ours[aof_rewrites]:-} && $note != "$notes".* && ! -e ${note%/*}/temp-${name%.conclave}.incr ]] || return 1
+  # If the rewrite has ended meanwhile, we have looked at other files than those that Redis has told us about.
+  ask info persistence && parse_info later "$answer" &&
+    [[ ${later[aof_rewrite_in_progress]} == 1 && ${later[aof_rewrites]} == "${ours[aof_rewrites]}" ]]
+}
+
 # Raises `position` to what the note and the file's `size` show, and sets `history`. Fails if the note is about other data.
 recall_position() {
   local line offset noted_size noted_born
@@ -101,13 +112,16 @@ find_position() {
         find_append_only_file || return 1
         if recall_position && [[ -z $writer ]]; then note_position; fi
       fi
-    elif [[ ${ours[aof_rewrite_in_progress]}${ours[aof_rewrite_scheduled]} == 00 && -z $writer ]]; then
-      # Ordinary writes move offset and size alike, and need no new note.
+    elif [[ ${ours[aof_rewrite_scheduled]} == 0 && -z $writer ]]; then
+      # Ordinary writes move offset and size alike, and need no new note. But the end of a rewrite makes the noted size useless.
       state="$history $((position - size)) ${ours[aof_base_size]}"
+      if [[ ${ours[aof_rewrite_in_progress]} == 1 ]]; then state+=" $position"; fi
       if [[ $state != "$noted" ]]; then
         find_append_only_file || return 1
-        note_position
-        noted=$state
+        if [[ ${ours[aof_rewrite_in_progress]} == 0 ]] || appends_during_rewrite; then
+          note_position
+          noted=$state
+        fi
       fi
     fi
   fi

@@ -1,5 +1,6 @@
 """The hooks for Redis lose no data, whoever has come to lead and however Redis is set up."""
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -173,6 +174,10 @@ class Restarts(RedisRig):
         self.boot(port, enter)
         return self.position(port)
 
+    def children(self, port: int) -> list[int]:
+        pid = self.servers[port].pid
+        return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
+
     def settle(self, port: int) -> int:
         """Waits for the end of a rewrite, and lets the hook note the position."""
         self.until("the rewrite", lambda: {self.info(port)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
@@ -210,6 +215,44 @@ class Restarts(RedisRig):
         self.ask(master, "bgrewriteaof")
         self.until("the rewrite", lambda: self.info(master)["aof_rewrite_in_progress"] == "0")
         self.assertEqual(self.restart(master), noted)
+
+    def test_a_crash_during_a_rewrite_or_just_after_it_loses_no_position(self) -> None:
+        for is_finished in False, True:
+            master, _ = self.site(2, *APPEND_ONLY)
+            self.fill(master, 10, "old")
+            self.settle(master)
+            self.ask(master, "config", "set", "rdb-key-save-delay", 100_000 if is_finished else 60_000_000)
+            self.ask(master, "bgrewriteaof")
+            held = self.children(master) if is_finished else []
+            for child in held:
+                os.kill(child, signal.SIGSTOP)
+            self.fill(master, 10)
+            self.ask(master, "publish", "channel", "not in the file" * 100)
+            reported = self.position(master)
+            state = self.info(master)
+            for child in held:
+                os.kill(child, signal.SIGCONT)
+            if is_finished:
+                self.until("the rewrite", lambda port=master: self.info(port)["aof_rewrite_in_progress"] == "0")
+            self.ask(master, "shutdown", "nosave")
+            position = self.restart(master)
+            if "aof_rewrites" in state:
+                self.assertEqual(position, reported)
+            self.assertLessEqual(position, reported + 23, "a new file begins with a SELECT")
+
+    def test_a_crash_before_the_file_has_caught_up_claims_no_write_that_it_lacks(self) -> None:
+        master, _ = self.site(2, *APPEND_ONLY)
+        self.fill(master, 10, "old")
+        on_disk = self.settle(master)
+        self.ask(master, "config", "set", "appendonly", "no")
+        self.fill(master, 10)
+        for name, value in ("rdb-key-save-delay", 60_000_000), ("appendonly", "yes"):
+            self.ask(master, "config", "set", name, value)
+        self.assertGreater(self.position(master), on_disk)
+        # Redis refuses to shut down now, and its child would outlive it.
+        for child in self.children(master):
+            self.addCleanup(os.kill, child, signal.SIGKILL)
+        self.assertEqual((self.restart(master), self.ask(master, "dbsize")), (on_disk, "10"))
 
     def test_a_server_that_has_lost_data_does_not_claim_its_old_position(self) -> None:
         master, _ = self.site(2, *APPEND_ONLY)
