@@ -201,6 +201,23 @@ class Returns(Site):
         self.until_whole()
         self.assertEqual(self.ask(self.master(), "dbsize"), "101")
 
+    def test_the_short_line_shares_an_election_with_the_long_one_and_can_go_on_alone(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, self.variables))
+        self.start_store(BIN / "conclaved")
+        master, replica = (self.redis(AS_IN_THE_MANUAL, "appendonly yes", "appendfsync always") for _ in range(2))
+        self.candidates = {master: self.conclave("elect", "cache", f"127.0.0.1:{master}", "--database", "redis", "--ttl", 3)}
+        self.addCleanup(self.candidates[master].wait)
+        self.addCleanup(self.candidates[master].terminate)
+        self.until("a master", self.master)
+        self.flags = ("--ttl", 3, "--copies", 2, "--failsafe", f"127.0.0.1:{replica}")
+        self.campaign(replica)
+        self.until_whole()
+        self.until("the failsafe mode", lambda: "mode is on" in self.output("elect", "cache", "--database", "redis", "--list"))
+        self.shut_down(replica)
+        self.until("a refusal", lambda: "NOREPLICAS" in self.ask(master, "set", "probe", 1))
+        self.do("elect", "cache", "--database", "redis", "--go-alone")
+        self.fill(master, 1)
+
     def test_a_site_of_two_goes_on_alone_and_its_stale_replica_never_leads(self) -> None:
         master, replica = self.begin("appendonly yes", "appendfsync always", flags=("--copies", 2, "--ttl", 3), count=2)
         self.shut_down(replica)
