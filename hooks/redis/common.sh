@@ -80,8 +80,18 @@ ask_once() {
 
 # A change of role closes all connections, also that of a check which runs meanwhile. Every command here may be repeated.
 was_hung_up() { [[ $answer == *'reset by peer'* || $answer == *'closed the connection'* || $answer == *'Broken pipe'* ]]; }
-ask() { ask_once "$@" || { was_hung_up && disconnect && ask_once "$@"; }; }
+ask() { ask_once "$@" || { was_hung_up && disconnect && must_be_same_process && ask_once "$@"; }; }
 must() { "$@" || fail "$problem"; }
+
+# A service manager can restart Redis between any two commands, and the new process lacks the settings and perhaps the data.
+# After this call, the hook fails rather than go on with another process than the one in `ours`. $1 names its work.
+process_run=''
+bind_to_process() { process_run=${ours[run_id]} work=$1; }
+must_be_same_process() {
+  [[ -n $process_run ]] || return 0
+  ask_once info server || { was_hung_up && disconnect && ask_once info server; } || fail "$problem, during the $work"
+  [[ $answer == *"run_id:$process_run"* ]] || fail "Redis has restarted during the $work"
+}
 
 is_stopped() { [[ $answer == *'Connection refused' || $answer == *"${REDIS_HOST:-/}: No such file or directory" ]]; }
 

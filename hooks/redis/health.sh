@@ -55,6 +55,12 @@ keep_boot_line() {
   fi
 }
 
+# Whether somebody has turned min-replicas-to-write off. The note of set-copies is written before its change, and removed after.
+writes_alone_unasked() {
+  [[ -z ${ours[min_slaves_good_slaves]:-} && ${REDIS_MIN_REPLICAS:-1} != 0 && ! -e $notes.alone ]] &&
+    ask info replication && [[ $answer == *role:master* && $answer != *min_slaves_good_slaves* && ! -e $notes.alone ]]
+}
+
 examine_leader() {
   problem="should be the master, but is a replica"
   [[ ${ours[role]} == master ]] || return 1
@@ -66,6 +72,9 @@ examine_leader() {
   fi
   if [[ -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write && ((ours[min_slaves_good_slaves] < value)); then
     report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
+  fi
+  if writes_alone_unasked; then
+    report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0"
   fi
   if [[ ${ours[aof_last_write_status]} != ok ]] || { [[ ${ours[rdb_last_bgsave_status]} != ok ]] &&
     read_setting stop-writes-on-bgsave-error && [[ $value == yes ]] && read_setting save && [[ -n $value ]]; }; then

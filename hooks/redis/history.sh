@@ -61,6 +61,11 @@ report_former_histories() {
     return 0
   fi
   if [[ $run == "${ours[run_id]}" && $latest != "${ours[master_replid]}" ]]; then
+    # A renaming leaves no second ID, or the noted one. Any other is that of a master which somebody has made this server follow.
+    if [[ ${ours[master_replid2]} == *[!0]* && ${ours[master_replid2]} != "$latest" ]]; then
+      remove_note names
+      return 0
+    fi
     latest=${ours[master_replid]}
     note_names "$first"
   fi

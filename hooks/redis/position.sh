@@ -10,10 +10,10 @@
 
 noted='' writer='' note_failed=''
 
-# Sets `note`, and `born`: when the file was last rewritten, or 0 if that is unknown.
+# Sets `note`, and two signs of the file's last rewrite: its time `born`, and its `serial` number. Each is 0 if it is unknown.
 find_append_only_file() {
   local directory name file
-  note=$notes.position born=0
+  note=$notes.position born=0 serial=0
   read_setting dir && directory=${REDIS_DIR:-$value} && read_setting appendfilename && name=$value &&
     read_setting appenddirname || return 1
   [[ -n ${REDIS_DIR:-} ]] || shares_path "$directory" || return 0
@@ -21,6 +21,7 @@ find_append_only_file() {
   for file in "$directory/$name".*.base.* "$directory/$name"; do
     if [[ ! -f $file || ! -w $directory ]]; then continue; fi
     note=$directory/$name.conclave
+    if [[ $file =~ \.([0-9]+)\.base\.[a-z]+$ ]]; then serial=${BASH_REMATCH[1]}; fi
     # The file begins with a dump, whose header has the field "ctime".
     if [[ $(od -An -v -tx1 -N128 -w128 "$file") =~ 63\ 74\ 69\ 6d\ 65\ c2\ (..)\ (..)\ (..)\ (..) ]]; then
       born=$((16#${BASH_REMATCH[4]}${BASH_REMATCH[3]}${BASH_REMATCH[2]}${BASH_REMATCH[1]}))
@@ -42,27 +43,34 @@ appends_during_rewrite() {
 
 # Raises `position` to what the note and the file's `size` show, and sets `history`. Fails if the note is about other data.
 recall_position() {
-  local line offset noted_size noted_born
-  [[ -f $note ]] && read -r line < "$note" && [[ $line =~ ^([0-9a-f]{40})\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)$ ]] || return 1
+  local line second='' offset noted_size noted_born noted_serial=$serial
+  [[ -f $note ]] && { read -r line && { read -r second || true; }; } < "$note" || return 1
+  if [[ $serial != 0 && $second =~ ^serial\ ([1-9][0-9]*)$ ]]; then noted_serial=${BASH_REMATCH[1]}; else second=''; fi
+  [[ $line =~ ^([0-9a-f]{40})\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)$ ]] || return 1
   offset=${BASH_REMATCH[2]} noted_size=${BASH_REMATCH[3]} noted_born=${BASH_REMATCH[5]}
   # Since version 7, Redis begins with a small base file, which it counts only after a restart.
   if [[ ${BASH_REMATCH[4]} == 0 && -n ${ours[aof_rewrites]:-} ]]; then noted_size=$((noted_size + ours[aof_base_size])); fi
   if ((born == 0 || born != noted_born)); then has_keys || return 1; fi
-  # An older file comes from a backup. A newer one has been rewritten, so its size tells nothing.
-  ((born >= noted_born)) || return 1
-  if ((born == noted_born && (born != 0 || ${ours[aof_rewrites]:-0} == 0))); then offset=$((offset + size - noted_size)); fi
+  # An older file comes from a backup. So does a newer one without a higher number, whichever machine's clock has dated it.
+  ((born >= noted_born && serial >= noted_serial)) || return 1
+  [[ -z $second ]] || ((born == noted_born || serial > noted_serial)) || return 1
+  # The size of a file that has been rewritten tells nothing.
+  if ((born == noted_born && serial == noted_serial && (born != 0 || ${ours[aof_rewrites]:-0} == 0))); then
+    offset=$((offset + size - noted_size))
+  fi
   history=${line%% *}
   if ((offset > position)); then position=$offset; fi
 }
 
-# The note is written in the background, so that a slow disk does not fail a check. Only its first line counts.
+# The note is written in the background, so that a slow disk does not fail a check. Only its first two lines count, and
+# release 0.6 reads only the first.
 note_position() {
-  local line="$history $position $size ${ours[aof_base_size]} $born" old=
-  if [[ -f $note ]]; then read -r old < "$note" || true; fi
-  [[ $line != "$old" ]] || return 0
+  local lines="$history $position $size ${ours[aof_base_size]} $born"$'\n'"serial $serial" old=
+  if [[ -f $note ]]; then read -r -d '' old < "$note" || true; fi
+  [[ $old$'\n' != "$lines"$'\n'* ]] || return 0
   {
     if [[ $note == "$notes".* ]]; then make_notes_directory; fi
-    as_owner_of "${note%/*}" dd of="$note" conv=notrunc,fsync status=none <<< "$line"
+    as_owner_of "${note%/*}" dd of="$note" conv=notrunc,fsync status=none <<< "$lines"
   } > /dev/null 2>&1 &
   writer=$!
 }

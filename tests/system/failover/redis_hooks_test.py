@@ -1,4 +1,5 @@
 """The hooks for Redis lose no data, whoever has come to lead and however Redis is set up."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -6,6 +7,7 @@ import signal
 import socket
 import subprocess
 import threading
+from collections.abc import Iterator
 
 from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
 from rig import PEERS
@@ -53,22 +55,40 @@ class Follow(RedisRig):
                 self.assertEqual(self.info(port)["role"], "slave")
             self.succeed("on-leader", port)
 
-    def test_a_redis_that_restarts_during_its_promotion_is_not_taken_for_promoted(self) -> None:
-        port = self.redis(AS_IN_THE_MANUAL)
-        # The hook stops at its note of the promotion, because the note's removal is a program that waits.
-        (self.folder / "notes").mkdir()
-        (self.folder / f"notes/127.0.0.1_{port}.promoted").touch()
+    @contextlib.contextmanager
+    def held(self, name: str, port: int, note: str, **variables: str) -> Iterator["subprocess.Popen[bytes]"]:
+        """The hook stops where it removes that note, because the removal is a program that waits."""
+        (self.folder / "notes").mkdir(exist_ok=True)
+        (self.folder / f"notes/127.0.0.1_{port}.{note}").touch()
         (self.folder / "bin/rm").write_text(f"#!/bin/sh\ncd {self.folder}; touch waits; until [ -e go ]; do sleep 0.05; done\n")
         (self.folder / "bin/rm").chmod(0o755)
-        with subprocess.Popen([HOOKS / "on-leader"], env=self.environment(port), stdout=self.log, stderr=self.log) as promotion:
+        with subprocess.Popen([HOOKS / name], env=self.environment(port, **variables), stdout=self.log, stderr=self.log) as hook:
             try:
                 self.until("the hook", (self.folder / "waits").exists)
-                self.crash(port)
-                self.boot(port)
+                yield hook
             finally:
                 (self.folder / "go").touch()
-        self.assertEqual(promotion.returncode, 1)
+
+    def test_a_redis_that_restarts_during_its_promotion_is_not_taken_for_promoted(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL)
+        with self.held("on-leader", port, "promoted") as hook:
+            self.crash(port)
+            self.boot(port)
+        self.assertEqual((hook.returncode, self.info(port)["role"]), (1, "slave"))
         self.assertIn("during the promotion", self.recent())
+
+    def test_a_redis_that_restarts_after_its_data_were_judged_does_not_follow(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL)
+        with self.held("on-follower", port, "names", CONCLAVE_LEADER=f"127.0.0.1:{self.redis()}") as hook:
+            self.crash(port)
+            self.boot(port)
+        self.assertEqual((hook.returncode, self.info(port)["master_port"]), (1, "0"))
+
+    def test_a_closed_connection_is_not_taken_for_a_restart(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL)
+        with self.held("on-leader", port, "promoted") as hook:
+            self.ask(port, "client", "kill", "type", "normal")
+        self.assertEqual((hook.returncode, self.info(port)["role"]), (0, "master"))
 
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
         full, empty = self.redis(), self.redis()
@@ -272,6 +292,23 @@ class Restarts(RedisRig):
                 path.unlink()
         self.assertEqual(self.restart(master), 0)
 
+    def test_a_backup_that_is_younger_than_the_file_is_not_taken_for_a_rewrite(self) -> None:
+        master, _ = self.site(2, *APPEND_ONLY)
+        self.fill(master, 10, "old")
+        started = int(self.ask(master, "time").split()[0])
+        self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
+        self.assertEqual(self.ask(master, "save"), "OK")
+        self.fill(master, 50)
+        late = self.settle(master)
+        self.crash(master)
+        folder = self.folder / str(master)
+        for base in folder.glob("appendonlydir/*.base.rdb"):
+            shutil.copy(folder / "dump.rdb", base)
+            next(base.parent.glob("*.incr.aof")).write_text("")
+        position = self.restart(master)
+        # Redis 6.2 has no such files, and so has kept everything.
+        self.assertEqual(position, 1 if self.ask(master, "dbsize") == "10" else late)
+
     def test_a_server_in_a_container_keeps_its_position(self) -> None:
         master, _ = self.site(2)
         port = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY, f"dir {self.folder}/volume", enter=self.container())
@@ -378,6 +415,15 @@ class Histories(RedisRig):
         self.succeed("on-detach", master)
         self.assertEqual(self.names(master), [self.info(other)["master_replid"]])
 
+    def test_a_master_that_has_followed_another_unseen_claims_no_earlier_name(self) -> None:
+        master, other = self.redis(AS_IN_THE_MANUAL), self.redis()
+        self.succeed("on-leader", master)
+        [first] = self.names(master)[:1]
+        self.ask(master, "replicaof", "127.0.0.1", other)
+        self.until("the link", lambda: self.info(master)["master_link_status"] == "up")
+        self.ask(master, "replicaof", "no", "one")
+        self.assertNotIn(first, self.names(master))
+
     def test_the_second_id_counts_until_the_histories_can_differ(self) -> None:
         master, successor, replica = self.site(3)
         self.fill(master, 3)
@@ -466,6 +512,14 @@ class Alone(RedisRig):
             self.succeed(name, port, leader=leader)
             self.assertEqual(self.setting(port, "min-replicas-max-lag"), "2")
             self.assertNotEqual(self.ask(port, "set", "k", 1), "OK")
+
+    def test_a_master_that_somebody_else_lets_write_alone_says_so(self) -> None:
+        for name in "min-replicas-to-write", "min-replicas-max-lag":
+            master = self.redis(AS_IN_THE_MANUAL)
+            self.succeed("on-leader", master)
+            self.ask(master, "config", "set", name, 0)
+            self.succeed("check", master, "leader")
+            self.assertIn("warning would accept writes without a replica", self.reported)
 
     def test_it_fails_if_the_writes_could_not_be_counted(self) -> None:
         master = self.redis(AS_IN_THE_MANUAL, "user default on nopass ~* &* +@all -sync")
