@@ -11,9 +11,10 @@
 noted='' writer='' note_failed=''
 
 # Sets `note`, and two signs of the file's last rewrite: its time `born`, and its `serial` number. Each is 0 if it is unknown.
+# It also clears `survivor`, which find_surviving_file sets.
 find_append_only_file() {
   local directory name file
-  note=$notes.position born=0 serial=0
+  note=$notes.position born=0 serial=0 survivor='0 0'
   read_setting dir && directory=${REDIS_DIR:-$value} && read_setting appendfilename && name=$value &&
     read_setting appenddirname || return 1
   [[ -n ${REDIS_DIR:-} ]] || shares_path "$directory" || return 0
@@ -30,21 +31,52 @@ find_append_only_file() {
   done
 }
 
-# Whether the files still get every write, although Redis is rewriting them. They do not if the rewrite follows a full
-# synchronization, or has turned appendonly on. Since version 7, that shows in a temporary file. It needs `note`.
-appends_during_rewrite() {
+# Since version 7, a rewrite begins a new incremental file, which outlasts the rewrite. The new base file has only the writes
+# before that, and a power cut can take the later ones. So this sets `survivor` to the file's number and the offset at which it
+# begins. It needs `note` and `size`.
+#
+# It fails if the files do not get every write. That is so if the rewrite follows a full synchronization, or has turned
+# appendonly on, which shows in a temporary file.
+find_surviving_file() {
+  local stem=${note%.conclave} newest files sizes bytes rest=$size
+  [[ -n ${ours[aof_rewrites]:-} && $note != "$notes".* && ! -e ${stem%/*}/temp-${stem##*/}.incr ]] && read_manifest || return 1
+  # The newest file may have grown since Redis told its size, but the others have not. Redis does not count its first base file.
+  unset 'files[-1]'
+  if [[ ${ours[aof_base_size]} == 0 ]]; then files=("${files[@]:1}"); fi
+  if ((${#files[@]} > 0)); then
+    sizes=$(stat -Lc %s -- "${files[@]}" 2> /dev/null) || return 1
+    for bytes in $sizes; do rest=$((rest - bytes)); done
+  fi
+  ((rest >= 0)) && survivor="$newest $((position - rest))"
+}
+
+# Sets `files` to those that Redis would load, in their order, and `newest` to the number of the last incremental one.
+read_manifest() {
+  local line manifest=${note%.conclave}.manifest
+  files=() newest=0
+  [[ -r $manifest ]] || return 1
+  while read -r line; do
+    [[ $line =~ ^file\ \"?([^\"]+)\"?\ seq\ ([1-9][0-9]*)\ type\ ([bi]) ]] || continue
+    files+=("${note%/*}/${BASH_REMATCH[1]}")
+    if [[ ${BASH_REMATCH[3]} == i ]]; then newest=${BASH_REMATCH[2]}; fi
+  done < "$manifest"
+  ((newest > 0))
+}
+
+# If a rewrite has begun or ended meanwhile, we have looked at other files than those that Redis has told us about.
+has_same_files() {
   local -A later=()
-  local name=${note##*/}
-  [[ -n ${ours[aof_rewrites]:-} && $note != "$notes".* && ! -e ${note%/*}/temp-${name%.conclave}.incr ]] || return 1
-  # If the rewrite has ended meanwhile, we have looked at other files than those that Redis has told us about.
-  ask info persistence && parse_info later "$answer" &&
-    [[ ${later[aof_rewrite_in_progress]} == 1 && ${later[aof_rewrites]} == "${ours[aof_rewrites]}" ]]
+  local field
+  ask info persistence && parse_info later "$answer" || return 1
+  for field in aof_rewrite_in_progress aof_rewrites aof_base_size; do
+    [[ ${later[$field]:-} == "${ours[$field]:-}" ]] || return 1
+  done
 }
 
 # Raises `position` to what the note and the file's `size` show, and sets `history`. Fails if the note is about other data.
 recall_position() {
-  local line second='' offset noted_size noted_born noted_serial=$serial
-  [[ -f $note ]] && { read -r line && { read -r second || true; }; } < "$note" || return 1
+  local line second='' third='' files newest number start bytes offset noted_size noted_born noted_serial=$serial
+  [[ -f $note ]] && { read -r line && { read -r second && read -r third || true; }; } < "$note" || return 1
   if [[ $serial != 0 && $second =~ ^serial\ ([1-9][0-9]*)$ ]]; then noted_serial=${BASH_REMATCH[1]}; else second=''; fi
   [[ $line =~ ^([0-9a-f]{40})\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)\ ([0-9]+)$ ]] || return 1
   offset=${BASH_REMATCH[2]} noted_size=${BASH_REMATCH[3]} noted_born=${BASH_REMATCH[5]}
@@ -57,15 +89,20 @@ recall_position() {
   # The size of a file that has been rewritten tells nothing.
   if ((born == noted_born && serial == noted_serial && (born != 0 || ${ours[aof_rewrites]:-0} == 0))); then
     offset=$((offset + size - noted_size))
+  elif [[ $third =~ ^increment\ ([1-9][0-9]*)\ (-?[0-9]+)$ ]]; then
+    number=${BASH_REMATCH[1]} start=${BASH_REMATCH[2]}
+    read_manifest && ((newest >= number)) || return 1
+    # If a further rewrite has removed the file, its base file has all that was noted.
+    if bytes=$(stat -Lc %s -- "${note%.conclave}.$number.incr.aof" 2> /dev/null); then offset=$((start + bytes)); fi
   fi
   history=${line%% *}
   if ((offset > position)); then position=$offset; fi
 }
 
-# The note is written in the background, so that a slow disk does not fail a check. Only its first two lines count, and
+# The note is written in the background, so that a slow disk does not fail a check. Only its first three lines count, and
 # release 0.6 reads only the first.
 note_position() {
-  local lines="$history $position $size ${ours[aof_base_size]} $born"$'\n'"serial $serial" old=
+  local lines="$history $position $size ${ours[aof_base_size]} $born"$'\n'"serial $serial"$'\n'"increment $survivor" old=
   if [[ -f $note ]]; then read -r -d '' old < "$note" || true; fi
   [[ $old$'\n' != "$lines"$'\n'* ]] || return 0
   {
@@ -121,12 +158,14 @@ find_position() {
         if recall_position && [[ -z $writer ]]; then note_position; fi
       fi
     elif [[ ${ours[aof_rewrite_scheduled]} == 0 && -z $writer ]]; then
-      # Ordinary writes move offset and size alike, and need no new note. But the end of a rewrite makes the noted size useless.
-      state="$history $((position - size)) ${ours[aof_base_size]}"
-      if [[ ${ours[aof_rewrite_in_progress]} == 1 ]]; then state+=" $position"; fi
+      # Ordinary writes move offset and size alike, and need no new note.
+      state="$history $((position - size)) ${ours[aof_base_size]} ${ours[aof_rewrite_in_progress]} ${ours[aof_rewrites]:-}"
+      # After a rewrite that no check has seen, only the noted offset is left. Nobody can replace a lone master that seems to
+      # have lost data, so that master notes every position.
+      if [[ -e $notes.alone ]]; then state+=" $position"; fi
       if [[ $state != "$noted" ]]; then
         find_append_only_file || return 1
-        if [[ ${ours[aof_rewrite_in_progress]} == 0 ]] || appends_during_rewrite; then
+        if { [[ ${ours[aof_rewrite_in_progress]} == 0 ]] || find_surviving_file; } && has_same_files; then
           note_position
           noted=$state
         fi

@@ -260,6 +260,53 @@ class Restarts(RedisRig):
                 self.assertEqual(position, reported)
             self.assertLessEqual(position, reported + 23, "a new file begins with a SELECT")
 
+    def test_a_power_cut_just_after_a_rewrite_claims_no_write_that_it_has_lost(self) -> None:
+        master, _ = self.site(2, *APPEND_ONLY)
+        if "aof_rewrites" not in self.info(master):
+            self.skipTest("this Redis syncs the writes of a rewrite before it ends")
+        # The second round begins with a base file that Redis counts.
+        for name in "first", "second":
+            self.fill(master, 10, name)
+            self.ask(master, "config", "set", "rdb-key-save-delay", 100_000)
+            self.ask(master, "bgrewriteaof")
+            held = self.children(master)
+            for child in held:
+                os.kill(child, signal.SIGSTOP)
+            self.fill(master, 5, "synced")
+            state = self.info(master)
+            newest = max((self.folder / str(master)).rglob("*.incr.aof"), key=lambda path: int(path.name.split(".")[-3]))
+            synced_bytes = newest.stat().st_size
+            self.fill(master, 5, f"lost-{name}")
+            self.assertGreater(self.position(master), int(state["master_repl_offset"]))
+            for child in held:
+                os.kill(child, signal.SIGCONT)
+            self.until("the rewrite", lambda: self.info(master)["aof_rewrite_in_progress"] == "0")
+            self.crash(master)
+            os.truncate(newest, synced_bytes)
+            self.assertEqual((self.restart(master), self.ask(master, "keys", "lost*")), (int(state["master_repl_offset"]), ""))
+            for hook in "on-leader", "set-copies":
+                self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
+
+    def test_a_lone_master_keeps_its_position_through_a_rewrite_that_no_check_sees(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY)
+        for hook in "on-leader", "set-copies":
+            self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
+        monitor = self.monitor(master)
+
+        def is_noted() -> bool:
+            reported = self.round(monitor, "leader").split()[-1]
+            return any(note.read_text().split()[1:2] == [reported] for note in self.folder.rglob("*.conclave"))
+
+        for _ in range(2):
+            self.fill(master, 10)
+            self.until("a note", is_noted)
+        offset = int(self.info(master)["master_repl_offset"])
+        started = int(self.ask(master, "time").split()[0])
+        self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
+        self.ask(master, "bgrewriteaof")
+        self.until("the rewrite", lambda: {self.info(master)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
+        self.assertEqual(self.restart(master), offset)
+
     def test_a_crash_before_the_file_has_caught_up_claims_no_write_that_it_lacks(self) -> None:
         master, _ = self.site(2, *APPEND_ONLY)
         self.fill(master, 10, "old")
