@@ -78,11 +78,15 @@ TEST_F(DatabaseFlagTest, AFlagOfTheUserWinsWhereverItStands) {
   EXPECT_FALSE(seen("db a:5432 --database postgresql --copies 1").contains("--copies"));
 }
 
-TEST_F(DatabaseFlagTest, AFolderIsAddedUnlessItReportsAPosition) {
+TEST_F(DatabaseFlagTest, AFolderIsAddedUnlessItIsAWholeVersionOfTheHooks) {
   const std::string address = " --hooks " + make_file("address/on-leader").parent_path().string();
   const std::string own = " --hooks " + make_file("own/priority-from").parent_path().string();
   EXPECT_EQ(seen("db a:1" + address + " --database redis").at("--hooks"),
             seen("db a:1" + hooks_flag("redis") + address).at("--hooks"));
+  EXPECT_EQ(seen("db a:1 --database redis" + own).at("--hooks"),
+            seen("db a:1" + hooks_flag("redis") + own).at("--hooks"));
+  make_file("own/on-leader");
+  make_file("own/on-demote");
   EXPECT_EQ(seen("db a:1 --database redis" + own + address).at("--hooks"),
             seen("db a:1" + own + address).at("--hooks"));
 }

@@ -37,11 +37,13 @@ Result<std::string> failsafe_address(const Database& database, const std::string
 }
 
 // The user's folders follow the shipped one, as a virtual address must. But a folder that reports a
-// position is the user's own version of the database's hooks.
+// position, promotes and demotes is the user's own version of the database's hooks. Any other with
+// a position replaces the shipped folder only when the folders are read, and so with a warning.
 std::string hook_folders(const Database& database, const std::vector<std::string>& given) {
   std::error_code error;
   const bool has_own_version = std::ranges::any_of(given, [&error](const std::string& folder) {
-    return fs::exists(fs::path(folder) / "priority-from", error);
+    const auto has = [&](const char* hook) { return fs::exists(fs::path(folder) / hook, error); };
+    return has("priority-from") && has("on-leader") && has("on-demote");
   });
   std::string folders;
   if (!has_own_version) {
