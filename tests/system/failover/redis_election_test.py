@@ -218,6 +218,27 @@ class Returns(Site):
         self.do("elect", "cache", "--database", "redis", "--go-alone")
         self.fill(master, 1)
 
+    def test_a_site_that_turns_copies_on_within_one_pause_keeps_its_master_and_then_promotes_no_stale_replica(self) -> None:
+        master, holder, stale = self.begin("appendonly yes", "appendfsync always", flags=("--ttl", 3))
+        self.do("elect", "cache", "--pause")
+        self.flags = ("--database", "redis", "--ttl", 3)
+        for port in master, holder, stale:
+            self.candidates[port].terminate()
+            self.candidates[port].wait()
+            self.campaign(port)
+            self.fill(master, 1)
+        self.until("the resumption", lambda: self.conclave("elect", "cache", "--resume").wait() == 0)
+        self.until_whole()
+        self.assertEqual(self.master(), master)
+        self.ask(stale, "config", "set", "masteruser", "unknown")
+        self.ask(stale, "config", "set", "masterauth", "wrong")
+        self.ask(stale, "client", "kill", "type", "master")
+        writer = self.client(master)
+        self.assertEqual([self.send(writer, command) for command in ("set k precious", "wait 1 0")], ["+OK", ":1"])
+        self.crash(master)
+        self.until("a failover", lambda: self.master() not in (0, master))
+        self.assertEqual((self.master(), self.ask(holder, "get", "k")), (holder, "precious"))
+
     def test_a_site_of_two_goes_on_alone_and_its_stale_replica_never_leads(self) -> None:
         master, replica = self.begin("appendonly yes", "appendfsync always", flags=("--copies", 2, "--ttl", 3), count=2)
         self.shut_down(replica)
