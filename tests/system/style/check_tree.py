@@ -8,6 +8,7 @@ The roots of Conclave's keys are spelled in one table. Comments name files that 
 Documents name the version that CMakeLists.txt has.
 Prints one line a finding and exits 1 if there is any.
 """
+import itertools
 import pathlib
 import re
 import sys
@@ -117,7 +118,7 @@ def check_floors(findings):
 def check_core(findings: list[str]) -> None:
     """The core depends on nothing that is built on it."""
     rooms = [pathlib.Path(folder).name for folder in ROOM_FOLDERS]
-    core = set(rooms[:rooms.index(FIRST_ROOM_BEYOND_CORE)])
+    core = set(itertools.takewhile(lambda room: room != FIRST_ROOM_BEYOND_CORE, rooms))
     for room, others in sorted(permissions().items()):
         if room in core:
             findings += [f"room {room} of the core depends on room {other}" for other in sorted(others & set(rooms) - core)]
