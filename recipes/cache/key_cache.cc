@@ -31,6 +31,7 @@ class CacheMachine final : public machine::FollowingMachine<> {
 
   void on_cluster(Instant now, std::uint64_t id) { follower_.on_cluster(now, id); }
   // A page has to arrive within a request's time, so its number of keys follows their size.
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method): the driver knows this class
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer) {
     if (!answer) {
       page_keys_ = std::max<std::int64_t>(page_keys_ / 4, 1);
