@@ -34,7 +34,9 @@ namespace {
 using namespace std::chrono_literals;
 using test::wait_until;
 
-const KeyCacheOptions kConfig{.key = "config/", .prefix = true};
+KeyCacheOptions config_keys() {
+  return {.key = "config/", .prefix = true};
+}
 const SemaphoreOptions kOnePermit{.limit = SemaphoreLimit{.total = {1}}};
 
 class ServiceTest : public ::testing::Test {
@@ -71,7 +73,7 @@ class ServiceTest : public ::testing::Test {
 
 TEST_F(ServiceTest, ACacheReportsWholeTransactions) {
   Client client = connect();
-  const KeyCache cache = KeyCache::open(client, kConfig).value();
+  const KeyCache cache = KeyCache::open(client, config_keys()).value();
   const KeyCache one = KeyCache::open(client, {.key = "config/1"}).value();
   KeyView seen = cache.view();
   EXPECT_EQ(cache.next(seen, {}, Instant()).error().code, Errc::timed_out);
@@ -88,7 +90,7 @@ TEST_F(ServiceTest, ACacheReportsWholeTransactions) {
 TEST_F(ServiceTest, ACacheNamesWhyItCannotOpenOrWait) {
   std::optional<Client> client = connect();
   EXPECT_EQ(KeyCache::open(*client, {}).error().code, Errc::invalid_argument);
-  const KeyCache cache = KeyCache::open(*client, kConfig).value();
+  const KeyCache cache = KeyCache::open(*client, config_keys()).value();
   cluster_.kill(0);
   const Error error = KeyCache::open(*client, {.key = "k", .open_timeout = 100ms}).error();
   EXPECT_THAT(error.code, ::testing::AnyOf(Errc::timed_out, Errc::unavailable));
@@ -103,7 +105,7 @@ TEST_F(ServiceTest, ACacheEqualsTheStoreAfterACompaction) {
       {cluster_.endpoint(0), "127.0.0.1:" + std::to_string(test::free_port())});
   balancer.prefer(0, std::numeric_limits<int>::max());
   Client client = Client::connect({.endpoints = {balancer.endpoint()}}).value();
-  const KeyCache cache = KeyCache::open(client, kConfig).value();
+  const KeyCache cache = KeyCache::open(client, config_keys()).value();
   ASSERT_TRUE(catches_up(cache));
   const KeyView before = cache.view();
 
@@ -128,7 +130,7 @@ TEST_F(ServiceTest, ACacheEqualsTheStoreAfterARestoreAndAfterAWipe) {
                         std::filesystem::copy_options::recursive);
   cluster_.start(0);
   Client client = connect();
-  const KeyCache cache = KeyCache::open(client, kConfig).value();
+  const KeyCache cache = KeyCache::open(client, config_keys()).value();
   fill(100, 200, "b");
   ASSERT_TRUE(catches_up(cache));
 
@@ -256,7 +258,7 @@ TEST_F(ServiceOnThreeMembersTest, GoesOnAfterAllMembersHaveRestartedTogether) {
       registry.announce({.service = "web", .id = "1", .address = "h:1"}).value();
   const Directory directory =
       Directory::open(client, {.service = "web", .open_timeout = 60s}).value();
-  const KeyCache cache = KeyCache::open(client, kConfig).value();
+  const KeyCache cache = KeyCache::open(client, config_keys()).value();
   std::vector<std::atomic<int>> writes(3);
   std::vector<std::jthread> workers;
   workers.push_back(take_turns(writes[0], [&](const std::stop_token& stop) {
