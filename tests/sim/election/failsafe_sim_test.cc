@@ -183,7 +183,7 @@ TEST(FailsafeSimulation, HoldsUnderFaults) {
 
 // The cases below find the other planted bugs, for which chance would need many seeds.
 TEST(FailsafeSimulation, FindsPlantedBugs) {
-  expect_bugs_found(400, run_random_failsafe,
+  expect_bugs_found(1000, run_random_failsafe,
                     {{PLANTED_BUG(election, breaks_promise), "two leaders"},
                      {PLANTED_BUG(election, unlisted_leads), "two leaders"}});
 }

@@ -43,6 +43,7 @@ std::uint64_t first_seed_for(const std::string& bug) {
       {"keeps_token_lock", 1262},
       {"leads_after_unanswered_pass", 128},
       {"trust_old_copy", 219},
+      {"unlisted_leads", 566},
   };
   return known.contains(bug) ? known.at(bug) : 1;
 }
