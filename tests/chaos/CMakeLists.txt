@@ -8,9 +8,11 @@ function(chaos_test name label timeout_s)
   set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout_s} SKIP_RETURN_CODE 77)
 endfunction()
 
-# Other tests run meanwhile, so this one has a long TTL.
+# The checks limit how long the writes may stop. Beside seven other tests, the site's thirteen hosts would share an eighth of the
+# processors, so this test runs alone. Its long TTL allows for a machine that is slow, or has other work.
 chaos_test(chaos_short processes 600 --ttl 18 --set replication=synchronous,gateway=haproxy
   --event deploy:web::0,hand_over:replica::1,kill_service:primary::20)
+set_tests_properties(chaos_short PROPERTIES RUN_SERIAL ON)
 # The seeds of the week; see weekly.py.
 foreach(first IN ITEMS 1 5 9 13 17)
   chaos_test(chaos_week_${first} long 2400 --week now --seed ${first} --seeds 4)

@@ -3,6 +3,7 @@ import abc
 import pathlib
 import random
 import re
+import subprocess
 from typing import Protocol
 
 from . import disks, network
@@ -11,6 +12,8 @@ from .manual import Manual
 
 DISK_SIZE = "1g"
 VIRTUAL_ADDRESS = "10.0.0.50"
+WRONG_CLOCK = pathlib.Path(__file__).resolve().parents[1] / "system/failover/wrong_clock.c"
+CLOCKS_AHEAD_S = (0, -300, 420)
 
 
 class Connection(Protocol):
@@ -57,6 +60,14 @@ class Database(abc.ABC):
 
     def resize_disk(self, host: Host, size: object = DISK_SIZE) -> None:
         mount("-o", f"remount,size={size}", host.folder / self.directory)
+
+    def clock_variables(self, host: Host) -> list[str]:
+        """The assignments that give the database's server the time of its machine."""
+        if self.settings["clocks"] == "equal":
+            return []
+        library = "/usr/local/wrong_clock.so"
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", host.file(library), WRONG_CLOCK], check=True)
+        return [f"LD_PRELOAD='{library}'", f"CLOCK_AHEAD_S='{CLOCKS_AHEAD_S[self.hosts.index(host)]}'"]
 
     def value(self, host: Host) -> str:
         return f"{host.address}:{self.port}"

@@ -31,6 +31,7 @@ SETTINGS = {
         "odd-host": ("no", "no", "yes"),
         "history": ("long", "short"),
         "members": ("apart", "apart", "with-databases"),
+        "clocks": ("equal", "minutes-apart"),
     },
     "postgresql": {
         "archive": ("off", "on", "restoring"),
@@ -40,7 +41,6 @@ SETTINGS = {
         "logging": ("file", "collector"),
         "slots": ("none", "none", "physical"),
         "restart": ("no", "always"),
-        "clocks": ("equal", "minutes-apart"),
     },
     "redis": {
         "persistence": ("append-only", "append-only", "dump", "none"),
@@ -54,14 +54,15 @@ SETTINGS = {
 OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks $hooks/virtual-ip",
               ("registration", "agent"): "catalog --agent",
               ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
-              ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS"}
+              ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS",
+              ("restart", "always"): "--database", ("clocks", "minutes-apart"): "--database"}
 # No seed picks these, because their speed is that of the machine, they have to build a release, or they have weekly seeds of their own.
-# The hooks of earlier releases fail with the last two settings of PostgreSQL.
-ON_REQUEST = {("disk", "real"), ("restart", "always"), ("clocks", "minutes-apart"),
-              *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
+ON_REQUEST = {("disk", "real"), *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
 # A database's machine is never behind NAT, because its virtual address needs the switch.
-IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART}
+# The hooks of earlier releases fail beside a service manager that restarts PostgreSQL, and with clocks that differ.
+IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART,
+           ("restart", "always"): {"earlier-release": "none"}, ("clocks", "minutes-apart"): {"earlier-release": "none"}}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.

@@ -1,9 +1,7 @@
 """Debian's PostgreSQL, set up as docs/postgresql.md says, and its usual Python client."""
-import pathlib
 import random
 import re
 import shutil
-import subprocess
 
 import psycopg2
 
@@ -26,8 +24,6 @@ LINES = {
     ("logging", "collector"): "logging_collector = on\nlog_directory = '/var/log/postgresql'",
 }
 
-WRONG_CLOCK = pathlib.Path(__file__).resolve().parents[1] / "system/failover/wrong_clock.c"
-CLOCKS_AHEAD_S = (0, -300, 420)
 # Like systemd's Restart=always, this starts the server 0.1 s after its end, unless its unit has been stopped.
 RESTARTER = f"""while sleep 0.1; do
   read -r pid < /var/lib/postgresql/{VERSION}/main/postmaster.pid && [ -e "/proc/$pid" ] && continue
@@ -53,13 +49,6 @@ def restart_always(host: Host) -> None:
     unit.line = f"rm -f /run/unit-is-stopped; {watch}; {unit.line}"
     unit.stop_line = f"touch /run/unit-is-stopped; {unit.stop_line}"
     host.do(watch)
-
-
-def set_clock(host: Host, ahead_s: int) -> None:
-    """Only PostgreSQL gets the wrong time, from its next start on."""
-    library = "/usr/local/wrong_clock.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", host.file(library), WRONG_CLOCK], check=True)
-    host.write(f"{CONFIGURATION}/environment", f"LD_PRELOAD = '{library}'\nCLOCK_AHEAD_S = '{ahead_s}'")
 
 
 class Connection:
@@ -116,8 +105,7 @@ class PostgreSQL(Database):
         if self.settings["slots"] == "physical":
             lines += [f"primary_slot_name = '{host.name.replace('-', '_')}'", "max_slot_wal_keep_size = 200MB"]
         create_cluster(host, *lines)
-        if self.settings["clocks"] == "minutes-apart":
-            set_clock(host, CLOCKS_AHEAD_S[self.hosts.index(host)])
+        host.write(f"{CONFIGURATION}/environment", "\n".join(self.clock_variables(host)))
         host.do(f"echo 'host app app 10.0.0.0/24 password' >> {CONFIGURATION}/pg_hba.conf")
         if host is self.hosts[0]:
             host.do(self.manual.block(PAGE, "CREATE DATABASE app") + "sudo -u postgres psql -d app -c \"CREATE USER app PASSWORD 'app';"

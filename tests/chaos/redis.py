@@ -88,6 +88,7 @@ class Redis(Database):
             host.write(f"/etc/redis/{name}.pem", self.key_and_certificate)
         host.do("id redis || useradd --system --no-log-init redis; chown -R redis: /etc/redis /var/lib/redis")
         host.units[self.unit] = Unit("flags=$(cat start-flags 2> /dev/null || true); rm -f start-flags\n"
+                                     f"{' '.join(self.clock_variables(host))} "
                                      "exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf $flags",
                                      restart_s=0.1, restarts_after_success=True)
         if self.page == "redis.md":

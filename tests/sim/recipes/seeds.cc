@@ -130,7 +130,7 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
     }
     for (const auto& [what, count] : report.counts) {
       sums[what] += count;
-      digest = digest_of(std::to_string(digest) + what + std::to_string(count));
+      digest = conclave::digest_of(std::to_string(digest) + what + std::to_string(count));
     }
   }
   for (const auto& [what, sum] : sums) std::cout << what << ": " << sum << "\n";

@@ -1,4 +1,4 @@
-// Preloaded into PostgreSQL. The clock of its timestamps is $CLOCK_AHEAD_S seconds ahead.
+// Preloaded into PostgreSQL or Redis. The clock of its timestamps is $CLOCK_AHEAD_S seconds ahead.
 #include <stdlib.h>
 #include <sys/time.h>
 #include <time.h>
