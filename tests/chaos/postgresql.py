@@ -11,6 +11,8 @@ from .host import ROOT, Host, Unit, mount
 
 PAGE = "postgresql.md"
 CONFIGURATION = f"/etc/postgresql/{VERSION}/main"
+# A standby refuses serializable transactions, which some sites have as their default.
+READ_COMMITTED = r"-c default_transaction_isolation=read\ committed"
 LINES = {
     ("archive", "on"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f'",
     ("archive", "restoring"): "archive_mode = on\narchive_command = 'cp %p /var/lib/archive/%f.new && "
@@ -55,7 +57,7 @@ class Connection:
     def __init__(self, hosts: str, **more: str) -> None:
         self.connection = psycopg2.connect(
             host=hosts, user="app", password="app", dbname="app", sslmode="disable", connect_timeout=2, tcp_user_timeout=4000,
-            keepalives_idle=2, keepalives_interval=1, options=r"-c default_transaction_isolation=read\ committed", **more)
+            keepalives_idle=2, keepalives_interval=1, options=READ_COMMITTED, **more)
         self.connection.autocommit = True
         self.cursor = self.connection.cursor()
 
@@ -97,7 +99,7 @@ class PostgreSQL(Database):
             mount("--bind", ROOT / "archive", host.folder / "var/lib/archive")
 
     def sql(self, host: Host, text: str, timeout_s: float = 20, options: str = "") -> tuple[bool, str]:
-        return host.run(f"cd /; PGOPTIONS='{options}' exec setpriv --reuid postgres --regid postgres --init-groups "
+        return host.run(f"cd /; PGOPTIONS='{READ_COMMITTED} {options}' exec setpriv --reuid postgres --regid postgres --init-groups "
                         f"psql -XAtq -d app -c \"{text}\"", timeout_s)
 
     def set_up(self, host: Host) -> None:
