@@ -151,13 +151,20 @@ remove_stale_locks() {
   fi
 }
 
+# After several starts that the guard has refused, systemd would refuse the next start of the unit $1. If the unit has Restart=,
+# a start would also wait until RestartSec is over, but a restart does not.
+prepare_unit() {
+  systemctl reset-failed "$1"
+  [[ ! $(systemctl show --value -p SubState "$1") =~ ^(stop|final|auto-restart) ]] || systemctl restart --no-block "$1"
+}
+
 # Starts the stopped server in the role that its files give it, and sets `said`.
 launch() {
   remove_stale_locks
   mark_log
   if [[ -n $cluster ]]; then
-    # For root, this starts the cluster's systemd unit. After several starts that the guard has refused, systemd would refuse this one.
-    if ((EUID == 0)) && [[ -d /run/systemd/system ]]; then systemctl reset-failed "postgresql@${cluster/\//-}.service" &> /dev/null || true; fi
+    # For root, pg_ctlcluster starts the cluster's systemd unit.
+    if ((EUID == 0)) && [[ -d /run/systemd/system ]]; then prepare_unit "postgresql@${cluster/\//-}.service" &> /dev/null || true; fi
     run_patiently pg_ctlcluster "$cluster" start || true
   else
     run_patiently run env -u PGPASSWORD setsid "$bin/pg_ctl" start -s -D "$data" -l "$data.log" ${port:+-o "-p $port"} || true

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # from_patroni.sh BUILD: takes a synchronous site of Debian's Patroni over, as docs/postgresql.md says. Then dpkg installs
-# PostgreSQL again on each machine, as an unattended upgrade would, and the primary loses power.
+# PostgreSQL again on each machine, as an unattended upgrade would, and the primary loses power. Last come a rewind and a
+# hand-over with Restart=always in PostgreSQL's unit.
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/machines.sh"
 version=$(ls "$image/usr/lib/postgresql")
@@ -11,6 +12,12 @@ conclave() { on 1 "conclave --endpoints 10.0.0.1:2379 $*"; }
 primary() { conclave discover db -w addr | sed 's/.*\.\(.*\):.*/\1/'; }
 is_whole() { [ "$(conclave discover db-replica -w addr | wc -l)" = 2 ] && conclave status --expect-elections db; }
 write() { sql "$(primary)" "INSERT INTO writes VALUES ($1) ON CONFLICT DO NOTHING"; }
+# restart_always MACHINE PAUSE
+restart_always() {
+  printf '%s\n' '[Unit]' StartLimitIntervalSec=0 '[Service]' Restart=always "RestartSec=$2" |
+    on "$1" 'install -D -m 644 /dev/stdin /etc/systemd/system/postgresql@.service.d/restart.conf; systemctl daemon-reload'
+}
+starts_as_primary() { on "$1" "cat /var/log/postgresql/* | grep -c 'ready to accept connections'"; }
 
 boot 1 store
 on 1 'systemctl stop postgresql; dpkg -i conclave/conclave{,d}_*.deb > /dev/null
@@ -65,4 +72,28 @@ echo "$SECONDS s: $(primary) takes writes"
 boot "$former" "db-$former"
 eventually is_whole
 eventually answers "$former" 'SELECT count(*) FROM writes' 5
+
+former=$(primary)
+echo "$SECONDS s: $former loses power with a commit that no replica has, and boots with Restart=always"
+restart_always "$former" 100ms
+# Patroni has set the cluster up not to start at boot.
+on "$former" "systemctl add-wants multi-user.target postgresql@$version-main"
+ip link set "port$former" down
+sql "$former" 'SET synchronous_commit = local; INSERT INTO writes VALUES (0)'
+starts=$(starts_as_primary "$former")
+power_off "$former"
+eventually write 3
+boot "$former" "db-$former"
+eventually is_whole
+eventually answers "$former" "SELECT string_agg(id::text, ' ' ORDER BY id) FROM writes" '1 2 3 7 8 9'
+on "$former" "journalctl -b -u conclave-elect@db | grep 'is rewound'; journalctl -b -u postgresql@$version-main | grep -c 'Scheduled restart'"
+[ "$(starts_as_primary "$former")" = "$starts" ]
+
+echo "$SECONDS s: a hand-over from $former, whose unit would restart only after an hour"
+conclave elect db --hand-over "10.0.0.$former:5432"
+eventually is_whole
+restart_always "$former" 1h
+conclave elect db --step-down
+eventually answers "$former" 'SELECT pg_is_in_recovery()' t
+eventually is_whole
 echo "all is well"
