@@ -73,6 +73,13 @@ examine_leader() {
   if [[ -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write && ((ours[min_slaves_good_slaves] < value)); then
     report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
   fi
+  if [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ] && [ "${CONCLAVE_COPIES:-1}" -gt 1 ]; then
+    if [[ -n ${ours[min_slaves_good_slaves]:-} ]] || { read_setting min-replicas-max-lag && ((value != 0)); }; then
+      report copies "$CONCLAVE_COPIES"
+    elif [[ -e $notes.alone ]]; then
+      report copies 1
+    fi
+  fi
   if writes_alone_unasked; then
     report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0"
   fi

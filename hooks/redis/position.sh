@@ -50,6 +50,18 @@ find_surviving_file() {
   ((rest >= 0)) && survivor="$newest $((position - rest))"
 }
 
+# Before version 7, the old file gets every write during a rewrite, unless that rewrite has turned appendonly on or follows a
+# full synchronization. Redis does not say which it is, but the monitor can see the file grow during one and the same fork.
+watched_fork='' watched_size=0
+is_old_file_growing() {
+  local -A now=()
+  [[ -z ${ours[aof_rewrites]:-} ]] && ask info default && parse_info now "$answer" || return 1
+  if [[ $watched_fork != "${now[run_id]} ${now[total_forks]:-}" ]]; then
+    watched_fork="${now[run_id]} ${now[total_forks]:-}" watched_size=${now[aof_current_size]:-0}
+  fi
+  ((${now[aof_current_size]:-0} > watched_size))
+}
+
 # Sets `files` to those that Redis would load, in their order, and `newest` to the number of the last incremental one.
 read_manifest() {
   local line manifest=${note%.conclave}.manifest
@@ -165,7 +177,7 @@ find_position() {
       if [[ -e $notes.alone ]]; then state+=" $position"; fi
       if [[ $state != "$noted" ]]; then
         find_append_only_file || return 1
-        if { [[ ${ours[aof_rewrite_in_progress]} == 0 ]] || find_surviving_file; } && has_same_files; then
+        if { [[ ${ours[aof_rewrite_in_progress]} == 0 ]] || find_surviving_file || is_old_file_growing; } && has_same_files; then
           note_position
           noted=$state
         fi

@@ -198,6 +198,10 @@ class Restarts(RedisRig):
         pid = self.servers[port].pid
         return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
+    def is_noted(self, monitor: "subprocess.Popen[str]") -> bool:
+        reported = self.round(monitor, "leader").split()[-1]
+        return any(note.read_text().split()[1:2] == [reported] for note in self.folder.rglob("*.conclave"))
+
     def settle(self, port: int) -> int:
         """Waits for the end of a rewrite, and lets the hook note the position."""
         self.until("the rewrite", lambda: {self.info(port)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
@@ -254,7 +258,8 @@ class Restarts(RedisRig):
                 os.kill(child, signal.SIGCONT)
             if is_finished:
                 self.until("the rewrite", lambda port=master: self.info(port)["aof_rewrite_in_progress"] == "0")
-            self.ask(master, "shutdown", "nosave")
+            # Otherwise the shutdown would ask the replica for its offset, which moves the offset that Redis 8 keeps.
+            self.ask(master, "shutdown", "nosave", *(["now"] if "aof_rewrites" in state else []))
             position = self.restart(master)
             if "aof_rewrites" in state:
                 self.assertEqual(position, reported)
@@ -267,6 +272,7 @@ class Restarts(RedisRig):
         # The second round begins with a base file that Redis counts.
         for name in "first", "second":
             self.fill(master, 10, name)
+            self.until("the end of the dump that set-copies has begun", lambda: not self.children(master))
             self.ask(master, "config", "set", "rdb-key-save-delay", 100_000)
             self.ask(master, "bgrewriteaof")
             held = self.children(master)
@@ -283,7 +289,11 @@ class Restarts(RedisRig):
             self.until("the rewrite", lambda: self.info(master)["aof_rewrite_in_progress"] == "0")
             self.crash(master)
             os.truncate(newest, synced_bytes)
-            self.assertEqual((self.restart(master), self.ask(master, "keys", "lost*")), (int(state["master_repl_offset"]), ""))
+            position, kept = self.restart(master), int(state["master_repl_offset"])
+            # Redis 8 finds its own offset, in which it counts the SELECT that begins the file.
+            self.assertEqual(position, max(kept, int(self.info(master)["master_repl_offset"])))
+            self.assertLessEqual(position, kept + 23)
+            self.assertEqual(self.ask(master, "keys", "lost*"), "")
             for hook in "on-leader", "set-copies":
                 self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
 
@@ -292,20 +302,40 @@ class Restarts(RedisRig):
         for hook in "on-leader", "set-copies":
             self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
         monitor = self.monitor(master)
-
-        def is_noted() -> bool:
-            reported = self.round(monitor, "leader").split()[-1]
-            return any(note.read_text().split()[1:2] == [reported] for note in self.folder.rglob("*.conclave"))
-
         for _ in range(2):
             self.fill(master, 10)
-            self.until("a note", is_noted)
+            self.until("a note", lambda: self.is_noted(monitor))
         offset = int(self.info(master)["master_repl_offset"])
         started = int(self.ask(master, "time").split()[0])
         self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
         self.ask(master, "bgrewriteaof")
         self.until("the rewrite", lambda: {self.info(master)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
         self.assertEqual(self.restart(master), offset)
+
+    def test_a_lone_master_keeps_its_position_through_a_crash_during_a_rewrite(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY)
+        for hook in "on-leader", "set-copies":
+            self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
+        monitor = self.monitor(master)
+        self.fill(master, 10, "old")
+        self.until("the end of the dump that set-copies has begun", lambda: not self.children(master))
+        self.ask(master, "config", "set", "rdb-key-save-delay", 60_000_000)
+        self.ask(master, "bgrewriteaof")
+        for _ in range(2):
+            self.round(monitor, "leader")
+            self.fill(master, 10)
+            self.ask(master, "publish", "channel", "not in the file")
+        self.until("a note", lambda: self.is_noted(monitor))
+        offset = int(self.info(master)["master_repl_offset"])
+        self.ask(master, "shutdown", "nosave")
+        self.assertEqual(self.restart(master), offset)
+
+    def test_a_lone_master_in_a_container_asks_for_its_directory(self) -> None:
+        master = self.redis(AS_IN_THE_MANUAL, *APPEND_ONLY, f"dir {self.folder}/volume", enter=self.container())
+        for hook in "on-leader", "set-copies":
+            self.succeed(hook, master, CONCLAVE_WANTED_COPIES="1")
+        self.assertEqual("set REDIS_DIR" in self.round(self.monitor(master), "leader"), "aof_rewrites" in self.info(master))
+        self.assertNotIn("REDIS_DIR", self.round(self.monitor(master, REDIS_DIR=str(self.folder / "disk")), "leader"))
 
     def test_a_crash_before_the_file_has_caught_up_claims_no_write_that_it_lacks(self) -> None:
         master, _ = self.site(2, *APPEND_ONLY)
@@ -316,6 +346,10 @@ class Restarts(RedisRig):
         for name, value in ("rdb-key-save-delay", 60_000_000), ("appendonly", "yes"):
             self.ask(master, "config", "set", name, value)
         self.assertGreater(self.position(master), on_disk)
+        monitor = self.monitor(master)
+        for _ in range(3):
+            self.fill(master, 10)
+            self.round(monitor, "leader")
         # Redis refuses to shut down now, and its child would outlive it.
         for child in self.children(master):
             self.addCleanup(os.kill, child, signal.SIGKILL)
@@ -538,11 +572,14 @@ class Alone(RedisRig):
         self.fill(master, 10)
         self.assertGreater(self.position(master), 1000)
         self.assertEqual(self.ask(master, "wait", 1, 1), "0")
-        self.assertRegex(self.round(monitor, "leader"), r"^((former-)?history \w+\n)+ok \d+$")
+        self.assertRegex(self.round(monitor, "leader"), r"^((former-)?history \w+\n)+copies 1\nok \d+$")
+        for lag, copies in (10, 2), (0, 1):
+            self.ask(master, "config", "set", "min-replicas-max-lag", lag)
+            self.assertIn(f"copies {copies}\n", self.round(monitor, "leader"))
 
         self.assertEqual([self.set_copies(master, 2) for _ in range(2)], [0, 0])
         self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
-        self.assertIn("warning refuses writes", self.round(monitor, "leader"))
+        self.assertRegex(self.round(monitor, "leader"), "warning refuses writes.*\ncopies 2\n")
         self.assertEqual([self.setting(master, f"min-replicas-{name}") for name in ("to-write", "max-lag")], ["2", "1"])
 
     def test_every_other_role_ends_it_even_if_the_setting_was_stored(self) -> None:
