@@ -8,6 +8,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
 #include "conclave/failover/planted_bugs.h"
+#include "conclave/failover/rules/holders.h"
 
 namespace conclave::election {
 
@@ -87,6 +88,12 @@ void CandidateMachine::advance(Moment moment) {
   log_long_vacancy(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
+    const Snapshot* chosen_in = context_.reader.snapshot();
+    if (chosen_in != nullptr && std::ranges::any_of(chosen_in->running(), &Entry::copies) &&
+        is_copies_overruled(*chosen_in)) {
+      context_.actions.emplace_back(
+          Remark{"only some candidates have --copies, so this one may lack acknowledged writes"});
+    }
     failsafe_.on_promotion();
     failsafe_.set_position({});
     role_.promote(place_.key(), place_.fence());
@@ -208,10 +215,11 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
 }
 
 Verdict CandidateMachine::verdict(Instant now) const {
-  Entry own = position_.entry();
+  const Snapshot* snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr;
+  Entry own = with_copies_in_force(place_.resumes() ? nullptr : snapshot, position_.entry());
   own.key = session_.entry_key();
   return decide(
-      {.snapshot = memory_.is_current() ? context_.reader.snapshot() : nullptr,
+      {.snapshot = snapshot,
        .memory = memory_.view(),
        .records = memory_.records(),
        .own = own,

@@ -178,6 +178,7 @@ bool Holders::is_current(const Entry* running) const {
 
 bool Holders::has_successor(const Snapshot& snapshot) const {
   const Term* last = memory_.last_promoted();
+  if (is_copies_overruled(snapshot)) return true;
   if (last == nullptr || may_have_led_alone(*last)) return false;
   // Counts the candidates whose position would be unknown after the leader failed, starting with
   // the leader itself. If there are `copies_` of them, they alone might have an acknowledged write.
@@ -203,6 +204,25 @@ std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& 
     return is_current(running) &&
            (!is_comparable || likely_position(memory_, *running) >= absent.position);
   });
+}
+
+bool is_copies_overruled(const Snapshot& snapshot) {
+  if (snapshot.memory.pause) return false;
+  const auto overrules = [&](const Entry& entry) {
+    return entry.copies == 0 && can_lead(snapshot, entry, When::now);
+  };
+  return std::ranges::any_of(snapshot.ineligible, overrules) ||
+         std::ranges::any_of(snapshot.queue, [&](const Place& place) {
+           return &place != snapshot.acting_leader() && (!place.entry || overrules(*place.entry));
+         });
+}
+
+Entry with_copies_in_force(const Snapshot* snapshot, Entry own) {
+  const bool is_vacant = snapshot != nullptr && snapshot->acting_leader() == nullptr;
+  if (own.copies == 0 || !is_vacant || !is_copies_overruled(*snapshot)) return own;
+  own.copies = 0;
+  if (own.max_lag == kAnyLag) own.max_lag.reset();
+  return own;
 }
 
 }  // namespace conclave::election

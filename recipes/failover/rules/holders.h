@@ -72,4 +72,10 @@ class Holders {
   std::vector<const Term*> unnoticed_;
 };
 
+// Whether a candidate without --copies is ready to lead next. If the others stayed out of the queue
+// because of that flag, that candidate would be promoted, even if they have more data.
+bool is_copies_overruled(const Snapshot& snapshot);
+// Returns `own` as decide() must see it: without --copies if nobody leads and that is overruled.
+Entry with_copies_in_force(const Snapshot* snapshot, Entry own);
+
 }  // namespace conclave::election

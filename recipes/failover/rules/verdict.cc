@@ -271,12 +271,22 @@ const Entry* rival_with_outdated_position(const Situation& at) {
   return rivals.size() > 1 && outdated != rivals.end() ? *outdated : nullptr;
 }
 
+// Whether this candidate decides without --copies, although that flag is in use. Such an election
+// replaces a crashed leader before positions have been published, and the best candidate may be
+// outside the queue. So the first candidate waits for the others, as it does with a maximum lag.
+bool is_mixed(const Situation& at) {
+  return at.own.copies == 0 && std::ranges::any_of(at.snapshot->running(), &Entry::copies);
+}
+
 // Whether we must wait for `other` to publish how much data it had when the last term ended.
 bool owes_position(const Situation& at, const Entry& other) {
   if (CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
-  if (!at.own.max_lag || !other.max_lag) return false;
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
+  if (!at.own.max_lag || !other.max_lag) {
+    return is_mixed(at) && !other.candidate.empty() &&
+           can_lead(*at.snapshot, other, When::if_forced);
+  }
   // Wait even for an old leader that cannot lead again, since its final position defines our lag.
   return is_last_leader(at.memory, other) ||
          (can_lead(*at.snapshot, other, When::if_forced) && is_in_sync(at.memory, other));
@@ -308,8 +318,10 @@ bool will_meet_copies(const Situation& at, const Entry& other) {
 bool is_about_to_enter(const Situation& at, const Entry& other) {
   const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data() &&
                               will_meet_copies(at, other);
-  return (other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
-         can_lead(*at.snapshot, other, awaits_reports ? When::if_forced : When::soon) &&
+  const bool is_released = other.copies != 0 && is_mixed(at);
+  return (is_released || other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
+         can_lead(*at.snapshot, other,
+                  awaits_reports || is_released ? When::if_forced : When::soon) &&
          Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own);
 }
 
@@ -342,7 +354,8 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
 // When the first candidate stops waiting for a position, or for a better candidate. If --copies has
 // shown that it lacks nothing, the time that the election has already been vacant counts too.
 Instant end_of_comparison(const Situation& at) {
-  const Instant latest = at.has_turn_since + (at.own.max_lag ? at.ttl : kEnteringTimeout);
+  const Instant latest =
+      at.has_turn_since + (at.own.max_lag || is_mixed(at) ? at.ttl : kEnteringTimeout);
   if (CONCLAVE_PLANTED(wait_restarts_with_turn)) return latest;
   if (!is_known_complete(at)) return latest;
   return std::min(latest, std::max(at.has_turn_since + kEnteringTimeout, at.vacant_since + at.ttl));
@@ -354,6 +367,10 @@ Instant end_of_comparison(const Situation& at) {
 // has removed.
 Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
   const Instant until = end_of_comparison(at);
+  // A dead candidate must not overrule our --copies. It will report, fail or lose its lease.
+  const auto stored = at.records.find(at.own.candidate);
+  const bool is_overruled = stored != at.records.end() && stored->second.copies > at.own.copies;
+  if (is_overruled && other.copies == 0 && other.reason == Reason::none) return Instant::max();
   if (CONCLAVE_PLANTED(awaits_needless_report)) return until;
   const bool is_needless = is_known_complete(at) && other.reason == Reason::detaching &&
                            !is_last_leader(at.memory, other);
@@ -379,7 +396,7 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
 std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
   if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
-  const bool is_awaited = at.answered_at + kSuspiciousSilence < at.has_turn_since;
+  const bool is_awaited = is_mixed(at) || at.answered_at + kSuspiciousSilence < at.has_turn_since;
   if (CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
   if (!is_awaited || at.now >= until) return std::nullopt;
   return wait_for(Reason::own_position_stale, nullptr, until);

@@ -13,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/failover/rules/eligibility.h"
+#include "conclave/failover/rules/holders.h"
 #include "conclave/failover/stored/entries.h"
 
 namespace conclave::election {
@@ -46,6 +47,8 @@ struct Machine {
   Duration silent_for{};  // when the term ends; only of b, as the first machine
   const char* history = "";
   bool is_loading = false;
+  bool has_flags = true;  // the row's --max-lag and --copies
+  Reason held_for = Reason::none;
 };
 
 struct Row {
@@ -347,6 +350,85 @@ const std::vector<Row>& rows() {
        kAnyLag,
        2},
 
+      // Only some candidates have --copies 2, and a is dead.
+      {"c lacks the flag, and is behind",
+       {{.name = "b", .position = 990, .is_detached = false},
+        {.name = "c", .position = 980, .has_flags = false},
+        {"a", 1000, Is::absent}},
+       "lead",
+       kAnyLag,
+       2},
+      {"c lacks the flag and is behind, and neither has followed a",
+       {{.name = "b", .position = 990, .in_sync = false},
+        {.name = "c", .position = 980, .in_sync = false, .has_flags = false},
+        {"a", 1000, Is::absent}},
+       "lead",
+       kAnyLag,
+       2},
+      {"c lacks the flag, and is ahead",
+       {{"b", 980}, {.name = "c", .position = 990, .has_flags = false}, {"a", 1000, Is::absent}},
+       "pass: it passes the turn to c",
+       kAnyLag,
+       2},
+      {"c lacks the flag, and has not reported",
+       {{"b", 990},
+        {.name = "c", .position = 980, .is_fresh = false, .has_flags = false},
+        {"a", 1000, Is::absent}},
+       "wait: it waits for the position of c",
+       kAnyLag,
+       2,
+       1h},
+      {"c lacks the flag, and waits for a",
+       {{"b", 990},
+        {.name = "c",
+         .position = 980,
+         .is = Is::entering,
+         .has_flags = false,
+         .held_for = Reason::better_absent},
+        {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"c lacks the flag, and is dead",
+       {{"b", 990},
+        {.name = "c", .position = 980, .is = Is::absent, .has_flags = false},
+        {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"c lacks the flag, and is unhealthy",
+       {{"b", 990},
+        {.name = "c", .position = 980, .is = Is::unhealthy, .has_flags = false},
+        {"a", 1000, Is::absent}},
+       "stay out: it may lack acknowledged writes that are only on a and c",
+       kAnyLag,
+       2},
+      {"b lacks the flag, and has not read its position",
+       {{.name = "b", .position = 980, .is_fresh = false, .has_flags = false}, {"c", 990}},
+       "wait: it reads its position again",
+       kAnyLag,
+       2},
+      {"b lacks the flag, and c has not reported",
+       {{.name = "b", .position = 990, .has_flags = false},
+        {.name = "c", .position = 980, .is_fresh = false}},
+       "wait: it waits for the position of c",
+       kAnyLag,
+       2},
+      {"b lacks the flag, and c, which is ahead, has stayed out so far",
+       {{.name = "b", .position = 980, .has_flags = false},
+        {.name = "c", .position = 990, .is = Is::entering, .held_for = Reason::may_lack_writes}},
+       "wait: a better candidate is about to campaign: c",
+       kAnyLag,
+       2,
+       9s},
+      {"b lacks the flag, and c, which is ahead, has stayed out for a TTL",
+       {{.name = "b", .position = 980, .has_flags = false},
+        {.name = "c", .position = 990, .is = Is::entering, .held_for = Reason::may_lack_writes}},
+       "lead",
+       kAnyLag,
+       2,
+       10s},
+
       // After an outage or a cold start.
       {"c is ahead but absent, and b has been running",
        {{"b", 980}, {"c", 990, Is::absent}},
@@ -409,6 +491,13 @@ Entry entry_of(const Machine& machine, const Row& row) {
   entry.provenance.history = machine.history;
   entry.notes.is_loading = machine.is_loading;
   if (machine.is == Is::unhealthy) entry.set_reason(Reason::unhealthy);
+  if (machine.held_for != Reason::none) entry.set_reason(machine.held_for);
+  if (!machine.has_flags) {
+    entry.max_lag.reset();
+    entry.copies = 0;
+    entry.upstreams.clear();
+    entry.follower.is_detached = false;
+  }
   return entry;
 }
 
@@ -438,7 +527,7 @@ Snapshot election_of(const Row& row) {
 
 std::string verdict_of_b(const Row& row) {
   const Snapshot snapshot = election_of(row);
-  const Entry& own = snapshot.records.at("b");
+  const Entry own = with_copies_in_force(&snapshot, snapshot.records.at("b"));
   const Verdict verdict = decide(
       {.snapshot = &snapshot,
        .memory = snapshot.memory,
