@@ -109,8 +109,10 @@ void add_leaders_copies(ElectionStatus& status, const election::Snapshot& snapsh
   const election::Entry& leader = record->second;
   if (election::has_unreplicated_writes(leader)) status.unreplicated_on = leader.process.label;
   if (!status.leader_acts) return;
+  // The service has the last word, unless it reports no number of copies, which is stored as 0.
   status.is_alone = election::is_asked_to_go_alone(snapshot, memory) &&
-                    (leader.alone.confirmed_request != 0 || memory.pause);
+                    (leader.alone.confirmed_request != 0 || memory.pause) &&
+                    leader.notes.copies < leader.copies;
   if (leader.notes.counts_acknowledgers) status.acknowledgers = leader.notes.acknowledgers;
 }
 

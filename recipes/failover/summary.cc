@@ -203,11 +203,14 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!others.empty()) {
     out.problem("ignores_copies",
                 "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
-                    " without " + flag + ", or with an earlier release or another client");
+                    " without " + flag +
+                    ", or with an earlier release or another client; that flag protects writes "
+                    "only if all candidates have it");
   }
   add_waiting_writes_findings(out, status, flag);
   if (status.leader_acts && status.unreplicated_on) {
-    out.problem("alone", "has no failover: " + unreplicated_text(status));
+    out.problem("alone", "has no failover: " + unreplicated_text(status) +
+                             "; only a replica that is known to have every write could take over");
     return;
   }
   if (!status.lacks_successor) return;
@@ -332,6 +335,11 @@ std::string unreplicated_text(const ElectionStatus& status) {
   }
   const std::string text = leader + " has acknowledged writes with fewer copies than --copies " +
                            std::to_string(status.copies);
+  for (const CandidateStatus* one : running_with(status, &CandidateStatus::has_lost_data)) {
+    if (status.leader_acts || one->contender.value != leader) continue;
+    return text + ", and now reports less data; to go on with what it has, use --hand-over " +
+           leader + " --force";
+  }
   return text + (status.leader_acts
                      ? "; make its service wait for replicas, and let them catch up"
                      : "; bring it back, or accept their loss with --hand-over VALUE --force");

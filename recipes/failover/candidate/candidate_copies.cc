@@ -177,9 +177,10 @@ void CandidateCopies::on_answer(Instant now, bool succeeded) {
   }
   // If a new request has come meanwhile, advance() sets this again before the next order.
   if (request == 0) facts_.may_be_lowered = false;
-  context_.actions.emplace_back(Remark{
-      request != 0 ? "going on alone: writes do not wait for a replica, and there is no failover"
-                   : "writes wait for a replica again"});
+  context_.actions.emplace_back(
+      Remark{request != 0 ? "going on alone: writes do not wait for a replica, and there is no "
+                            "failover unless a replica is known to have every write"
+                          : "writes wait for a replica again"});
 }
 
 // A successor has its predecessor's unreplicated writes, which makes two copies of them. If that is

@@ -59,7 +59,9 @@ void GoAloneMachine::check_outcome(Instant now, const Snapshot& snapshot) {
   // The leader deletes the request when enough replicas have caught up.
   if (!snapshot.alone) return end(GoneAlone{.leader = leader->leader(), .is_alone = false});
   const Entry& entry = *leader->entry;
-  if (!failure_ && entry.alone.confirmed_request == snapshot.alone_revision) {
+  // The status follows the service's checks, so wait for one that has seen the new setting.
+  if (!failure_ && entry.alone.confirmed_request == snapshot.alone_revision &&
+      entry.notes.copies < entry.copies) {
     return end(GoneAlone{.leader = leader->leader(), .is_alone = true});
   }
   if (!failure_ && entry.alone.failed_request == snapshot.alone_revision) {

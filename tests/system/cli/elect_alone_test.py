@@ -67,6 +67,25 @@ class OnConclaved(Candidates):
         self.assertEqual(self.copies_of(A), 2)
         self.assertNotRegex(self.output("get", "--prefix", "+elect/db/"), "stand_in|s/alone")
 
+    def test_the_service_says_whether_it_goes_on_alone(self) -> None:
+        self.site(*SET_COPIES)
+        self.do("elect", "db", "--go-alone")
+        self.finding("alone", "only a replica that is known to have every write could take over")
+        for copies in 1, 2, 1:
+            self.write(f"{A}.copies", copies)
+            self.until("the list", lambda alone=copies == 1: self.shown("elect", "db", "--list").get("alone", False) == alone)
+
+    def test_a_lone_leader_that_reports_less_data_is_told_how_to_go_on(self) -> None:
+        leader, replica = self.site(*SET_COPIES)
+        self.stop(replica)
+        self.do("elect", "db", "--go-alone")
+        self.stop(leader)
+        self.write(A, 900)
+        self.stand(A, *FLAGS, *SET_COPIES)
+        self.finding("no_leader", f"now reports less data; to go on with what it has, use --hand-over {A} --force")
+        self.do("elect", "db", "--hand-over", A, "--force")
+        self.serves("db", A)
+
     def test_a_failed_hook_withdraws_the_request(self) -> None:
         self.site(*SET_COPIES)
         self.touch(f"{A}.copies.fails")
@@ -84,6 +103,19 @@ class OnConclaved(Candidates):
         self.stand(C)
         self.assertIn(f"{C} campaigns without --copies 2", self.refusal())
         self.do("elect", "db", "--go-alone", "--force")
+
+    def test_a_candidate_without_copies_does_not_overtake_one_with_more_data(self) -> None:
+        self.write(C, 1000)
+        leader, _ = self.site()
+        self.stand(C, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"')
+        self.serves("db-replica", B, C)
+        self.finding("ignores_copies", "protects writes only if all candidates have it")
+        self.assertNotIn("no_successor", [one["kind"] for one in self.shown("status")["attention"]])
+        for value in (A, B):
+            self.write(value, 2000)
+        self.stop(leader)
+        self.serves("db", B)
+        self.assertEqual(self.events(f"{C} lead"), [])
 
     def test_a_mistyped_command_neither_leads_nor_counts(self) -> None:
         leader, _ = self.site()

@@ -141,6 +141,34 @@ class Election(Site):
         self.until_whole()
         self.assertEqual(self.ask(self.master(), "get", "k"), "precious")
 
+    def test_a_stale_replica_without_copies_does_not_overtake_one_with_that_flag(self) -> None:
+        master, holder = self.begin(flags=("--copies", 2, "--ttl", 5), count=2)
+        self.flags = ("--ttl", 5)
+        stale = self.redis(AS_IN_THE_MANUAL)
+        self.campaign(stale)
+        self.until("the replica", lambda: stale in self.listed("cache-replica"))
+        self.ask(stale, "config", "set", "masteruser", "unknown")
+        self.ask(stale, "config", "set", "masterauth", "wrong")
+        self.ask(stale, "client", "kill", "type", "master")
+        writer = self.client(master)
+        self.assertEqual([self.send(writer, command) for command in ("set k precious", "wait 1 0")], ["+OK", ":1"])
+        self.crash(master)
+        self.until("a failover", lambda: self.master() not in (0, master))
+        self.assertEqual((self.master(), self.ask(holder, "get", "k")), (holder, "precious"))
+
+    def test_the_status_follows_the_setting_of_a_master_that_goes_on_alone(self) -> None:
+        master, replica = self.begin(flags=("--copies", 2, "--ttl", 5), count=2)
+        self.shut_down(replica)
+        self.do("elect", "cache", "--go-alone")
+        self.assertIn("goes on alone", self.status())
+        self.ask(master, "config", "set", "min-replicas-max-lag", 3)
+        self.until("the end of the claim", lambda: "goes on alone" not in self.status())
+        self.do("elect", "cache", "--go-alone")
+        self.assertEqual(self.ask(master, "set", "k", 1), "OK")
+        self.until("the claim", lambda: "goes on alone" in self.status())
+        self.start_machine(replica)
+        self.until_whole()
+
 
 class Returns(Site):
     """Servers come back in an awkward order."""

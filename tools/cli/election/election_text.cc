@@ -105,6 +105,7 @@ std::string election_text(const ElectionStatus& status) {
   if (status.pause) text += "The election is paused.\n";
   if (status.leader_acts && status.unreplicated_on) {
     text += "There is no failover: " + printable(unreplicated_text(status)) + ".\n";
+    text += "Only a replica that is known to have every write could take over.\n";
   }
   if (const std::optional<FailsafeStatus>& failsafe = status.failsafe) {
     text += failsafe->is_on ? "The failsafe mode is on" : "The failsafe mode is off";
