@@ -213,7 +213,7 @@ bool is_copies_overruled(const Snapshot& snapshot) {
   };
   return std::ranges::any_of(snapshot.ineligible, overrules) ||
          std::ranges::any_of(snapshot.queue, [&](const Place& place) {
-           return &place != snapshot.acting_leader() && (!place.entry || overrules(*place.entry));
+           return &place != snapshot.acting_leader() && place.entry && overrules(*place.entry);
          });
 }
 

@@ -38,12 +38,19 @@ TEST(CopiesSimulation, FindsEachPlantedBug) {
 
 // The leader a has two replicas, and only b has acknowledged the last writes.
 struct LaggingReplica {
-  explicit LaggingReplica(std::uint64_t seed) : simulation(seed, false) {
+  explicit LaggingReplica(std::uint64_t seed, bool c_has_flags = true) : simulation(seed, false) {
     simulation.use_copies(2);
     simulation.start_calm(election::kAnyLag, 8s);
     a = simulation.leader();
     b = &simulation.replica_at(1);
     c = &simulation.replica_at(2);
+    if (!c_has_flags) {
+      FailoverSimulation::power_off(*c);
+      c->config.copies = 0;
+      c->config.max_lag.reset();
+      FailoverSimulation::power_on(*c);
+      simulation.advance(20s);
+    }
     c->stalled_until = simulation.world.now() + 4s;
     simulation.advance(2s);
   }
@@ -69,6 +76,16 @@ TEST(CopiesSimulation, NobodyLeadsWhileBothCopiesOfAWriteAreOff) {
     return simulation.report;
   };
   expect_rule_holds(run, {{PLANTED_BUG(election, needs_one_report_less), "write is lost"}});
+}
+
+TEST(CopiesSimulation, AStaleReplicaWithoutTheFlagDoesNotOvertakeOneThatHasIt) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    LaggingReplica site(seed, false);
+    FailoverSimulation::power_off(*site.a);
+    site.simulation.await_leader(20s);
+    EXPECT_EQ(site.simulation.leader(), site.b) << "seed " << seed;
+    EXPECT_FALSE(site.simulation.failed()) << site.simulation.report.violations.at(0);
+  }
 }
 
 TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
