@@ -74,6 +74,7 @@ void SynchronousReplication::check_upstreams(const election::Snapshot& snapshot)
   for (const Replica& replica : replicas_) {
     const auto record = snapshot.records.find(id_of(replica));
     if (replica.source == nullptr || record == snapshot.records.end()) continue;
+    if (replica.config.copies == 0) continue;  // Only that flag makes a candidate record them.
     const bool is_recorded = std::ranges::any_of(record->second.upstreams, [&](const auto& id) {
       return id == election::kAnyUpstream || id == id_of(*replica.source);
     });
