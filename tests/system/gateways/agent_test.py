@@ -89,10 +89,12 @@ class Agent(Rig):
         checks = {"head": {"HTTP": f"http://{address}/200", "Method": "HEAD"},
                   "post": {"HTTP": f"http://{address}/200", "Method": "POST", "Body": "b", "Header": {"X-Key": ["k"]}},
                   "failing": {"HTTP": f"http://{address}/503"}, "tcp": {"TCP": address},
-                  "grpc": {"GRPC": f"127.0.0.1:{self.port()}"}}
+                  "grpc": {"GRPC": f"127.0.0.1:{self.port()}"}, "busy": {"HTTP": f"http://{address}/429"},
+                  "moved": {"HTTP": f"http://{address}/302"}}
         for name, check in checks.items():
-            self.register(name, Check={"Interval": "1s", "Status": "critical" if name in ("head", "post", "tcp") else "passing", **check})
-        self.comes_to(head="up", post="up", failing="down", tcp="up", grpc="down")
+            self.register(name, Check={"Interval": "1s", "Status": "critical" if name in ("head", "post", "tcp", "busy", "moved") else "passing", **check})
+        self.comes_to(head="up", post="up", failing="down", tcp="up", grpc="down", busy="up", moved="up")
+        self.assertEqual([self.read("agent/checks")[f"service:{name}"]["Status"] for name in ("busy", "moved")], ["warning", "passing"])
         self.assertEqual(seen, {("HEAD", None, b""), ("POST", "k", b"b"), ("GET", None, b"")})
         self.assertIn("503", self.read("agent/checks")["service:failing"]["Output"])
 

@@ -85,7 +85,8 @@ class Agent {
     std::string output{};
     ProbeId probe{};
     HealthCount count{1, 1};
-    bool is_known = true;  // false: its first probe after a restart has not ended
+    std::uint64_t failures = 0;  // of its latest probes, in a row
+    bool is_known = true;        // false: its first probe after a restart has not ended
     Instant critical_since{};
     Instant explained_at = Instant::min();  // when its output was last published
     // These two count from the service's last registration, which proves that it was alive.

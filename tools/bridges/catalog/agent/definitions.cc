@@ -173,8 +173,8 @@ class FieldReader {
 };
 
 void read_request(FieldReader& fields, ProbeTarget& target) {
-  // Consul follows a redirection, and leaves an overloaded instance in DNS.
-  target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}, {429, 429}};
+  // Consul follows a redirection. A probe does not, so the redirection itself passes.
+  target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}};
   target.body = fields.text("Body");
   if (const std::string method = fields.text("Method"); !method.empty()) target.method = method;
   for (char& c : target.method) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
@@ -264,7 +264,9 @@ CheckDefinition read_check(FieldReader& fields, const Value& sent) {
   if (const Duration after = fields.time("DeregisterCriticalServiceAfter"); after > 0s) {
     check.deregisters_after = std::max(after, kDeregistrationMin);
   }
-  fields.take("FailuresBeforeWarning");
+  // Earlier releases have taken any value, and have saved it.
+  const Value& warns_at = fields.take("FailuresBeforeWarning");
+  if (warns_at.is_number_unsigned()) check.failures_before_warning = warns_at.get<std::uint64_t>();
   fields.take("OutputMaxSize");
   fields.refuse_rest();
   if (check.type == CheckType::none)

@@ -33,6 +33,7 @@ struct CheckDefinition {
   Duration timeout{};
   int rise = 1;
   int fall = 1;
+  std::uint64_t failures_before_warning = 0;    // 0: it stays passing until it is critical
   std::optional<Duration> deregisters_after{};  // of being critical
   CheckStatus status = CheckStatus::critical;   // at the beginning
   std::string json{};                           // as it was sent
