@@ -44,6 +44,7 @@ void HostReport::describe(session::FieldCodec& codec) {
   codec.if_set("token", token);
   codec.always("since_ms", since_ms);
   codec.if_set("repeated_ms", repeated_ms);
+  codec.if_set("boot_id", boot_id);
 }
 
 void CheckIn::describe(session::FieldCodec& codec) {
@@ -55,12 +56,14 @@ bool HostReporter::write(const std::string& prefix, HostReport report, bool keep
                          LeaseId lease) const {
   const std::string key = Keys::of(prefix, id_);
   report.since_ms = report.repeated_ms = store_.executor().wall_clock_ms();
+  if (report.token.empty()) report.boot_id = boot_id_;
   if (keeps_time) {
     const Result<GetResult> read = session::read(store_, {.key = key}, kReportTimeout);
     if (!read) return false;
     for (const KeyValue& kv : read->kvs) {
       const auto stored = session::decode_record<HostReport>(session::Fields::of(kv.value));
       if (stored.kind != report.kind || stored.token != report.token) continue;
+      if (!stored.boot_id.empty() && stored.boot_id != report.boot_id) continue;
       const bool is_recent = report.repeated_ms - stored.repeated_ms < kRepeatIntervalMs;
       if (stored.text == report.text && kv.lease == lease && is_recent) return true;
       report.since_ms = stored.since_ms;
@@ -92,6 +95,23 @@ void HostReporter::keep_reporting(const HostReport& report, std::chrono::seconds
 void HostReporter::withdraw() const {
   Txn txn{.success = {Delete{Keys::of(keys_.reports, id_)}}};
   static_cast<void>(session::commit(store_, std::move(txn), kReportTimeout));
+}
+
+void HostReporter::withdraw_before_boot(const std::string& boot_id) const {
+  const auto stored = [this](const std::string& key) {
+    const Result<GetResult> read = session::read(store_, {.key = key}, kReportTimeout);
+    return read && !read->kvs.empty() ? read->kvs.front() : KeyValue{};
+  };
+  for (const std::string& prefix : {keys_.reports, keys_.postponements}) {
+    const KeyValue kv = stored(Keys::of(prefix, id_));
+    const auto report = session::decode_record<HostReport>(session::Fields::of(kv.value));
+    if (boot_id.empty() || report.boot_id.empty() || report.boot_id == boot_id) continue;
+    const std::optional<StoredPlan> plan = StoredPlan::decode(stored(keys_.plan).value);
+    if (!plan || !plan->terms.is_standing()) return;
+    Txn txn{.compares = {modified_at(kv.key, kv.mod_revision)}, .success = {Delete{kv.key}}};
+    if (prefix == keys_.reports) txn.success.emplace_back(Delete{Keys::of(keys_.notes, id_)});
+    static_cast<void>(session::commit(store_, std::move(txn), kReportTimeout));
+  }
 }
 
 void HostReporter::report_postponed(std::string why) const {

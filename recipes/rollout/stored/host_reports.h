@@ -20,6 +20,7 @@ struct HostReport {
   std::int64_t since_ms = 0;
   // When the host last made this report, to within some minutes. Release 0.5 does not store it.
   std::int64_t repeated_ms = 0;
+  std::string boot_id{};  // The boot in which the host wanted to reboot. Empty for other work.
 
   void describe(session::FieldCodec& codec);
 };
@@ -36,17 +37,20 @@ struct CheckIn {
 // a second, and errors are ignored. The store must outlive this object.
 class HostReporter {
  public:
-  HostReporter(Store& store, const std::string& rollout, std::string id)
-      : store_(store), keys_(rollout), id_(std::move(id)) {}
+  // Give `boot_id` only if the host asks for its turn in order to reboot.
+  HostReporter(Store& store, const std::string& rollout, std::string id, std::string boot_id = {})
+      : store_(store), keys_(rollout), id_(std::move(id)), boot_id_(std::move(boot_id)) {}
 
-  // Keeps the stored `since_ms` if the report's kind and token are unchanged.
+  // Keeps the stored `since_ms` if the report's kind, token and boot are unchanged.
   void report(HostReport report) const;
   // Blocks until `stop`, and keeps the report on a lease meanwhile. Readers then know that the host
   // is still waiting for this reason. If the process dies, the report is gone after `ttl`.
   void keep_reporting(const HostReport& report, std::chrono::seconds ttl,
                       const std::stop_token& stop) const;
   void withdraw() const;
-  // Reports a postponed upgrade. The time of the first postponement stays until the host succeeds.
+  // Under a standing plan, withdraws the wish to reboot if the host has booted since.
+  void withdraw_before_boot(const std::string& boot_id) const;
+  // Reports a postponed upgrade. The time of the first one stays until a success or a boot.
   void report_postponed(std::string why) const;
   // Stores the time of a successful upgrade. A plan without a version has no other trace of it.
   void report_success() const;
@@ -62,6 +66,7 @@ class HostReporter {
   Store& store_;
   Keys keys_;
   std::string id_;
+  std::string boot_id_;
 };
 
 }  // namespace conclave::rollout

@@ -3,6 +3,8 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/base/os/file.h"
+#include "conclave/base/text/text.h"
 #include "conclave/cli/rollout/group_survey.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
@@ -88,9 +90,10 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
 int check_in(const Arguments& arguments, const runner::RolloutRunOptions& options) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const Result<void> done =
-      rollout::HostReporter(*client, options.host.rollout, options.host.request.id)
-          .check_in(options.every, options.supervisor.request_timeout);
+  const rollout::HostReporter reporter(*client, options.host.rollout, options.host.request.id);
+  const Result<void> done = reporter.check_in(options.every, options.supervisor.request_timeout);
+  const Result<std::string> boot_id = read_file(options.boot_id_file);
+  if (done && boot_id) reporter.withdraw_before_boot(std::string(trimmed(*boot_id)));
   return done ? 0 : fail(with_needed_rights(arguments, done.error()));
 }
 

@@ -116,9 +116,11 @@ class RolloutPolicy {
         lines_(lines),
         store_(supervisor.client()),
         rollout_(store_, options.host.rollout),
-        reporter_(store_, options.host.rollout, options.host.request.id),
+        boot_id_(std::move(boot_id)),
+        reporter_(store_, options.host.rollout, options.host.request.id,
+                  options.host.reboots ? boot_id_ : ""),
         machine_({disk, store_.executor(), [this](const std::string& text) { tell(text); }, remark},
-                 options.host, std::move(boot_id)) {
+                 options.host, boot_id_) {
     if (const auto timeout = options.supervisor.timeout) deadline_ = BootClock::now() + *timeout;
   }
 
@@ -261,7 +263,8 @@ class RolloutPolicy {
       group_reporter_ = std::jthread([this, why](const std::stop_token& stop) {
         reporter_.keep_reporting(report_of(why), options_.host.request.ttl, stop);
       });
-    } else if (why.reason == RolloutReason::held) {
+    } else if (why.reason == RolloutReason::held ||
+               (why.reason == RolloutReason::window_closed && options_.host.reboots)) {
       report_refusal(why);
     }
   }
@@ -339,8 +342,18 @@ class RolloutPolicy {
         run.result.kind == RolloutResult::Kind::success) {
       reporter_.report_success();
     }
+    if (ended && goal == Goal::record && run.has_booted) tell_all_plans_of_boot();
     return goal == Goal::confirm ? machine_.on_confirmed(ended, signal)
                                  : machine_.on_recorded(ended, signal);
+  }
+
+  // If the user may not list the plans, the host's next --check-in tells each of them.
+  void tell_all_plans_of_boot() const {
+    const session::ScopedCallLimit limit(BootClock::now() + std::chrono::seconds(3), {});
+    const Result<std::vector<std::string>> names = Rollout::names(store_);
+    for (const std::string& name : names ? *names : std::vector<std::string>()) {
+      rollout::HostReporter(store_, name, options_.host.request.id).withdraw_before_boot(boot_id_);
+    }
   }
 
   Step change_drain(DrainGoal goal) {
@@ -422,6 +435,7 @@ class RolloutPolicy {
   RolloutLines& lines_;
   Store& store_;
   const Rollout rollout_;
+  const std::string boot_id_;
   const rollout::HostReporter reporter_;
   RolloutHostMachine machine_;
   const BackgroundKeeper::OnFact tell_fact_ = [this](const auto& fact) {
