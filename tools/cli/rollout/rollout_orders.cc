@@ -14,6 +14,7 @@
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
 namespace {
@@ -167,6 +168,42 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   return print(rollout_text(*state));
 }
 
+// A skip counts towards --fleet, which may leave out a host that only earlier versions have seen.
+// If the rollout cannot be read, the order is tried, and reports the error.
+bool should_retire(Store& store, const std::string& name, const std::string& id) {
+  const Result<RolloutState> state = Rollout(store, name).status();
+  if (!state || std::ranges::count(state->hosts, id, &RolloutHost::id) > 0) return true;
+  const RolloutPlan& plan = state->plan;
+  if (std::ranges::count(plan.canaries, id) > 0) return true;
+  const auto lacks = [&](const std::string& prefix) {
+    const Result<GetResult> read = session::read(store, {.key = rollout::Keys::of(prefix, id)});
+    return read && read->kvs.empty();
+  };
+  if (lacks(rollout::Keys(name).serials) && lacks(rollout::Keys(name).check_ins)) return false;
+  if (plan.is_standing() || !plan.hosts.empty() || state->done >= plan.fleet) return true;
+  const std::string command = "conclave rollout retire " + shell_word(name) + " " + shell_word(id);
+  warn_operator("if the --fleet of " + name + " still counts " + id + ", run " + command);
+  return false;
+}
+
+int run_retire(Arguments arguments) {
+  if (arguments.operands.size() > 1) return run_order(arguments, OrderKind::retire);
+  const std::string id = arguments.operands.front();
+  auto client = connect(arguments);
+  if (!client) return fail(client.error());
+  const std::vector<std::string> listing{"rollout", "status"};
+  const Result<std::vector<std::string>> names = Rollout::names(*client);
+  if (!names) return fail(with_needed_rights(listing, names.error()));
+  if (std::ranges::count(*names, id) > 0) return fail(usage_error("HOST must follow " + id));
+  int status = -1;
+  for (const std::string& name : *names) {
+    if (!should_retire(*client, name, id)) continue;
+    arguments.operands = {name, id};
+    status = std::max(status, run_order(arguments, OrderKind::retire));
+  }
+  return status >= 0 ? status : fail(Error{Errc::not_found, "no plan knows the host " + id});
+}
+
 constexpr Flag kRolloutReasonFlags[] = {
     {kOrderReasonFlag, {.help = "your reason, which conclave rollout status shows"}},
 };
@@ -243,7 +280,9 @@ constexpr Verb order_row(std::string_view name, std::string_view operands, std::
           .example = example,
           .flags = flags,
           .recipe = &kRolloutRecipe,
-          .run = [](const Arguments& arguments) { return run_order(arguments, kKind); }};
+          .run = [](const Arguments& arguments) {
+            return kKind == OrderKind::retire ? run_retire(arguments) : run_order(arguments, kKind);
+          }};
 }
 
 constexpr Verb kRolloutStartVerb = order_row<OrderKind::start>(
@@ -280,9 +319,10 @@ constexpr Verb kRolloutOrderVerbs[] = {
     order_row<OrderKind::release>("rollout release", "NAME HOST",
                                   "take a host's permit away; the host runs again after retry",
                                   "  conclave rollout release upgrades web-3", kRolloutReasonFlags),
-    order_row<OrderKind::retire>("rollout retire", "NAME HOST",
-                                 "give up a dead host, with its permit and its drains",
-                                 "  conclave rollout retire upgrades web-3", kRolloutReasonFlags),
+    order_row<OrderKind::retire>(
+        "rollout retire", "[NAME] HOST", "give up a dead host, with its permit and its drains",
+        "  conclave rollout retire web-3", kRolloutReasonFlags,
+        "Without NAME, this retires the host from every rollout that knows it, and prints each."),
     order_row<OrderKind::abort>("rollout abort", "NAME",
                                 "let no further host start, and make waiting hosts exit",
                                 "  conclave rollout abort upgrades", kRolloutReasonFlags),
