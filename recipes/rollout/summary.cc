@@ -192,6 +192,17 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
       // the service instances that the plan requires can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
+  // The plan succeeds without such a host, so this outlasts the rollout.
+  const auto is_unlisted = [&plan](const RolloutHost& host) {
+    return !plan.hosts.empty() && !host.held && host.activity == name_of(RolloutReason::not_listed);
+  };
+  if_any_host(state, is_unlisted, [&](const RolloutHost& host, std::int64_t count) {
+    out.notice("not_listed",
+               summary::first_and_more(host.id, count, "is", "are") + " not in the list of hosts" +
+                   (plan.is_standing() ? "" : ", and will not get " + plan.version) +
+                   remedy("to change the list", "set", state) + " --hosts FILE",
+               host.activity_since_ms);
+  });
   if (!state.warnings.empty()) {
     const RolloutState::Warning& first = state.warnings.front();
     out.problem("warning",

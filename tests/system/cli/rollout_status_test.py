@@ -1,11 +1,13 @@
 """What `rollout status`, `rollout wait` and `status` say about a rollout stays true."""
 import contextlib
+import json
 import os
 import pty
 import subprocess
 import termios
 import time
 
+from rig import BIN
 from rollout_election_test import Candidates
 from rollout_test import BLOCK, CONCLAVE, NOTE
 
@@ -80,6 +82,122 @@ class Reasons(Candidates):
         self.until("its check-ins", lambda: seen.add(self.output("get", "+rollout/up/v/a")) or len(seen) > 3)
         host.kill()
         self.until("the problem", lambda: "a has stopped asking" in self.ask("status").stdout)
+
+
+class OtherPlans(Candidates):
+    def attention(self) -> list[tuple[bool, str, str]]:
+        return [(each["problem"], each["name"], each["kind"]) for each in json.loads(self.ask("status", "-w", "json").stdout)["attention"]]
+
+    def run_in(self, plan: str, host: str, *flags: object) -> None:
+        self.do("rollout", "run", plan, "--id", host, "--state-dir", host, *flags, "--", "true")
+
+    def reboot_by_other_plan(self) -> None:
+        self.do("rollout", "start", "kernels")
+        flags = ("--boot-id-file", "a.boot", "--reboot", "--until", "true")
+        self.run_in("kernels", "a", *flags)
+        self.boot("a")
+        self.run_in("kernels", "a", *flags)
+
+    def check_in(self) -> None:
+        self.order("run", "--id", "a", "--boot-id-file", self.folder / "a.boot", "--every", "1h", "--check-in")
+
+    def test_any_reboot_ends_the_wish_to_reboot(self) -> None:
+        self.order("start")
+        for reboot in self.reboot_by_other_plan, lambda: (self.boot("a"), self.check_in()):
+            self.order("set", "--window", "none")
+            self.ends(self.host("a", "exit 75", "--reboot", "--until", "true"), 75)
+            self.order("set", "--window", time.strftime("%H:00-%H:30 UTC", time.gmtime(time.time() + 6 * 3600)))
+            waiting = self.host("a", NOTE, "--reboot", "--until", "true")
+            self.until("its wait", lambda: self.hosts() == {"a": "waiting"} and self.output("get", "+rollout/up/p/a"))
+            waiting.kill()
+            waiting.wait()
+            self.check_in()
+            self.assertEqual((self.attention(), self.hosts()), ([(False, "up", "postponed")], {"a": "waiting"}))
+            reboot()
+            self.assertEqual((self.attention(), self.hosts()), ([], {}))
+
+    def test_a_reboot_does_no_other_work_that_was_put_off(self) -> None:
+        for plan, flags in ((), ()), (("--version", "v1"), ("--reboot", "--until", "true")):
+            self.order("start", *plan)
+            self.ends(self.host("a", "exit 75", *flags), 75)
+            self.reboot_by_other_plan()
+            self.check_in()
+            self.assertEqual(self.attention(), [(False, "up", "postponed")])
+
+    def test_a_host_that_is_not_listed_is_named_after_the_success_too(self) -> None:
+        (self.folder / "hosts").write_text("a\n")
+        self.order("start", "--version", "v1", "--hosts", self.folder / "hosts")
+        self.ends(self.host("a"))
+        self.ends(self.host("b"), 1)
+        self.assertEqual((self.state()["outcome"], self.attention()), ("succeeded", [(False, "up", "not_listed")]))
+        self.assertIn("b is not in the list of hosts, and will not get v1", self.output("status"))
+        (self.folder / "hosts").write_text("a\nb\n")
+        self.order("set", "--hosts", self.folder / "hosts")
+        self.assertEqual(self.attention(), [])
+
+    def test_an_instance_that_no_host_upgrades_is_named(self) -> None:
+        def serve(**versions: str) -> None:
+            for name, version in versions.items():
+                self.do("put", f"+svc/web/{name}/instance", f"address={name}:80\nstatus=up\nversion={version}")
+
+        serve(a="v1", b="v1", c="v1", d="")
+        self.do("rollout", "start", "wholly-old", "--version", "v1", "--fleet", 1)
+        self.run_in("wholly-old", "a")
+        self.order("start", "--version", "v2", "--fleet", 2)
+        for host in "ab":
+            self.assertEqual(self.attention(), [])
+            self.ends(self.host(host))
+            serve(**{host: "v2"})
+        self.assertIn("also serves v1: c has not got v2 from the rollout up", self.output("status"))
+        self.order("pause")
+        self.assertNotIn("also serves", self.output("status"))
+        self.order("resume")
+        serve(c="v2")
+        self.assertEqual(self.attention(), [])
+
+    def test_one_command_retires_a_host_from_the_plans_that_know_it(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.2:80\nstatus=up")
+        (self.folder / "hosts").write_text("h2\nh3\n")
+        self.do("rollout", "start", "listing", "--version", "v1", "--hosts", self.folder / "hosts")
+        self.do("rollout", "start", "foreign", "--version", "v1", "--fleet", 1)
+        for plan in "ended", "next":
+            self.do("rollout", "start", plan, "--version", "v1")
+            self.run_in(plan, "h2")
+        self.do("rollout", "start", "ended", "--version", "v2")
+        self.do("rollout", "start", "next", "--version", "v2", "--fleet", 2)
+        self.order("start")
+        dead = self.upgrade(2, BLOCK)
+        self.until("its start", self.lines)
+        dead.kill()
+        self.assertEqual((self.ask("rollout", "retire", "typo").returncode, self.ask("rollout", "retire", "up").returncode), (1, 123))
+        self.assertEqual(len(self.drains()), 1)
+        retired = self.ask("rollout", "retire", "h2")
+        self.assertEqual((retired.returncode, retired.stderr.count("run conclave rollout retire next h2")), (0, 1), retired.stderr)
+        plans = json.loads(self.output("rollout", "status", "-w", "json"))
+        self.assertEqual({plan["name"]: (plan["running"], plan["skipped"]) for plan in plans},
+                         {"ended": (0, 1), "foreign": (0, 0), "listing": (0, 1), "next": (0, 0), "up": (0, 0)})
+        self.assertEqual(self.drains(), [])
+
+    def test_a_member_is_no_problem_while_its_machine_reboots(self) -> None:
+        self.stop_store()
+        port, member = self.start_store(BIN / "conclaved", 3).popitem()
+        self.order("start")
+        self.ends(self.host("a", NOTE, "--drain-host", "127.0.0.1", "--reboot", "--until", "true"))
+        member.kill()
+        outage, planned = [(True, f"m{port}", "unreachable")], [(False, f"m{port}", "unreachable")]
+        self.until("its absence", lambda: self.attention() == planned)
+        self.assertRegex(self.output("status"), "(?s)a member is away as planned.*is away while the rollout up reboots a")
+
+        def after(groups: str, activity: str = "rebooting", age_s: int = 0, more: str = "") -> list[tuple[bool, str, str]]:
+            self.do("put", "+rollout/up/s/h/a", f"token=1\nsince_ms={int(time.time() - age_s) * 1000}\ngroups=\t{groups}\\n\n{more}")
+            self.do("put", "+rollout/up/p/a", f"kind={activity}\ntoken=1\nsince_ms=1\n")
+            return [each for each in self.attention() if each[2] == "unreachable"]
+
+        self.assertEqual(after(f"m{port}"), planned)
+        self.assertEqual(after("another member"), outage)
+        self.assertEqual(after(f"m{port}", "working") + after(f"m{port}", "checking"), 2 * outage)
+        self.assertEqual(after(f"m{port}", age_s=4000), outage)
+        self.assertEqual(after(f"m{port}", more="failure=exit status 1\n"), outage)
 
 
 class Progress(Candidates):

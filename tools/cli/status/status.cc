@@ -116,6 +116,8 @@ StatusPart cluster_part(const Model& model, std::int64_t now_ms, bool has_prefix
                                    : "Cluster: available; the health of its members is unknown "
                                      "without the role root";
   }
+  const auto away = std::ranges::count(members, MemberState::Role::unreachable, &MemberState::role);
+  if (!is_unhealthy && away > 0) part.heading = "Cluster: available; a member is away as planned";
   if (model.error()) {
     part.heading = "Cluster: NOT AVAILABLE";
     if (model.is_loaded) {
@@ -369,7 +371,8 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a service in which no instance can take requests\n"
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
-    "A state that an operator asked for, such as a paused rollout, is only a notice. Whatever "
+    "A state that an operator asked for, such as a paused rollout, is only a notice. So is a "
+    "member that is away while a rollout reboots its machine. Whatever "
     "you may not read is shown as unknown, with the right that you lack.\n"
     "\n"
     "An election without candidates has no keys, and neither has a service without instances. "

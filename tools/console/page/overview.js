@@ -43,13 +43,14 @@ function tile(section, count) {
       problems > 0 ? [icon("warn"), counted(problems, "problem")] : note));
 }
 
-/** @param {Member} member */
-function memberRow(member) {
+/** @param {Member} member @param {Finding[]} findings */
+function memberRow(member, findings) {
+  const isAway = findings.some((one) => one.kind === "unreachable" && one.name === member.name && !one.problem);
   const answers = member.role !== "unreachable" && member.role !== "unknown";
   const quota = member.quota_bytes;
   return [
     stacked(member.name, member.address),
-    badge(member.role),
+    badge(isAway ? "away" : member.role),
     answers && (member.lag > 0 ? `${number(member.lag)} behind` : "In step"),
     answers && h(".space", { title: `${bytes(member.used_bytes)} in use` },
       h("span", null, bytes(member.size_bytes), quota > 0 && h("span.faint", null, ` of ${bytes(quota)}`)),
@@ -78,6 +79,6 @@ export function overview(page) {
       chart("Instances serving", series(4), number)),
     card("Members",
       page.members.length > 0 && badge(health, `${answering} of ${page.members.length} answering`),
-      table(["Member", "Role", "Lag", "Space", "Version"], page.members.map(memberRow))),
+      table(["Member", "Role", "Lag", "Space", "Version"], page.members.map((one) => memberRow(one, page.findings)))),
   ];
 }

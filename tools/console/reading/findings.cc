@@ -109,6 +109,27 @@ std::vector<summary::Finding> findings_of_age(const ClusterState& cluster) {
   return found.findings;
 }
 
+// Names an instance that serves another version although its rollout has no host left to upgrade.
+// A service belongs to the latest rollout whose version one of its instances has.
+std::string other_version_text(const ServiceView& service, const Items& rollouts) {
+  const auto version_of = [](const InstancePointer& one) { return one->instance.version; };
+  const RolloutState* last = nullptr;
+  for (const auto& [name, item] : rollouts) {
+    const RolloutState& one = item.as<RolloutRecord>().state;
+    if (one.plan.is_standing() || (last != nullptr && one.started_ms < last->started_ms)) continue;
+    if (std::ranges::count(service.instances(), one.plan.version, version_of) > 0) last = &one;
+  }
+  if (last == nullptr || last->outcome >= RolloutState::Outcome::stopped || last->paused) return "";
+  const std::int64_t due = last->plan.fleet - last->done - last->skipped - last->failed;
+  if (due > 0 || last->running + last->waiting > 0) return "";
+  for (const InstancePointer& one : service.available()) {
+    if (version_of(one).empty() || version_of(one) == last->plan.version) continue;
+    return "also serves " + version_of(one) + ": " + one->instance.id + " has not got " +
+           last->plan.version + " from the rollout " + last->name;
+  }
+  return "";
+}
+
 }  // namespace
 
 std::vector<Finding> findings_of(const StoreState& state) {
@@ -140,16 +161,21 @@ std::vector<Finding> findings_of(const StoreState& state) {
     add(Section::cluster, "", finding);
   for (const MemberState& member : members) {
     for (const summary::Finding& finding : member_findings(member, state.cluster)) {
-      add(Section::cluster, member.name, finding);
+      if (!is_replaced(finding, Section::cluster, member.name, state.left_drains))
+        add(Section::cluster, member.name, finding);
     }
   }
   for (const RecipeSection& each : kRecipes) {
     for (const auto& [name, item] : state[each.section]) {
       for (const summary::Finding& finding : item.findings) {
-        if (each.section != Section::elections || !is_replaced(finding, name, state.left_drains))
+        if (!is_replaced(finding, each.section, name, state.left_drains))
           add(each.section, name, finding);
       }
     }
+  }
+  for (const auto& [name, item] : state[Section::services]) {
+    std::string text = other_version_text(*item.as<ServiceRecord>().view, state[Section::rollouts]);
+    if (!text.empty()) add(Section::services, name, {false, "other_version", std::move(text)});
   }
   for (const auto& [name, listed] : state.missing) {
     const auto* const service = state.find<ServiceRecord>(Section::services, name);

@@ -11,57 +11,68 @@ namespace conclave::console {
 namespace {
 
 bool is_about_absence(const summary::Finding& finding) {
-  return finding.kind == "absent" || finding.kind == "no_successor";
+  return finding.kind == "absent" || finding.kind == "no_successor" ||
+         finding.kind == "unreachable";
 }
 
 // Hosts before release 0.5 do not name their groups in the permit, so there the address decides.
-bool is_candidates_permit(const rollout::Holder& permit, const std::string& election,
-                          const Contender& candidate) {
-  if (permit.groups.empty()) {
-    const Result<HostPort> address = parse_host_port(candidate.value);
-    return is_permit_at(permit,
-                        {registry::canonical_host(address ? address->host : candidate.value)});
-  }
-  const std::string host = candidate.info ? candidate.info->host : "";
-  const rollout::Group group{.election = election};
-  return std::ranges::count(permit.groups,
-                            group.line_of({.name = printable(candidate.value + "@" + host)})) > 0;
+bool is_permit_of(const rollout::Holder& permit, const std::string& election,
+                  const std::string& name, const std::string& url) {
+  const std::string line = rollout::Group{.election = election}.line_of({.name = printable(name)});
+  if (!permit.groups.empty()) return std::ranges::count(permit.groups, line) > 0;
+  const Result<HostPort> address = parse_host_port(url.substr(url.rfind('/') + 1));
+  return is_permit_at(permit, {registry::canonical_host(address ? address->host : url)});
 }
 
-// Returns "the rollout NAME upgrades HOST" for the candidate's machine, or "". An upgrade that has
-// failed or is overdue does not explain an absence.
-std::string upgrade_of(const KeyCache& keys, const StoreState& state, const std::string& election,
-                       const Contender& candidate) {
+// Returns "the rollout NAME upgrades HOST" and that host, for a candidate or, without `election`, a
+// member. An upgrade that has failed or is overdue does not explain an absence.
+std::pair<std::string, const RolloutHost*> upgrade_of(const KeyCache& keys, const StoreState& state,
+                                                      const std::string& election,
+                                                      const std::string& who,
+                                                      const std::string& url) {
   for (const auto& [name, item] : state[Section::rollouts]) {
     for (const RolloutHost& host : item.as<RolloutRecord>().state.hosts) {
       if (host.state != RolloutHost::State::running) continue;
       const KeyValue& kv = keys.entry(rollout::Keys::of(rollout::Keys(name).holders, host.id));
-      if (is_candidates_permit(rollout::Holder::decode(host.id, kv.value, 0), election,
-                               candidate)) {
-        return "the rollout " + name + " upgrades " + host.id;
-      }
+      if (!is_permit_of(rollout::Holder::decode(host.id, kv.value, 0), election, who, url))
+        continue;
+      const char* const verb = host.activity == "rebooting" ? " reboots " : " upgrades ";
+      return {"the rollout " + name + verb + host.id, &host};
     }
   }
-  return "";
+  return {};
 }
 
 }  // namespace
 
-void find_planned_absences(const KeyCache& keys, const StoreState& state,
+void find_planned_absences(const KeyCache& keys, const StoreState& state, std::int64_t now_ms,
                            std::vector<Finding>& found) {
+  constexpr std::int64_t kLongRebootMs = 3'600'000;
+  for (const MemberState& member : state.cluster.members) {
+    if (member.role != MemberState::Role::unreachable || !member.wrong_address.empty()) continue;
+    const auto [upgrade, host] = upgrade_of(keys, state, "", member.name, member.address);
+    if (host == nullptr || member.is_absent_founder) continue;
+    // The host's script or check may wait for `conclave status`, so only a reboot is an excuse.
+    const bool is_long = host->deadline_ms == 0 && now_ms - host->since_ms >= kLongRebootMs;
+    const bool is_due = host->activity != "rebooting" || is_long;
+    const std::string text = (is_due ? "does not answer while " : "is away while ") + upgrade;
+    found.push_back({{is_due, "unreachable", text, host->since_ms}, Section::cluster, member.name});
+  }
   for (const auto& [name, item] : state[Section::elections]) {
     if (std::ranges::none_of(item.findings, is_about_absence)) continue;
     const auto& election = item.as<ElectionRecord>();
     ElectionRecord unexplained = election;
     unexplained.status.absent.clear();
     for (const CandidateStatus& one : election.status.absent) {
-      const std::string upgrade = upgrade_of(keys, state, name, one.contender);
+      const Contender& it = one.contender;
+      const std::string who = it.value + "@" + (it.info ? it.info->host : "");
+      const std::string upgrade = upgrade_of(keys, state, name, who, it.value).first;
       if (upgrade.empty()) {
         unexplained.status.absent.push_back(one);
         continue;
       }
       const std::string text =
-          "lacks a candidate: " + one.contender.value + " is not running while " + upgrade;
+          "lacks a candidate: " + it.value + " is not running while " + upgrade;
       found.push_back({{false, "absent", text}, Section::elections, name});
     }
     if (unexplained.status.absent.size() == election.status.absent.size()) continue;
@@ -72,11 +83,10 @@ void find_planned_absences(const KeyCache& keys, const StoreState& state,
   }
 }
 
-bool is_replaced(const summary::Finding& finding, const std::string& name,
+bool is_replaced(const summary::Finding& finding, Section section, const std::string& name,
                  const std::vector<Finding>& found) {
   return is_about_absence(finding) && std::ranges::any_of(found, [&](const Finding& other) {
-           return other.section == Section::elections && other.name == name &&
-                  other.kind == finding.kind;
+           return other.section == section && other.name == name && other.kind == finding.kind;
          });
 }
 

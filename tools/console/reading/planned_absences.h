@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -9,13 +10,13 @@
 namespace conclave::console {
 
 // An election's own summary cannot tell that a candidate is absent because a rollout is upgrading
-// its machine, so the summary advises the operator to forget that candidate. For each election with
-// such a candidate, this adds the findings that replace the summary's findings about absences.
-void find_planned_absences(const KeyCache& keys, const StoreState& state,
+// its machine, so the summary advises the operator to forget that candidate. For such an election,
+// and for a member that is away, this adds the findings that replace those about the absence.
+void find_planned_absences(const KeyCache& keys, const StoreState& state, std::int64_t now_ms,
                            std::vector<Finding>& found);
 
-// Whether `found` has a replacement for this finding of the election `name`.
-bool is_replaced(const summary::Finding& finding, const std::string& name,
+// Whether `found` has a replacement for this finding of the election or member `name`.
+bool is_replaced(const summary::Finding& finding, Section section, const std::string& name,
                  const std::vector<Finding>& found);
 
 }  // namespace conclave::console

@@ -215,17 +215,17 @@ bool StateCache::refresh(std::int64_t now_ms) {
   if (std::exchange(are_findings_old_, false)) {
     std::vector<Finding> left_drains = find_left_drains(keys_, state_);
     find_unprotected_hosts(keys_, state_, left_drains);
-    find_planned_absences(keys_, state_, left_drains);
-    // The end of a permit changes the pages of services and elections, and an override those of
-    // rollouts.
+    find_planned_absences(keys_, state_, now_ms, left_drains);
+    state_.left_drains = std::move(left_drains);
+    const std::vector<Finding> before = std::exchange(findings_, findings_of(state_));
+    // Findings cross sections: the end of a permit changes the pages of services and elections, and
+    // an override those of rollouts.
     const auto text = [](const Finding& one) { return std::tie(one.name, one.text); };
-    if (!std::ranges::equal(left_drains, state_.left_drains, {}, text, text)) {
+    if (!std::ranges::equal(before, findings_, {}, text, text)) {
       ++generations_.at(static_cast<std::size_t>(Section::services));
       ++generations_.at(static_cast<std::size_t>(Section::elections));
       ++generations_.at(static_cast<std::size_t>(Section::rollouts));
     }
-    state_.left_drains = std::move(left_drains);
-    findings_ = findings_of(state_);
   }
   return std::exchange(is_touched_, false);
 }
