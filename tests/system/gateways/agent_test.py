@@ -94,7 +94,7 @@ class Agent(Rig):
         for name, check in checks.items():
             self.register(name, Check={"Interval": "1s", "Status": "critical" if name in ("head", "post", "tcp", "busy", "moved") else "passing", **check})
         self.comes_to(head="up", post="up", failing="down", tcp="up", grpc="down", busy="up", moved="up")
-        self.assertEqual([self.read("agent/checks")[f"service:{name}"]["Status"] for name in ("busy", "moved")], ["warning", "passing"])
+        self.assertEqual([self.read("agent/checks")[f"service:{name}"]["Status"] for name in ("busy", "moved")], ["passing", "passing"])
         self.assertEqual(seen, {("HEAD", None, b""), ("POST", "k", b"b"), ("GET", None, b"")})
         self.assertIn("503", self.read("agent/checks")["service:failing"]["Output"])
 

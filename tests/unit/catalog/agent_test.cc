@@ -255,7 +255,7 @@ TEST_F(AgentTest, ACloneSaysNothingAboutTheAddressesOfItsOriginal) {
   EXPECT_EQ(instances_.at("named@10.0.0.1:80").status, InstanceStatus::up);
 }
 
-TEST_F(AgentTest, WarnsOfOverloadAndOfTheFirstFailures) {
+TEST_F(AgentTest, WarnsOfTheFirstFailures) {
   enroll(R"("Weights":{"Passing":9,"Warning":2},"Check":{"HTTP":"http://h/","Interval":"1s",
             "FailuresBeforeWarning":2,"FailuresBeforeCritical":4})");
   // 0 stands for an instance that is not up.
@@ -272,12 +272,11 @@ TEST_F(AgentTest, WarnsOfOverloadAndOfTheFirstFailures) {
   EXPECT_THAT(weights_after(failure, 3), ElementsAre(0, 0, 0));
   EXPECT_THAT(weights_after({}, 1), ElementsAre(9));
   EXPECT_THAT(weights_after(failure, 5), ElementsAre(9, 2, 2, 0, 0));
-  EXPECT_THAT(weights_after(Error{Errc::resource_exhausted, "429"}, 5), testing::Each(2));
   EXPECT_THAT(weights_after({}, 1), ElementsAre(9));
   EXPECT_EQ(enroll(R"("Weights":{"Passing":9},
                       "Check":{"HTTP":"http://h/","Interval":"1s","FailuresBeforeWarning":"2"})"),
             "200");
-  EXPECT_THAT(weights_after(Error{Errc::resource_exhausted, "429"}, 1), ElementsAre(1));
+  EXPECT_THAT(weights_after({}, 1), ElementsAre(9));
 }
 
 TEST_F(AgentTest, SaysWhyACheckHasNeverPassedAndKeepsItsCountOverARestart) {

@@ -137,8 +137,7 @@ Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target)
     const bool is_expected = std::ranges::any_of(target.statuses, [status](const auto& range) {
       return range.first <= status && status <= range.second;
     });
-    const Errc code = status == 429 ? Errc::resource_exhausted : Errc::io;
-    if (!is_expected) return Error{code, "it answers " + head->status_line};
+    if (!is_expected) return Error{Errc::io, "it answers " + head->status_line};
     return skip_answer_body(connection, target.has_tls, parser, input);
   }
 }

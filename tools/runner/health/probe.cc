@@ -223,8 +223,7 @@ Result<void> Probe::run(Duration timeout, const std::stop_token& stop) const {
   // It has the other side's words, and goes to a terminal or a log.
   std::string reason = as_utf8(verdict.error().message.substr(0, kProbeReasonBytesMax));
   std::ranges::replace_if(reason, is_ascii_control, ' ');
-  const Errc code = verdict.error().code;
-  return Error{code == Errc::resource_exhausted ? code : Errc::io, std::move(reason)};
+  return Error{Errc::io, std::move(reason)};
 }
 
 }  // namespace conclave

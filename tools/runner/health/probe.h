@@ -65,7 +65,7 @@ class Probe {
 
   // Blocks for `timeout` at most, the lookup of a host name included, and not beyond a stop
   // request. Errors, with the reason as one printable line: unavailable: nobody takes the
-  // connection; resource_exhausted: the HTTP status is 429; io.
+  // connection; io.
   Result<void> run(Duration timeout, const std::stop_token& stop = {}) const;
 
  private:

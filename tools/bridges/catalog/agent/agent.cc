@@ -529,19 +529,16 @@ void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result
   }
   const bool is_port_free = !result && result.error().code == Errc::unavailable;
   if (is_port_free && !services_.contains(service->successor)) service->successor.clear();
-  // As in Consul, an overloaded application counts as alive, and gets a warning.
-  const bool is_alive = result || result.error().code == Errc::resource_exhausted;
-  check->count.add(is_alive);
-  check->failures = is_alive ? 0 : check->failures + 1;
+  check->count.add(result.has_value());
+  check->failures = result ? 0 : check->failures + 1;
   const std::uint64_t warns_at = check->definition.failures_before_warning;
-  const auto agreeing = is_alive ? HealthCount::State::healthy : HealthCount::State::ill;
-  const CheckStatus failing = is_alive ? CheckStatus::warning : CheckStatus::critical;
+  const auto agreeing = result ? HealthCount::State::healthy : HealthCount::State::ill;
   if (!service->successor.empty()) {
     set_status(now, *service, *check, {CheckStatus::critical, doubt_text(service->successor)});
   } else if (check->count.state() == agreeing) {
-    set_status(
-        now, *service, *check,
-        result ? CheckUpdate{CheckStatus::passing} : CheckUpdate{failing, result.error().message});
+    set_status(now, *service, *check,
+               result ? CheckUpdate{CheckStatus::passing}
+                      : CheckUpdate{CheckStatus::critical, result.error().message});
   } else if (warns_at != 0 && check->failures >= warns_at &&
              check->definition.status != CheckStatus::critical) {
     set_status(now, *service, *check, {CheckStatus::warning, result.error().message});
@@ -614,7 +611,7 @@ Instance Agent::instance_of(const Service& service) const {
   const Check* const warns = first_with(service, CheckStatus::warning);
   if (warns != nullptr) instance.metadata[marks::kWarning] = "true";
   if (const auto& weights = definition.weights) {
-    // Overload must not take one instance after the other out of service.
+    // A check that has not yet failed often enough must not take the instance out of service.
     const std::int64_t least = warns != nullptr && warns->definition.target ? 1 : 0;
     instance.weight = warns != nullptr ? std::max(weights->warning, least) : weights->passing;
   }

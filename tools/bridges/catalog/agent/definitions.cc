@@ -173,8 +173,8 @@ class FieldReader {
 };
 
 void read_request(FieldReader& fields, ProbeTarget& target) {
-  // Consul follows a redirection. A probe does not, so the redirection itself passes.
-  target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}};
+  // Consul follows a redirection, and leaves an overloaded instance in DNS.
+  target.statuses = {{200, fields.flag("DisableRedirects") ? 299 : 399}, {429, 429}};
   target.body = fields.text("Body");
   if (const std::string method = fields.text("Method"); !method.empty()) target.method = method;
   for (char& c : target.method) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
