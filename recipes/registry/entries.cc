@@ -122,6 +122,7 @@ std::string encode(const Instance& instance, const Announcer& announcer, const O
     fields.set("check_failure", as_utf8(instance.check_failure.substr(0, kCheckFailureBytesMax)));
   }
   if (!origin.fingerprint.empty()) fields.set("fingerprint", origin.fingerprint);
+  if (instance.runs_at_announcer) fields.set("runs_here", "1");
   if (origin.has_address) fields.set("own_address", "1");
   fields.set("process", std::to_string(announcer.began) + "-" + hex(announcer.nonce));
   return fields.encode();
@@ -151,6 +152,7 @@ Result<Instance> decode_instance(const EntryName& name, const KeyValue& kv) {
   instance.zone = fields->text("zone");
   instance.version = fields->text("version");
   instance.check_failure = fields->text("check_failure");
+  instance.runs_at_announcer = fields->has("runs_here");
   instance.metadata = fields->below(kMetadata);
   for (auto& [number, tag] : fields->below(kTag)) instance.tags.push_back(std::move(tag));
   if (const Result<void> good = instance.check(); !good) {

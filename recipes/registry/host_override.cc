@@ -2,6 +2,8 @@
 
 #include <functional>
 #include <optional>
+#include <set>
+#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
@@ -17,8 +19,8 @@ using registry::EntryName;
 
 constexpr std::int64_t kKeysOfPage = 2000;
 
-using KeyTest = bool (*)(const EntryName&, const KeyValue&, const std::string& host);
-Result<std::vector<InstanceName>> find_instances(Store& store, KeyTest is_wanted,
+using KeyTest = std::function<bool(const EntryName&, const KeyValue&, const std::string& host)>;
+Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is_wanted,
                                                  const std::string& host) {
   std::vector<InstanceName> found;
   const std::string prefix = registry::registry_prefix();
@@ -51,7 +53,7 @@ Result<void> edit_override(Store& store, const std::string& key, const OverrideE
   }
 }
 
-Result<std::vector<InstanceName>> edit_overrides(Store& store, KeyTest is_wanted,
+Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is_wanted,
                                                  const std::string& host,
                                                  const OverrideEdit& edit) {
   Result<std::vector<InstanceName>> names = find_instances(store, is_wanted, host);
@@ -73,9 +75,9 @@ std::string cleared(KeyValue kv, const std::string& host) {
   }
 }
 
-// Ends the drain that a rollout has put on this host's election candidates, and adds them to
+// Applies `clear` to the drains of election candidates, and adds those that it changes to
 // `names`. If the user lacks permission to read the elections, it does nothing and succeeds.
-Result<void> undrain_candidates(Store& store, const std::string& host,
+Result<void> undrain_candidates(Store& store, const OverrideEdit& clear,
                                 std::vector<InstanceName>& names) {
   const std::string prefix = std::string(roots::kElections);
   constexpr std::string_view kDrainFolder = "/s/drain/";
@@ -85,10 +87,8 @@ Result<void> undrain_candidates(Store& store, const std::string& host,
     if (!page) return page.error().code == Errc::permission_denied ? Result<void>() : page.error();
     for (const KeyValue& kv : page->kvs) {
       const std::size_t folder = kv.key.find(kDrainFolder);
-      if (folder == std::string::npos || registry::host_mark_of(kv).host != host) continue;
-      const Result<void> done = edit_override(
-          store, kv.key, [&host](const KeyValue& stored) { return cleared(stored, host); });
-      if (!done) return done;
+      if (folder == std::string::npos || clear(kv) == kv.value) continue;
+      if (Result<void> done = edit_override(store, kv.key, clear); !done) return done;
       names.push_back({kv.key.substr(0, folder), kv.key.substr(folder + kDrainFolder.size())});
     }
     if (!page->more || page->kvs.empty()) return {};
@@ -116,13 +116,30 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
-  const auto is_marked = [](const EntryName& name, const KeyValue& kv, const std::string& at) {
-    return name.kind == EntryName::Kind::override_ && registry::host_mark_of(kv).host == at;
+  // A rollout's drain names one address of the machine, but covers the instances at all of them.
+  // Several machines may have an instance at one address, and then it stands for none of them.
+  std::set<std::pair<std::string, std::string>> drains;  // host and owner
+  std::string next_key;
+  const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {
+    if (is_instance_on(name, kv, at)) next_key = registry::override_key(name.service, name.id);
+    const registry::HostMark mark = registry::host_mark_of(kv);
+    const bool is_at = kv.key == next_key || name.id.starts_with(at + ":") || mark.host == at;
+    if (is_at && !mark.owner.empty()) drains.emplace(mark.host, mark.owner);
+    return false;
   };
-  auto names = edit_overrides(store, is_marked, *wanted,
-                              [&](const KeyValue& kv) { return cleared(kv, *wanted); });
+  if (auto read = find_instances(store, note_drain, *wanted); !read) return read;
+  if (drains.size() > 1) drains.clear();
+  const OverrideEdit clear = [&](const KeyValue& kv) {
+    const registry::HostMark mark = registry::host_mark_of(kv);
+    const bool is_meant = mark.host == *wanted || drains.contains({mark.host, mark.owner});
+    return is_meant ? cleared(kv, mark.host) : kv.value;
+  };
+  const auto is_marked = [&](const EntryName& name, const KeyValue& kv, const std::string&) {
+    return name.kind == EntryName::Kind::override_ && clear(kv) != kv.value;
+  };
+  auto names = edit_overrides(store, is_marked, *wanted, clear);
   if (!names) return names;
-  if (Result<void> done = undrain_candidates(store, *wanted, *names); !done) return done.error();
+  if (Result<void> done = undrain_candidates(store, clear, *names); !done) return done.error();
   return names;
 }
 

@@ -49,6 +49,9 @@ struct Instance {
   // Why its health check fails, for people. It is announced only while the status is `starting` or
   // `down`, and only its first 300 bytes are.
   std::string check_failure{};
+  // Set this if it runs on the machine that announces it. A rollout of that machine then drains it,
+  // whatever its address is. The metadata `external` takes precedence.
+  bool runs_at_announcer = false;
 
   // Errors: invalid_argument, with the name of the field that is wrong.
   Result<void> check() const;

@@ -9,18 +9,18 @@
 
 namespace conclave::registry {
 
-Origin own_origin(const Instance& instance) {
-  const auto external = instance.metadata.find("external");
-  if (external != instance.metadata.end() && external->second == "true") return {};
-  const std::string host = machine_of(instance);
+bool is_own_host(const std::string& host) {
   const auto has_it = [&host](const InterfaceAddress& own) {
     return canonical_host(own.address.ip()) == host;
   };
   const Result<std::vector<InterfaceAddress>> interfaces = interface_addresses();
-  // The loopback interface lists one address, and answers for its whole network.
-  return {.fingerprint = own_fingerprint(),
-          .has_address = host.starts_with("127.") || host == "localhost" ||
-                         (interfaces && std::ranges::any_of(*interfaces, has_it))};
+  return is_loopback_host(host) || (interfaces && std::ranges::any_of(*interfaces, has_it));
+}
+
+Origin own_origin(const Instance& instance) {
+  const auto external = instance.metadata.find("external");
+  if (external != instance.metadata.end() && external->second == "true") return {};
+  return {.fingerprint = own_fingerprint(), .has_address = is_own_host(machine_of(instance))};
 }
 
 }  // namespace conclave::registry

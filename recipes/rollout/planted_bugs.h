@@ -55,6 +55,9 @@ struct PlantedBugs {
   bool forwarded_instance_missed = false;  // A host does not recognize its instance behind NAT.
   // A host takes another machine's instance for its own, because both have the same address.
   bool shared_address_counts = false;
+  bool container_is_stranger = false;   // A host takes its container for another machine.
+  bool announcer_not_believed = false;  // A host ignores that it runs an instance's program.
+  bool explained_port_counts = false;   // A host assumes NAT because its own instance listens.
 };
 
 inline thread_local PlantedBugs planted_bugs;

@@ -15,5 +15,7 @@ namespace conclave {
 // Every user and every systemd sandbox of a machine gets the same result. A container gets another
 // one. The result is empty if /proc is hidden. Does not block.
 std::string own_fingerprint();
+// Returns the "/NETWORK" of the process `pid`, or "" if this user may not inspect that process.
+std::string network_fingerprint(const std::string& pid);
 
 }  // namespace conclave

@@ -1,7 +1,6 @@
 #include "conclave/rollout/location/location.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
 #include "conclave/registry/host_match.h"
@@ -10,24 +9,18 @@
 #include "conclave/rollout/stored/entries.h"
 
 namespace conclave::rollout {
-namespace {
-
-// Returns the two parts of a fingerprint, which own_fingerprint() describes.
-std::pair<std::string_view, std::string_view> installation_and_network(std::string_view text) {
-  const std::size_t slash = std::min(text.find('/'), text.size());
-  return {text.substr(0, slash), text.substr(slash)};
-}
-
-}  // namespace
 
 Location Location::of_instance(const registry::EntryName& name, const KeyValue& kv) {
   if (name.kind != registry::EntryName::Kind::instance) return {};
   const Result<Instance> instance = registry::decode_instance(name, kv);
   if (!instance) return {};
+  const registry::Origin origin = registry::origin_of(kv);
+  const auto external = instance->metadata.find("external");
+  const bool is_known = (external != instance->metadata.end() && external->second == "false") ||
+                        (instance->runs_at_announcer && !CONCLAVE_PLANTED(announcer_not_believed));
   // Only the entries of `conclave elect --register` have a fingerprint but name no announcer.
-  return {.host = machine_of(*instance),
-          .origin = registry::origin_of(kv),
-          .is_writer = registry::announcer_of(kv) == registry::Announcer{}};
+  const bool is_candidate = registry::announcer_of(kv) == registry::Announcer{};
+  return {machine_of(*instance), origin, is_candidate || (is_known && !origin.has_address)};
 }
 
 KnownMachine KnownMachine::of(const std::string& drain_host,
@@ -60,21 +53,21 @@ Match match(const KnownMachine& machine, const Location& location) {
   if (!machine.named_host.empty() && location.host == machine.named_host) return Match::yes;
   const registry::Origin& origin = location.origin;
   if (!machine.fingerprint.empty() && !origin.fingerprint.empty()) {
-    const bool has_network = is_same_network(machine.fingerprint, origin.fingerprint);
-    const bool is_own_record = installation_and_network(machine.fingerprint).first ==
-                                   installation_and_network(origin.fingerprint).first &&
-                               (has_network || machine.may_have_rebooted);
-    const bool is_shared_name = std::ranges::count(machine.shared_names, location.host) > 0 &&
-                                !CONCLAVE_PLANTED(forwarded_instance_missed);
+    const auto has_name = [&machine](const std::string& name) {
+      return !name.empty() && std::ranges::count(machine.shared_names, name) > 0;
+    };
+    const bool is_from_here =
+        is_same_network(machine.fingerprint, origin.fingerprint) ||
+        (has_name(network_in(origin.fingerprint)) && !CONCLAVE_PLANTED(container_is_stranger));
     // A clone looks like the same machine after a reboot. So a record of another boot that has its
     // writer's own address counts only if that address is the machine's too.
-    if (is_own_record &&
-        (location.is_writer || (origin.has_address && has_network) || is_shared_name)) {
-      return Match::yes;
-    }
-    // A container on the machine's own network has the machine's interfaces.
-    if (origin.has_address && !has_network && !is_own_record &&
-        !CONCLAVE_PLANTED(shared_address_counts)) {
+    const bool is_alike =
+        installation_in(machine.fingerprint) == installation_in(origin.fingerprint);
+    const bool may_be_own = is_from_here || (is_alike && machine.may_have_rebooted);
+    const bool leads_here = has_name(location.host) && !CONCLAVE_PLANTED(forwarded_instance_missed);
+    if (may_be_own && (location.is_writer || leads_here)) return Match::yes;
+    if (origin.has_address && is_from_here) return Match::yes;
+    if (origin.has_address && !may_be_own && !CONCLAVE_PLANTED(shared_address_counts)) {
       return Match::no;
     }
   }
@@ -83,9 +76,16 @@ Match match(const KnownMachine& machine, const Location& location) {
   return has_its_name ? Match::namesake : Match::no;
 }
 
+std::string installation_in(const std::string& fingerprint) {
+  return fingerprint.substr(0, fingerprint.find('/') + 1);
+}
+
+std::string network_in(const std::string& fingerprint) {
+  return fingerprint.substr(std::min(fingerprint.find('/'), fingerprint.size()));
+}
+
 bool is_same_network(const std::string& fingerprint, const std::string& other) {
-  const std::string_view network = installation_and_network(fingerprint).second;
-  return !network.empty() && network == installation_and_network(other).second;
+  return !network_in(fingerprint).empty() && network_in(fingerprint) == network_in(other);
 }
 
 bool is_default_bridge_address(const std::string& host) {

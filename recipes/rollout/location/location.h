@@ -16,8 +16,8 @@ struct Holder;
 struct Location {
   std::string host{};  // The host in its address, in canonical form. Empty if that tells nothing.
   registry::Origin origin{};  // Empty in the records of etcd, of release 0.5, and of people.
-  // True for a candidate or a member, which runs wherever its record was written. An instance may
-  // have been registered by another machine.
+  // It runs wherever its record was written, whatever its address is. That is true of a candidate
+  // or a member, and of an instance if the operator or the registering process has said so.
   bool is_writer = false;
   std::string host_name{};  // The writer's host name. Set it only if no address names the machine.
 
@@ -30,14 +30,13 @@ struct KnownMachine {
   std::vector<std::string> hosts{};  // Its addresses and names, in canonical form.
   // See own_fingerprint(). If this is empty, as under --drain-host alone, only `hosts` count.
   std::string fingerprint{};
-  // Names and forwarded addresses that lead to this machine, but perhaps to others too. They count
-  // only in records that have its fingerprint. NameFinder finds them.
+  // The network_in() of its containers, and names and addresses that lead to this machine, but
+  // perhaps to others too. The latter count only in records that it or its containers have written.
   std::vector<std::string> shared_names{};
   std::string host_name{};
   // True if `fingerprint` comes from a permit, so that the machine may have booted since.
   bool may_have_rebooted = false;
-  // An address that the machine lacks, but that an operator has named with --drain-host, such as
-  // that of a container or of a virtual machine on it.
+  // The address that an operator has named with --drain-host, beside --drain.
   std::string named_host{};
 
   // The first of `hosts` is `drain_host`, unless that is empty.
@@ -56,11 +55,14 @@ enum class Match : std::uint8_t {
 // Whether the thing at `location` runs on `machine`. The first of these rules that applies decides:
 //
 // 1. An operator has named the address for this machine: yes.
-// 2. The machine wrote the record itself, and it is not on behalf of another machine: yes.
+// 2. The machine or one of its containers wrote the record, and not for another machine: yes.
 // 3. Another machine wrote the record, and has that address on its own interfaces: no.
 // 4. The address is one of the machine's: yes.
 Match match(const KnownMachine& machine, const Location& location);
 
+// Return the "INSTALLATION/" of a fingerprint, which survives a reboot, and its "/NETWORK".
+std::string installation_in(const std::string& fingerprint);
+std::string network_in(const std::string& fingerprint);
 // Whether two fingerprints are of processes that share their network interfaces, as a container on
 // the machine's own network does with the machine.
 bool is_same_network(const std::string& fingerprint, const std::string& other);

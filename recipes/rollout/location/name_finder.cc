@@ -5,23 +5,13 @@
 #include <utility>
 
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
 
 bool has_host(const std::vector<std::string>& hosts, const std::string& host) {
   return std::ranges::count(hosts, host) > 0;
-}
-
-bool is_stated_internal(const Instance& instance) {
-  const auto external = instance.metadata.find("external");
-  return external != instance.metadata.end() && external->second == "false";
-}
-
-// Returns, for example, "web/a at 10.0.0.8:80 (and 2 more)".
-std::string first_of_several(const Instance& first, std::size_t count) {
-  return first.service + "/" + first.id + " at " + first.address +
-         (count > 1 ? " (and " + std::to_string(count - 1) + " more)" : "");
 }
 
 }  // namespace
@@ -33,9 +23,12 @@ std::string first_label(const std::string& host) {
 NameFinder::NameFinder(LocalFacts facts)
     : facts_(std::move(facts)), found_{.machine = facts_.machine} {}
 
+bool NameFinder::is_own(const Entry& entry) const {
+  return match(found_.machine, entry.location) == Match::yes;
+}
+
 bool NameFinder::is_from_here(const Location& location) const {
-  const std::string& own = facts_.machine.fingerprint;
-  return !own.empty() && location.origin.fingerprint == own;
+  return match(found_.machine, {.origin = location.origin, .is_writer = true}) == Match::yes;
 }
 
 bool NameFinder::has_own_host_name(const std::string& host) const {
@@ -45,7 +38,7 @@ bool NameFinder::has_own_host_name(const std::string& host) const {
 
 bool NameFinder::is_local(const std::string& host) const {
   return has_host(facts_.machine.hosts, host) || has_host(facts_.bridges, host) ||
-         host.starts_with("127.") || host == "::1";
+         has_host(facts_.containers, host) || registry::is_loopback_host(host);
 }
 
 void NameFinder::add_shared_name(const std::string& host) {
@@ -61,14 +54,11 @@ void NameFinder::take(const KeyValue& kv) {
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   Location location = name ? Location::of_instance(*name, kv) : Location();
   if (location.host.empty()) return;
-  const registry::Origin& origin = location.origin;
-  if (origin.has_address && !is_same_network(origin.fingerprint, facts_.machine.fingerprint)) {
-    claimed_.insert(location.host);
-  }
-  const bool may_be_own = is_from_here(location) || has_own_host_name(location.host) ||
-                          has_host(facts_.bridges, location.host) ||
-                          match(facts_.machine, location) == Match::yes;
-  if (!may_be_own) return;
+  const std::string network = network_in(location.origin.fingerprint);
+  if (!network.empty() && has_host(facts_.containers, network)) add_shared_name(network);
+  const bool is_own_record = is_from_here(location);
+  if (location.origin.has_address && !is_own_record) claimed_.insert(location.host);
+  if (!is_own_record && !has_own_host_name(location.host) && !is_local(location.host)) return;
   Instance instance = registry::decode_instance(name.value(), kv).value();
   const std::uint16_t port = parse_host_port(instance.address).value().port;
   entries_.push_back({kv, std::move(instance), std::move(location), port});
@@ -80,68 +70,87 @@ void NameFinder::learn_alias(const std::string& name) {
   if (has_host(found_.machine.hosts, name)) return;
   std::vector<std::string> addresses = facts_.resolve(name);
   std::erase(addresses, name);
-  const auto is_own = [this](const std::string& one) {
-    return has_host(facts_.machine.hosts, one);
-  };
-  if (addresses.empty() || !std::ranges::all_of(addresses, is_own)) return;
+  const auto is_here = [this](const auto& one) { return has_host(facts_.machine.hosts, one); };
+  if (addresses.empty() || !std::ranges::all_of(addresses, is_here)) return;
   add_alias(name);
   add_shared_name(name);  // The next run starts with these names.
+}
+
+// A container with a published port may register the address of its machine's bridge, which other
+// machines have too. Two instances with the same port show that several machines do that.
+void NameFinder::learn_bridge(const std::string& bridge) {
+  std::multiset<std::uint16_t> ports;
+  for (const Entry& entry : entries_) {
+    const Location& at = entry.location;
+    if (at.host == bridge && !at.origin.has_address) ports.insert(entry.port);
+  }
+  if (!ports.empty() && std::ranges::includes(facts_.ports, ports)) add_alias(bridge);
 }
 
 // `foreign` are the instances that this machine has registered at addresses that no machine is
 // known to have. Either a router forwards such an address to this machine, or the machine announces
 // another one. A machine has one outside address, and a forwarded port must listen on it.
-void NameFinder::learn_forwarded_address(const std::vector<const Entry*>& foreign) {
+void NameFinder::learn_forwarded_address(Entries foreign,
+                                         const std::set<std::uint16_t>& own_ports) {
+  std::erase_if(foreign, [this](const Entry* entry) {
+    return entry->location.origin.fingerprint != facts_.machine.fingerprint;
+  });
   if (foreign.empty()) return;
   std::vector<std::string> common = facts_.resolve(foreign.front()->location.host);
   bool has_evidence = false;
   for (const Entry* entry : foreign) {
     const std::vector<std::string> addresses = facts_.resolve(entry->location.host);
     std::erase_if(common, [&](const std::string& one) { return !has_host(addresses, one); });
-    const bool is_stated = entry->location.is_writer || is_stated_internal(entry->instance);
+    // A local check may go through a proxy, so it says nothing about the address's other instances.
+    const bool is_stated = entry->location.is_writer && !entry->instance.runs_at_announcer;
     if (is_stated) add_shared_name(entry->location.host);
     has_evidence = has_evidence || is_stated || facts_.ports.contains(entry->port);
   }
-  std::vector<const Entry*> unsure = foreign;
-  std::erase_if(unsure, [this](const Entry* entry) {
-    return match(found_.machine, entry->location) == Match::yes;
-  });
-  if (unsure.empty()) return;
-  const std::string which = first_of_several(unsure.front()->instance, unsure.size());
-  if (common.empty() || !has_evidence) {
-    found_.warnings.push_back(which +
-                              " is not drained, because its address is not known to lead to this "
-                              "machine; register it with the metadata external=false if it runs "
-                              "here, and with external=true if it does not");
-    return;
-  }
-  for (const Entry* entry : unsure) add_shared_name(entry->location.host);
-  found_.warnings.push_back(which +
-                            " is drained, because it seems to run on this machine behind NAT; "
-                            "register it with the metadata external=false if it does, and with "
-                            "external=true if it does not");
+  std::erase_if(foreign, [this](const Entry* entry) { return is_own(*entry); });
+  const auto is_explained = [&](const Entry* entry) {
+    return own_ports.contains(entry->port) && !CONCLAVE_PLANTED(explained_port_counts);
+  };
+  if (common.empty() || !has_evidence || std::ranges::any_of(foreign, is_explained)) return;
+  for (const Entry* entry : foreign) add_shared_name(entry->location.host);
+  warn(foreign,
+       "is drained, because it seems to run on this machine behind NAT; register it with "
+       "the metadata external=false if it does, and with external=true if it does not");
 }
 
-// A container with a published port may register the address of its machine's bridge, which other
-// machines have too. Two instances with the same port show that several machines do that.
-void NameFinder::learn_bridge(const std::string& bridge) {
-  const Entry* first = nullptr;
-  std::size_t count = 0;
-  std::set<std::uint16_t> ports;
+void NameFinder::warn(const Entries& entries, const std::string& text) {
+  if (entries.empty()) return;
+  const Instance& first = entries.front()->instance;
+  const std::string more = " (and " + std::to_string(entries.size() - 1) + " more)";
+  found_.warnings.push_back(first.service + "/" + first.id + " at " + first.address +
+                            (entries.size() > 1 ? more : "") + " " + text);
+}
+
+// Nobody knows where these instances run: the rest of `foreign`, and those that somebody else has
+// registered at an address of this machine or of its containers.
+void NameFinder::warn_of_unknown(Entries foreign, const std::set<std::uint16_t>& own_ports) {
+  std::erase_if(foreign, [this](const Entry* entry) { return is_own(*entry); });
+  warn(foreign,
+       "is not drained, because its address is not known to lead to this machine; register "
+       "it with the metadata external=false if it runs here, and with external=true if it "
+       "does not");
+  Entries doubtful;
   for (const Entry& entry : entries_) {
-    if (entry.location.host != bridge || entry.location.origin.has_address ||
-        match(found_.machine, entry.location) == Match::yes) {
-      continue;
-    }
-    if (count++ == 0) first = &entry;
-    ports.insert(entry.port);
+    const std::string& host = entry.location.host;
+    const registry::Origin& origin = entry.location.origin;
+    const bool may_be_container = origin.fingerprint.empty() || has_host(facts_.containers, "");
+    const bool explains_port = facts_.ports.contains(entry.port) && !own_ports.contains(entry.port);
+    const bool may_be_own = (has_host(facts_.containers, host) && may_be_container) ||
+                            (has_host(facts_.machine.hosts, host) && explains_port) ||
+                            (has_host(facts_.bridges, host) && !origin.has_address);
+    if (may_be_own && !is_own(entry)) doubtful.push_back(&entry);
   }
-  if (first == nullptr) return;
-  if (ports.size() == count && std::ranges::includes(facts_.ports, ports)) return add_alias(bridge);
-  found_.warnings.push_back(first_of_several(first->instance, count) +
-                            " is not drained, because other machines have that address too; if "
-                            "only this machine uses it, add --drain-host " +
-                            bridge);
+  if (doubtful.empty()) return;
+  const std::string& host = doubtful.front()->location.host;
+  warn(doubtful,
+       "is not drained, because other machines may have that address too; if it is a "
+       "container here, register it with conclave 0.6 or later, and run this command as root; "
+       "or, if only this machine uses the address, add --drain-host " +
+           host);
 }
 
 FoundNames NameFinder::finish() && {
@@ -150,7 +159,7 @@ FoundNames NameFinder::finish() && {
   }
   const auto is_here = [this](const std::string& host) { return is_local(host); };
   const auto is_claimed = [this](const std::string& host) { return claimed_.contains(host); };
-  std::vector<const Entry*> foreign;
+  Entries foreign;
   for (const Entry& entry : entries_) {
     const std::string& host = entry.location.host;
     if (has_own_host_name(host)) learn_alias(host);
@@ -161,15 +170,19 @@ FoundNames NameFinder::finish() && {
     if (!is_named && std::ranges::any_of(addresses, is_here)) {
       // Other machines may resolve the same name to themselves, so it is no alias.
       add_shared_name(host);
-    } else if (is_stated_internal(entry.instance) || std::ranges::none_of(addresses, is_claimed)) {
+    } else if (std::ranges::none_of(addresses, is_claimed)) {
       foreign.push_back(&entry);
     }
   }
-  learn_forwarded_address(foreign);
   for (const std::string& bridge : facts_.bridges) learn_bridge(bridge);
+  std::set<std::uint16_t> own_ports;
+  for (const Entry& entry : entries_) {
+    if (is_own(entry)) own_ports.insert(entry.port);
+  }
+  learn_forwarded_address(foreign, own_ports);
+  warn_of_unknown(foreign, own_ports);
   for (Entry& entry : entries_) {
-    if (match(found_.machine, entry.location) != Match::yes) continue;
-    found_.instances.push_back(std::move(entry.kv));
+    if (is_own(entry)) found_.instances.push_back(std::move(entry.kv));
   }
   return std::move(found_);
 }

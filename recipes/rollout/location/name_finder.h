@@ -8,8 +8,8 @@
 
 #include "conclave/rollout/location/location.h"
 
-// Finds the DNS aliases and the forwarded addresses under which a machine's instances are
-// registered. MACHINES.md has the rules. Does no I/O, apart from what LocalFacts::resolve does.
+// Finds the containers, DNS aliases and forwarded addresses of a machine's instances. MACHINES.md
+// has the rule. Does no I/O, apart from what LocalFacts::resolve does.
 namespace conclave::rollout {
 
 // What a host can see on its own machine.
@@ -17,6 +17,9 @@ struct LocalFacts {
   KnownMachine machine{};  // Its `shared_names` are those that an earlier run has found.
   // The addresses of its default bridges. They are not among machine.hosts.
   std::vector<std::string> bridges{};
+  // The network_fingerprint() and the addresses of each of its containers. An empty item stands for
+  // a fingerprint that the user may not read.
+  std::vector<std::string> containers{};
   std::set<std::uint16_t> ports{};  // The ports on which it accepts connections from outside.
   // Returns a host, followed by the addresses that it stands for.
   std::function<std::vector<std::string>(const std::string&)> resolve{};
@@ -50,14 +53,19 @@ class NameFinder {
     std::uint16_t port = 0;
   };
 
+  using Entries = std::vector<const Entry*>;
+
+  bool is_own(const Entry& entry) const;
   bool is_from_here(const Location& location) const;
   bool has_own_host_name(const std::string& host) const;
   bool is_local(const std::string& host) const;
   void add_shared_name(const std::string& host);
   void add_alias(const std::string& host);
   void learn_alias(const std::string& name);
-  void learn_forwarded_address(const std::vector<const Entry*>& foreign);
   void learn_bridge(const std::string& bridge);
+  void learn_forwarded_address(Entries foreign, const std::set<std::uint16_t>& own_ports);
+  void warn(const Entries& entries, const std::string& text);
+  void warn_of_unknown(Entries foreign, const std::set<std::uint16_t>& own_ports);
 
   LocalFacts facts_;
   FoundNames found_;

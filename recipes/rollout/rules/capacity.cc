@@ -21,19 +21,18 @@ std::string machine_named(const std::string& drain_host) {
   return name ? *name : "";
 }
 
-// Returns the part of a fingerprint that survives a reboot.
-std::string without_boot(const std::string& fingerprint) {
-  return fingerprint.substr(0, fingerprint.find('/') + 1);
-}
-
 }  // namespace
 
 void Aliases::add(KnownMachine machine) {
   if (machine.hosts.empty()) return;
   for (const std::string& host : machine.hosts) indices_.emplace(host, machines_.size());
-  if (!machine.fingerprint.empty()) indices_.emplace(machine.fingerprint, machines_.size());
-  if (machine.may_have_rebooted && !machine.fingerprint.empty()) {
-    indices_.emplace(without_boot(machine.fingerprint), machines_.size());
+  if (!machine.fingerprint.empty()) {
+    indices_.emplace(network_in(machine.fingerprint), machines_.size());
+    if (machine.may_have_rebooted)
+      indices_.emplace(installation_in(machine.fingerprint), machines_.size());
+  }
+  for (const std::string& name : machine.shared_names) {
+    if (name.starts_with('/')) indices_.emplace(name, machines_.size());  // a container
   }
   if (machine.hosts.size() > 1) with_aliases_.insert(machine.hosts.begin(), machine.hosts.end());
   machines_.push_back(std::move(machine));
@@ -41,7 +40,8 @@ void Aliases::add(KnownMachine machine) {
 
 std::string Aliases::machine_of(const Location& instance) const {
   const std::string& fingerprint = instance.origin.fingerprint;
-  for (const std::string& key : {fingerprint, instance.host, without_boot(fingerprint)}) {
+  for (const std::string& key :
+       {network_in(fingerprint), instance.host, installation_in(fingerprint)}) {
     for (auto [each, end] = indices_.equal_range(key); each != end; ++each) {
       const KnownMachine& machine = machines_[each->second];
       if (match(machine, instance) == Match::yes) return machine.hosts.front();

@@ -15,6 +15,7 @@ conclave_test(rollout_sim_test
   LINKS recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 300)
+target_sources(rollout_sim_test PRIVATE location_sim_test.cc ${rollout}/location/name_finder.cc)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 # gcc 12 takes the unused alternatives of a variant within a variant for uninitialized values.
 target_compile_options(rollout_sim_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)

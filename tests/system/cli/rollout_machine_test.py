@@ -85,7 +85,7 @@ class Instances(Cloud):
     def setUp(self) -> None:
         super().setUp()
         self.endpoints = "10.0.1.1:2379"
-        self.on(0, self.store, "--data-dir", "store", "--listen-client-urls", "http://10.0.1.1:2379",
+        self.on(0, self.store, "--data-dir", "store", "--listen-client-urls", "http://10.0.1.1:2379,unix://socket:0",
                 "--advertise-client-urls", "http://10.0.1.1:2379", "--listen-peer-urls", "http://127.0.0.1:2380")
         self.until("a store", lambda: self.conclave("rollout", "start", "up", "--limit", 3).wait() == 0)
 
@@ -96,8 +96,8 @@ class Instances(Cloud):
 
     def test_a_drain_takes_the_machines_instances_and_no_others(self) -> None:
         self.shell(2, "hostname node1")
-        self.listen(1, 1)
-        self.register(1, "203.0.113.1:1", "one.example:1", "public.example:1", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
+        self.listen(1, 4)
+        self.register(1, "203.0.113.1:4", "one.example:1", "public.example:4", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
         self.register(2, "10.0.1.2:1")
         clones = ["203.0.113.1:2", "public.example:2", "172.17.0.1:2", "172.18.0.1:2", "127.0.0.1:2", "one.example:2"]
         self.register(2, *clones)
@@ -126,6 +126,70 @@ class Instances(Cloud):
         self.do("put", "+svc/web/container/instance", "address=172.17.0.1:8080")
         self.assertEqual(self.seen_in_turn(1, "discover web -w addr", "--drain-host", "10.0.3.2"), ["10.0.2.2:80"])
 
+    def container(self, machine: int, address: str, *flags: object) -> Process:
+        """Registers `address` from a network namespace that has this address, and whose parent process is on the machine."""
+        host = address.rpartition(":")[0].strip("[]")
+        script = f'hostname container; ip link set lo up; ip address add {host} dev lo; exec "$@"'
+        return self.on(machine, "unshare", "--kill-child", "unshare", "-nu", "sh", "-ec", script, "sh",
+                       CONCLAVE, "--endpoints", "unix:socket:0", "register", "web", address, "--drain", 0, *flags)
+
+    def served(self) -> list[str]:
+        return sorted(self.output("discover", "web", "-w", "addr").split())
+
+    def test_a_drain_takes_the_machines_containers(self) -> None:
+        for address in "10.0.1.2:80", "172.17.0.2:80", "[fd00::2]:80":
+            self.container(1, address)
+        self.container(2, "172.17.0.2:81")
+        self.register(1, "172.17.0.2:82", "[fd00::2]:82")
+        self.until("the instances", lambda: len(self.served()) == 6)
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["172.17.0.2:81"])
+        self.assertNotIn("is not drained", self.recent())
+
+    def test_an_upgrade_may_replace_a_container(self) -> None:
+        old = self.container(1, "172.17.0.2:80", "--id", "old", "--ttl", 2)
+        self.until("the instance", self.served)
+        self.do("rollout", "set", "up", "--keep-up", "web=1")
+        self.is_refused(1, "only 0 instances would stay up")
+        self.register(2, "10.0.2.2:80")
+        upgrade = self.turn(1, "touch began; until test -e go; do sleep 0.1; done")
+        self.until("its start", (self.folder / "began").exists)
+        old.kill()
+        self.container(1, "172.17.0.3:80", "--id", "new")
+        self.until("its drain", lambda: self.output("get", "+svc/web/new/override"))
+        self.until("the old one's end", lambda: not self.output("get", "+svc/web/old/instance"))
+        (self.folder / "go").touch()
+        self.assertEqual(upgrade.wait(120), 0, self.recent())
+        self.assertEqual(self.served(), ["10.0.2.2:80", "172.17.0.3:80"])
+
+    def test_a_named_address_of_the_machine_takes_the_instances_of_any_writer(self) -> None:
+        self.listen(1, 80)
+        self.register(2, "172.18.0.1:80")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["172.18.0.1:80"])
+        self.assertIn("add --drain-host 172.18.0.1", self.recent())
+        self.do("rollout", "start", "up", "--version", "v2")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr", "--drain-host", "172.18.0.1"), [])
+
+    def test_a_program_or_a_local_check_tells_an_instance_from_a_neighbor(self) -> None:
+        self.listen(1, 80)
+        self.register(1, "10.0.1.2:80", "10.0.1.8:80")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["10.0.1.8:80"])
+        self.register(1, "203.0.113.1:8080", flags=("--", "sleep", "infinity"))
+        self.register(1, "192.168.7.1:8080", flags=("--check", "tcp://localhost:80"))
+        self.do("rollout", "start", "up", "--version", "v2")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["10.0.1.8:80"])
+
+    def test_the_address_of_any_drained_instance_ends_its_machines_drain(self) -> None:
+        self.register(1, "172.18.0.1:80", "10.0.1.2:80")
+        self.register(2, "10.0.2.2:80")
+        self.register(3, "10.0.3.2:80")
+        self.register(1, "172.17.0.1:81")
+        self.register(2, "172.17.0.1:82")
+        self.hold_permit(2)
+        self.assertEqual(self.turn(1, "false").wait(120), 1, self.recent())
+        self.assertEqual(self.conclave("override", "--host", "172.17.0.1", "--clear").wait(), 1)
+        self.do("override", "--host", "172.18.0.1", "--clear")
+        self.assertEqual(self.served(), ["10.0.1.2:80", "10.0.3.2:80", "172.17.0.1:81", "172.18.0.1:80"])
+
     def test_a_repair_finds_an_alias_whose_instance_has_gone(self) -> None:
         self.do("rollout", "start", "up", "--version", "v1")
         broken = self.conclave_on(1, "register", "web", "one.example:1", "--id", "first", "--drain", 0)
@@ -153,7 +217,7 @@ class Instances(Cloud):
         self.do("rollout", "set", "up", "--keep-up", "web=1")
         self.listen(1, 1)
         self.listen(2, 2)
-        self.register(1, "one.example:1", "203.0.113.1:1")
+        self.register(1, "one.example:3", "203.0.113.1:1")
         self.is_refused(1, "only 0 instances would stay up")
         self.register(2, "203.0.113.1:2")
         self.hold_permit(1)

@@ -338,6 +338,15 @@ TEST_F(AgentTest, AnApplicationReturnsWithANewIdAndTheSameCheck) {
   EXPECT_EQ(instances_.at("new@10.0.0.1:80").status, InstanceStatus::up);
 }
 
+TEST_F(AgentTest, KnowsThatAServiceRunsHereIfItChecksALocalAddress) {
+  for (const auto& [host, is_local] :
+       {std::pair("localhost", true), {"[::1]", true}, {"10.0.0.1", true}, {"10.0.0.2", false}}) {
+    ASSERT_EQ(enroll(R"("Check":{"Interval":"1s","TCP":")" + std::string(host) + R"(:80"})"),
+              "200");
+    EXPECT_EQ(web().runs_at_announcer, is_local) << host;
+  }
+}
+
 TEST_F(AgentTest, ARestartLeavesADamagedFileAloneAndKeepsTheOthers) {
   enroll(R"("ID":"other")");
   enroll(R"("Tags":[])");

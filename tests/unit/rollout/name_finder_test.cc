@@ -27,6 +27,7 @@ class FindingNames : public testing::Test {
   Ids find() {
     LocalFacts facts{.machine = KnownMachine::of(drain_host_, {"10.0.0.7"}, "a/1", remembered_),
                      .bridges = {"172.17.0.1"},
+                     .containers = containers_,
                      .ports = {80}};
     facts.machine.host_name = "node7";
     facts.resolve = [this](const std::string& host) {
@@ -48,6 +49,7 @@ class FindingNames : public testing::Test {
       {"www.example", "10.0.0.7"}, {"node7.example", "10.0.0.7"}, {"out.example", "192.168.7.2"}};
   std::string drain_host_ = "10.0.0.7";
   Ids remembered_;
+  Ids containers_;
   std::vector<KeyValue> kvs_;
   FoundNames found_;
 };
@@ -118,6 +120,43 @@ TEST_F(FindingNames, ABridgesAddressCountsIfNoOtherMachineSeemsToUseIt) {
   add("b", "172.17.0.1:80", {"container/4"});
   EXPECT_EQ(find(), Ids{});
   EXPECT_TRUE(has_warned("add --drain-host 172.17.0.1"));
+}
+
+TEST_F(FindingNames, AnOwnInstanceExplainsThePortThatANeighborUsesToo) {
+  add("neighbor", "10.0.0.8:80");
+  add("own", "10.0.0.7:80", {"a/1", true});
+  EXPECT_EQ(find(), Ids{"own"});
+  EXPECT_TRUE(has_warned("web/neighbor at 10.0.0.8:80 is not drained"));
+}
+
+TEST_F(FindingNames, AContainerIsPartOfTheMachine) {
+  containers_ = {"/3", "172.17.0.2", "/4", "10.0.0.7", "/idle", "172.17.0.3"};
+  add("bridged", "172.17.0.2:80", {"image/3", true});
+  add("rootless", "10.0.0.7:80", {"image/4", true});
+  add("by-the-agent", "172.17.0.2:81");
+  add("of-another-machine", "172.17.0.2:80", {"image/5", true});
+  EXPECT_EQ(find(), (Ids{"bridged", "rootless", "by-the-agent"}));
+  EXPECT_EQ(found_.warnings, Ids{});
+  EXPECT_EQ(found_.machine.shared_names, (Ids{"/3", "/4", "172.17.0.2"}));
+}
+
+TEST_F(FindingNames, WhatAContainerAnnouncesNeitherSuggestsNatNorRefutesIt) {
+  containers_ = {"/3"};
+  add("announced", "10.0.0.8:80", {"image/3"});
+  EXPECT_EQ(find(), Ids{});
+  add("forwarded", "203.0.113.1:80");
+  EXPECT_EQ(find(), Ids{"forwarded"});
+}
+
+TEST_F(FindingNames, AContainerThatTheHostCannotSeeGetsAWarning) {
+  add("rootless", "10.0.0.7:80", {"image/4", true});
+  EXPECT_EQ(find(), Ids{});
+  EXPECT_TRUE(has_warned("add --drain-host 10.0.0.7"));
+  kvs_.clear();
+  containers_ = {"", "172.17.0.2"};
+  add("bridged", "172.17.0.2:80", {"image/3", true});
+  EXPECT_EQ(find(), Ids{});
+  EXPECT_TRUE(has_warned("as root"));
 }
 
 }  // namespace

@@ -77,7 +77,8 @@ int override_host(Client& client, const std::string& host,
   }
   if (names->empty() && leaders->empty()) {
     return fail({Errc::not_found, decided ? "no instance has an address at " + host
-                                          : "nothing was decided about " + host});
+                                          : "nothing was decided about " + host +
+                                                "; for a rollout's drain, see conclave status"});
   }
   std::string lines;
   for (const InstanceName& name : *names) {

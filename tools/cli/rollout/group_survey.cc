@@ -34,7 +34,8 @@ class GroupSurveyor {
  public:
   GroupSurveyor(Client& client, const runner::RolloutHostOptions& host, std::stop_token stop)
       : client_(client), host_(host), stop_(std::move(stop)) {
-    whole_machine_ = KnownMachine::of(host.request.drain_host, own_hosts_, own_fingerprint(), {});
+    whole_machine_ = KnownMachine::of(host.request.drain_host, own_hosts_, own_fingerprint(),
+                                      runner::own_containers());
     whole_machine_.host_name = host.host_name;
   }
 

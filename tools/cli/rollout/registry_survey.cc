@@ -57,10 +57,11 @@ std::vector<std::string> RegistrySurveyor::look_up(const std::string& host) {
 }
 
 Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOptions& host) {
-  Scan next{.ports = runner::listening_ports()};
-  if (scan_ && scan_->ports == next.ports) return {};
+  Scan next{.ports = runner::listening_ports(), .containers = runner::own_containers()};
+  if (scan_ && scan_->ports == next.ports && scan_->containers == next.containers) return {};
   rollout::LocalFacts facts = local_facts_of(host);
   facts.ports = next.ports;
+  if (!facts.machine.fingerprint.empty()) facts.containers = next.containers;
   facts.resolve = [this](const std::string& name) { return look_up(name); };
   rollout::NameFinder finder(std::move(facts));
   // A host that does not drain only names its services in its permit. That is worth one request.

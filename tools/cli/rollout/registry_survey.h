@@ -24,7 +24,7 @@ Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64
 //
 // Hosts are admitted one after the other, so an admission must not read a large registry. A host
 // scans that once, while it waits, and at its admission reads only the beginning of its own
-// services. It scans again if the ports that listen on its machine have changed. A registry that
+// services. It scans again if its machine's listening ports or containers change. A registry that
 // fits into one page is read whole at each admission.
 class RegistrySurveyor {
  public:
@@ -40,6 +40,7 @@ class RegistrySurveyor {
   struct Scan {
     rollout::FoundNames names{};
     std::set<std::uint16_t> ports{};
+    std::vector<std::string> containers{};
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
   };
 

@@ -274,6 +274,7 @@ void DrainMachine::on_watch(machine::Clocks clocks, machine::WatchId id,
     return;
   }
   const std::size_t known = survey_.targets().size();
+  if (config_.containers) survey_.add_containers(config_.containers());
   for (const Event& event : notice.events) {
     survey_.take(event.kv);
     source.revision = event.kv.mod_revision;
@@ -391,6 +392,7 @@ void DrainMachine::on_fenced(const TxnResult& answer) {
 void DrainMachine::on_page(const GetResult& page) {
   Source& source = sources_.at(paged_source_);
   if (source.revision == 0) source.revision = page.revision;
+  if (config_.containers) survey_.add_containers(config_.containers());
   for (const KeyValue& kv : page.kvs) survey_.take(kv);
   source.unread_from = page.more && !page.kvs.empty() ? page.kvs.back().key + '\0' : "";
 }

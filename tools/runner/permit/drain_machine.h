@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -64,6 +65,7 @@ class DrainMachine {
     bool has_begun = false;         // see DrainSurvey::end_first_pass()
     bool is_optional = false;       // each target is; see DrainTarget
     std::string fingerprint{};      // of this process; the permit's may be older than a reboot
+    std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
   };
 
   // A line for people. No line is reported twice.

@@ -27,11 +27,6 @@ std::string elected_service_of(const registry::EntryName& instance) {
   return service.substr(0, service.size() - kReplicaSuffix.size());
 }
 
-// Returns the half of a fingerprint that survives a reboot; see own_fingerprint().
-std::string_view installation_in(std::string_view fingerprint) {
-  return fingerprint.substr(0, fingerprint.find('/'));
-}
-
 }  // namespace
 
 std::string DrainTarget::text() const {
@@ -46,6 +41,12 @@ bool DrainSurvey::is_own_instance(const registry::EntryName& name, const KeyValu
 bool DrainSurvey::is_own_leader(const registry::EntryName& name, const KeyValue& kv) const {
   return registry::is_election_entry(name, kv) &&
          match(machine_, rollout::Location::of_instance(name, kv)) == rollout::Match::yes;
+}
+
+void DrainSurvey::add_containers(const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    if (std::ranges::count(machine_.shared_names, name) == 0) machine_.shared_names.push_back(name);
+  }
 }
 
 void DrainSurvey::take(const KeyValue& kv) {
@@ -161,7 +162,8 @@ bool DrainSurvey::is_drain_of_machine(const rollout::Drain& drain,
   if (own_drains_.contains(target.key)) return true;
   return std::ranges::count(machine_.hosts, drain.host) > 0 &&
          (drain.id == drain_.id || machine_.fingerprint.empty() || drain.fingerprint.empty() ||
-          installation_in(drain.fingerprint) == installation_in(machine_.fingerprint));
+          rollout::installation_in(drain.fingerprint) ==
+              rollout::installation_in(machine_.fingerprint));
 }
 
 void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {

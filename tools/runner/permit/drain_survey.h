@@ -55,6 +55,8 @@ class DrainSurvey {
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
+  // An upgrade may replace containers, so give it own_containers() before each batch of keys.
+  void add_containers(const std::vector<std::string>& names);
   // Takes a key that a read or a watch has returned. Targets are only ever added, at the end.
   void take(const KeyValue& kv);
   // Whatever is found from now on has appeared during the upgrade. `has_begun`: an earlier process

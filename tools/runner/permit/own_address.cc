@@ -1,27 +1,28 @@
 #include "conclave/runner/permit/own_address.h"
 
 #include <algorithm>
-#include <cstring>
+#include <array>
+#include <filesystem>
 #include <fstream>
+#include <functional>
+#include <map>
 #include <memory>
 #include <sstream>
 
 #include <arpa/inet.h>
-#include <ifaddrs.h>
+#include <net/if.h>
 #include <netdb.h>
+#include <sys/stat.h>
 
+#include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/registry/own_origin.h"
 #include "conclave/rollout/location/location.h"
 #include "conclave/session/queue.h"
 
 namespace conclave::runner {
 namespace {
-
-std::string numeric_host_of(const SocketAddress& address) {
-  const std::string host = address.ip();
-  return host.substr(0, host.find('%'));
-}
 
 // /proc/net prints an address as 32-bit words in the processor's byte order, each as 8 hex digits.
 bool is_loopback_in_proc(const std::string& address) {
@@ -32,6 +33,34 @@ bool is_loopback_in_proc(const std::string& address) {
   if (words == std::vector<std::uint32_t>{0, 0, 0, 1}) return true;
   const bool is_ipv4 = words.size() == 1 || (words.size() == 4 && words[0] == 0);
   return is_ipv4 && words.back() >> 24 == 127;
+}
+
+// Identifies a process's network namespace by a file that, unlike ns/net, every user may see.
+ino_t network_of_process(const std::string& pid) {
+  struct stat file {};
+  return ::stat(("/proc/" + pid + "/net/dev").c_str(), &file) == 0 ? file.st_ino : 0;
+}
+
+bool has_ancestor_in(ino_t network, std::string pid) {
+  for (std::string line, state; network_of_process(pid) != network;) {
+    if (!std::getline(std::ifstream("/proc/" + pid + "/stat"), line, '\0')) return false;
+    if (!(std::istringstream(line.substr(line.rfind(')') + 1)) >> state >> pid)) return false;
+  }
+  return true;
+}
+
+void add_addresses_of_process(const std::string& pid, std::vector<std::string>& addresses) {
+  // A local address is followed by a line "/32 host LOCAL".
+  std::ifstream ipv4("/proc/" + pid + "/net/fib_trie");
+  for (std::string word, last, address; ipv4 >> word; last = word) {
+    if (last == "|--") address = word;
+    if (last == "/32" && word == "host") addresses.push_back(address);
+  }
+  std::ifstream ipv6("/proc/" + pid + "/net/if_inet6");
+  for (std::string address, rest; ipv6 >> address && std::getline(ipv6, rest);) {
+    for (std::size_t at = 4; at < address.size(); at += 5) address.insert(at, ":");
+    addresses.push_back(registry::canonical_host(address));
+  }
 }
 
 }  // namespace
@@ -45,8 +74,8 @@ std::vector<std::string> own_addresses() {
     for (const InterfaceAddress& own : *interfaces) {
       if (own.is_on_loopback != on_loopback) continue;
       const std::string host = own.address.ip();
-      const bool is_local = host.starts_with("127.") || host.starts_with("169.254.") ||
-                            host == "::1" || host.starts_with("fe80:");
+      const bool is_local = registry::is_loopback_host(host) || host.starts_with("169.254.") ||
+                            host.starts_with("fe80:");
       if (!host.empty() && !is_local) addresses.push_back(registry::canonical_host(host));
     }
   }
@@ -64,27 +93,35 @@ Result<std::vector<std::string>> look_up_addresses(const std::string& host) {
   if (!addresses && addresses.error().code != Errc::not_found) return addresses.error();
   if (!addresses) return hosts;
   for (const SocketAddress& address : *addresses) {
-    hosts.push_back(registry::canonical_host(numeric_host_of(address)));
+    hosts.push_back(registry::canonical_host(address.ip().substr(0, address.ip().find('%'))));
   }
   return hosts;
 }
 
 std::vector<std::string> default_bridge_addresses() {
-  ifaddrs* found = nullptr;
-  if (::getifaddrs(&found) != 0) return {};
-  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(found, ::freeifaddrs);
-  const std::set<std::string> bridges{"docker0", "podman0", "cni-podman0", "virbr0"};
-  std::vector<std::string> addresses;
-  for (const ifaddrs* one = found; one != nullptr; one = one->ifa_next) {
-    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != AF_INET) continue;
-    SocketAddress address;
-    address.size = sizeof(sockaddr_in);
-    std::memcpy(&address.storage, one->ifa_addr, address.size);
-    if (bridges.contains(one->ifa_name) && rollout::is_default_bridge_address(address.ip())) {
-      addresses.push_back(address.ip());
-    }
-  }
+  const std::array bridges{"docker0", "podman0", "cni-podman0", "virbr0"};
+  if (std::ranges::none_of(bridges, ::if_nametoindex)) return {};
+  std::vector<std::string> addresses = own_addresses();
+  std::erase_if(addresses, std::not_fn(rollout::is_default_bridge_address));
   return addresses;
+}
+
+std::vector<std::string> own_containers() {
+  const ino_t own = network_of_process("self");
+  std::map<ino_t, std::string> fingerprints;
+  std::vector<std::string> names;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+    const std::string pid = entry.path().filename();
+    const ino_t network = network_of_process(pid);
+    if (network == 0 || network == own || !has_ancestor_in(own, pid)) continue;
+    if (!fingerprints.contains(network)) add_addresses_of_process(pid, names);
+    // The user may be allowed to inspect only some of a container's processes.
+    if (fingerprints[network].empty()) fingerprints[network] = network_fingerprint(pid);
+  }
+  for (const auto& [network, fingerprint] : fingerprints) names.push_back(fingerprint);
+  std::erase_if(names, registry::is_loopback_host);
+  return names;
 }
 
 // The kernel lists the listening sockets first, so the many connections of a server are not read.
@@ -127,18 +164,8 @@ std::vector<std::string> own_hosts() {
 
 bool is_foreign_host(const std::string& host) {
   if (host == registry::canonical_host(HolderInfo::of_this_process("").host)) return false;
-  const Result<std::vector<InterfaceAddress>> interfaces = interface_addresses();
-  if (!interfaces) return false;
-  const Result<std::vector<SocketAddress>> addresses = resolve_host(host, 0);
-  if (!addresses) return addresses.error().code == Errc::not_found;
-  return std::ranges::none_of(*addresses, [&interfaces](const SocketAddress& address) {
-    const std::string wanted = numeric_host_of(address);
-    const auto has_it = [&wanted](const InterfaceAddress& own) {
-      return numeric_host_of(own.address) == wanted;
-    };
-    // The loopback interface lists one address, and answers for its whole network.
-    return wanted.starts_with("127.") || std::ranges::any_of(*interfaces, has_it);
-  });
+  const Result<std::vector<std::string>> hosts = look_up_addresses(host);
+  return hosts && std::ranges::none_of(*hosts, registry::is_own_host);
 }
 
 }  // namespace conclave::runner

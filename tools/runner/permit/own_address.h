@@ -26,6 +26,9 @@ Result<std::vector<std::string>> look_up_addresses(const std::string& host);
 // The addresses of this machine's Docker, Podman and libvirt bridges, if they are the defaults that
 // other machines have too. own_hosts() leaves them out. It does not block.
 std::vector<std::string> default_bridge_addresses();
+// Returns rollout::LocalFacts::containers. A container is any other network namespace that has a
+// descendant of one of this machine's processes. It reads /proc, and does not block.
+std::vector<std::string> own_containers();
 // The TCP ports that listen on this machine, other than on a loopback address. It does not block.
 std::set<std::uint16_t> listening_ports();
 

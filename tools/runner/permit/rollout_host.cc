@@ -538,7 +538,8 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .host_name = options_.host_name,
                            .has_begun = run_.starts > 0,
                            .is_optional = options_.drains_own_hosts,
-                           .fingerprint = options_.request.fingerprint});
+                           .fingerprint = options_.request.fingerprint,
+                           .containers = options_.containers});
   return drainer_;
 }
 

@@ -2,9 +2,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/rollout/permit/rollout_keeper.h"
@@ -29,6 +31,7 @@ struct RolloutHostOptions {
   bool drains_own_hosts = false;  // --drain
   bool has_condition = false;     // --only-if
   bool reboots_if_needed = false;
+  std::function<std::vector<std::string>()> containers{};  // see own_containers()
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each

@@ -517,11 +517,14 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   host.is_drain_host_foreign = drain_host && is_foreign_host(*drain_host);
   // --drain-host alone stands for what is at that address, and for nothing else on this machine.
   if (host.drains_own_hosts || !drain_host) host.request.fingerprint = own_fingerprint();
+  if (!host.request.fingerprint.empty()) host.containers = own_containers;
   if (host.drains_own_hosts) {
     host.request.drain_aliases = own_hosts();
     if (host.request.drain_aliases.empty()) {
       return Error{Errc::unavailable, "--drain: this machine has neither an address nor a name"};
     }
+    // KnownMachine::of() tells by this that a person has named the address.
+    if (drain_host) std::erase(host.request.drain_aliases, *drain_host);
     if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();
   }
   return supervisor.run([&](Supervisor& running) {

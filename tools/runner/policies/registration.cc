@@ -9,6 +9,7 @@
 
 #include "conclave/registry/health_count.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/registry/own_origin.h"
 #include "conclave/registry/registry.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
@@ -153,7 +154,13 @@ class RegistrationPolicy {
 
 Result<Outcome> run_registered(const SupervisorOptions& options,
                                const RegistrationRequest& request) {
-  const Instance& instance = request.instance;
+  const auto is_local = [](const CheckTarget& target) {
+    const auto* probe = std::get_if<ProbeTarget>(&target);
+    return probe != nullptr && registry::is_own_host(registry::canonical_host(probe->host));
+  };
+  Instance instance = request.instance;
+  instance.runs_at_announcer =
+      !options.command.empty() || std::ranges::any_of(request.check.checks, is_local);
   warn_of_unreachable(instance.address);
   const auto check = prepare_check_run(request.check, options.command_line);
   if (!check) return check.error();

@@ -604,6 +604,11 @@ Instance Agent::instance_of(const Service& service) const {
                     .metadata = definition.meta,
                     .tags = definition.tags};
   std::erase(instance.tags, "");
+  instance.runs_at_announcer = std::ranges::any_of(service.checks, [this](const Check& check) {
+    const auto& target = check.definition.target;
+    const std::string host = target ? registry::canonical_host(target->host) : "";
+    return registry::is_loopback_host(host) || config_.own_hosts.contains(host);
+  });
   instance.metadata[marks::kId] = definition.id;
   if (!definition.tagged_addresses.empty()) {
     instance.metadata[marks::kTaggedAddresses] = definition.tagged_addresses;
