@@ -208,7 +208,7 @@ std::string with_decision(const KeyValue& kv, const InstanceOverride& decided) {
 std::string with_host_decision(const KeyValue& kv, const std::string& host,
                                const InstanceOverride& decided, const std::string& owner) {
   const HostMark mark = host_mark_of(kv);
-  std::string before = mark.host.empty() ? kv.value : mark.before;
+  std::string before = mark.host.empty() || !mark.owner.empty() ? kv.value : mark.before;
   if (!owner.empty()) before = without_host_decision(kv, host, owner);
   return encode_marked(added_to(kv, decided), {host, std::move(before), owner});
 }

@@ -79,7 +79,7 @@ HostMark host_mark_of(const KeyValue& kv);
 // the instance itself, or about its machine. A value that cannot be read is replaced.
 std::string with_decision(const KeyValue& kv, const InstanceOverride& decided);
 // An owner's decision covers all others like a layer, so that it can be taken off without a trace.
-// An operator's decision about the machine replaces the top layer.
+// An operator's decision about the machine replaces the top layer, unless that has an owner.
 std::string with_host_decision(const KeyValue& kv, const std::string& host,
                                const InstanceOverride& decided, const std::string& owner = {});
 // The value without this owner's layer, wherever it lies; `kv.value` if there is none. Without

@@ -116,6 +116,14 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
+  // An operator who has drained the host means that drain, and not those of rollouts.
+  const auto is_operators = [](const EntryName&, const KeyValue& kv, const std::string& at) {
+    return registry::host_mark_of(kv).host == at && registry::host_mark_of(kv).owner.empty();
+  };
+  auto own = edit_overrides(store, is_operators, *wanted, [&](const KeyValue& kv) {
+    return is_operators({}, kv, *wanted) ? registry::without_host_decision(kv, *wanted) : kv.value;
+  });
+  if (!own || !own->empty()) return own;
   // A rollout's drain names one address of the machine, but covers the instances at all of them.
   // Several machines may have an instance at one address, and then it stands for none of them.
   std::set<std::pair<std::string, std::string>> drains;  // host and owner

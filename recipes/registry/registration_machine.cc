@@ -4,11 +4,15 @@
 
 #include "conclave/registry/registration_machine.h"
 
+#include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/registry/planted_bugs.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::registry {
 namespace {
@@ -25,6 +29,45 @@ machine::FollowOptions both_keys_of(const Instance& instance) {
   return options;
 }
 
+// An id that ends with the address changes with the port. Reads its entries at all ports.
+Get entries_at_host(const Instance& instance) {
+  const std::string id = instance.id.substr(0, instance.id.rfind(':') + 1);
+  const std::string prefix = service_prefix(instance.service) + session::encode_part(id);
+  return {.key = prefix, .range_end = prefix_end(prefix)};
+}
+
+// Copies the rollouts' drains from one of those entries, unless any has no override. It marks the
+// source, so that the drain cannot return, and so that a rollout that is ending it finds the copy.
+std::optional<Txn> inherit_drains(const Instance& instance, const Origin& origin,
+                                  const std::vector<KeyValue>& kvs) {
+  const std::string key = override_key(instance.service, instance.id);
+  std::optional<Txn> txn;
+  for (const KeyValue& kv : kvs) {
+    const std::string decided = kv.key.substr(0, kv.key.rfind('/')) + "/override";
+    if (kv.key == key || std::ranges::count(kvs, decided, &KeyValue::key) == 0) return std::nullopt;
+    KeyValue copy{.key = key};
+    for (KeyValue layer = kv; !layer.value.empty(); layer.value = host_mark_of(layer).before) {
+      const HostMark mark = host_mark_of(layer);
+      const session::Fields notes = session::Fields::of(layer.value);
+      if (notes.has("copied")) break;
+      // Machines behind one router share its address.
+      const std::string machine = notes.text("fingerprint");
+      const bool is_here = origin.has_address ||
+                           origin.fingerprint.starts_with(machine.substr(0, machine.find('/')));
+      if (mark.owner.empty() || !is_here) continue;
+      copy.value = with_host_decision(copy, mark.host,
+                                      {.status = InstanceStatus::draining, .reason = "rollout"},
+                                      mark.owner) +
+                   "late=1\n" + (machine.empty() ? "" : "fingerprint=" + machine + "\n");
+    }
+    if (copy.value.empty()) continue;
+    txn = Txn{.compares = {absent(key), modified_at(kv.key, kv.mod_revision)},
+              .success = {Put{key, copy.value}, Put{kv.key, kv.value + "copied=1\n"}},
+              .failure = {entries_at_host(instance)}};
+  }
+  return txn;
+}
+
 }  // namespace
 
 RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce, OtherForms forms,
@@ -35,6 +78,8 @@ RegistrationMachine::RegistrationMachine(Instance instance, std::uint64_t nonce,
       forms_(std::move(forms)),
       origin_(std::move(origin)) {
   me_.nonce = nonce;
+  if (wanted_.id.ends_with(wanted_.address))
+    inheritance_ = Txn{.success = {entries_at_host(wanted_)}};
 }
 
 void RegistrationMachine::on_lease(Instant now, LeaseId lease, std::optional<Error> problem) {
@@ -129,7 +174,9 @@ void RegistrationMachine::learn_own(const KeyValue* kv, std::int64_t revision) {
 
 void RegistrationMachine::act(Instant now) {
   if (loaded_ && !asking_ && !done_ && retry_at_ == Instant::max()) {
-    if (std::optional<Txn> txn = leaving_ ? withdrawal() : announcement()) {
+    std::optional<Txn> txn = inheritance_;
+    if (!txn) txn = leaving_ ? withdrawal() : announcement();
+    if (txn) {
       asking_ = true;
       asked_at_ = own_revision_;
       const Duration timeout = is_urgent() ? kUrgentTimeout : machine::kRequestTimeout;
@@ -269,6 +316,12 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
                                  const Result<TxnResult>& answer) {
   if (request != request_ || !asking_) return;
   asking_ = false;
+  // A user whose role covers only this id goes on without the drain.
+  if (inheritance_ && (answer || !machine::is_transient(answer.error().code))) {
+    const auto* read = answer ? std::get_if<GetResult>(&answer->results.at(0)) : nullptr;
+    inheritance_ = read != nullptr ? inherit_drains(wanted_, origin_, read->kvs) : std::nullopt;
+    return act(now);
+  }
   if (!answer) {
     is_full_ = answer.error().code == Errc::resource_exhausted;
     if (answer.error().code != Errc::unavailable) {

@@ -107,6 +107,9 @@ class RegistrationMachine final
   bool own_in_doubt_ = false;  // own_ may be wrong, so reread the key
   std::optional<InstanceOverride> decided_;
 
+  // The next step in taking over a rollout's drain from another port. It precedes all others.
+  std::optional<Txn> inheritance_;
+
   // The transaction under way.
   bool asking_ = false;
   std::uint64_t request_ = 0;

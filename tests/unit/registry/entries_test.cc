@@ -133,8 +133,8 @@ TEST(RegistryEntries, AnOwnersDrainLeavesNoTrace) {
     EXPECT_EQ(without(with(before, "a"), ""), before) << "an operator can lift it";
   }
   const std::string taken_over = with(with(own, "a"), "");
-  EXPECT_EQ(without(taken_over, "a"), taken_over) << "the operator's later drain stays";
-  EXPECT_EQ(without(taken_over, ""), own);
+  EXPECT_EQ(without(taken_over, "a"), with(own, "")) << "the operator's later drain stays";
+  EXPECT_EQ(without(taken_over, ""), with(own, "a")) << "and so does the owner's";
 }
 
 }  // namespace
