@@ -49,7 +49,8 @@ struct RolloutPlan {
   // wave's size. A wave that covers the whole fleet admits every host, even those beyond `fleet`.
   std::vector<Share> waves{};
   // No other host starts until these hosts have succeeded or were skipped. Without `waves`, the
-  // canaries are the first wave and all other hosts are the second.
+  // canaries are the first wave and all other hosts are the second. The exception is a host that a
+  // rollout has left drained: `conclave rollout run` lets it go first.
   std::vector<std::string> canaries{};
   // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};

@@ -50,6 +50,10 @@ struct PlantedBugs {
   bool group_ignores_permits = false;  // An upgrading cluster member counts as available.
   bool dead_member_counts = false;
   bool service_is_no_group = false;  // Both machines of a small service are drained at once.
+  // A host that a rollout has left drained does not count as away, in each of three rules.
+  bool partner_ignores_left_drain = false;
+  bool away_host_waits_for_canary = false;
+  bool away_host_is_rebooted = false;
   // A host overlooks the permits of other rollouts when it asks whether a group can spare it.
   bool other_rollouts_ignored = false;
   bool forwarded_instance_missed = false;  // A host does not recognize its instance behind NAT.

@@ -62,6 +62,8 @@ struct PlantedBugs {
   bool permit_prevents_inheritance = false;
   // It stays drained after an operator's retry, because a standing plan has no more work for it.
   bool stays_drained_after_retry = false;
+  // After a power cut at its admission, it does not look for that permit.
+  bool forgets_request = false;
   // It waits for an instance that was not up before the drain.
   bool awaits_idle_instance = false;
   // A demotion that has failed counts as done.

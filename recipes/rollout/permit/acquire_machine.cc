@@ -144,7 +144,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   if (auto refusal = final_refusal(keys_, snapshot, request_)) {
     return refuse(clocks, reading, *std::move(refusal));
   }
-  if (request_.rechecks_only) {
+  // `rollout run` may have lost the answer that admitted it, and has to give that permit back.
+  if (request_.rechecks_only && (snapshot.own() == nullptr || !surveys_)) {
     return end(clocks,
                RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
                                 .is_due = true});
@@ -171,7 +172,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
                                                  request_.use_plan_zone ? plan.local_zone : "");
   if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
   reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
-  reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms);
+  reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms, is_away_);
   if (auto lack =
           reading.capacity ? reading.capacity->obstacle(request_.drain_host) : std::nullopt) {
     reading.obstacles.push_back(*std::move(lack));
@@ -181,6 +182,15 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
   if (lease_ == 0 && alone && reading.obstacles.empty() && (phase_ == Phase::direct || !waits_) &&
       clocks.now >= grace_until_) {
+    return survey_groups(clocks, reading);
+  }
+  // A host that is away goes first, so a host has to know that before it waits for other hosts.
+  if (surveys_ && !request_.drain_host.empty() && !plan.terms.is_standing() &&
+      plan.round != surveyed_round_ &&
+      (reading.obstacles.empty() || reading.obstacles[0].reason >= RolloutReason::canaries_first)) {
+    // The caller's time may run out during the survey.
+    if (!refusal_ && !reading.obstacles.empty()) refusal_ = reading.obstacles.front();
+    reading.only_asks_if_away = true;
     return survey_groups(clocks, reading);
   }
   if (write_note(clocks, reading)) return;
@@ -239,6 +249,8 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   if (zone.empty()) zone = own_zone_;
   std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
                                 !services.empty() && phase_ == Phase::yielding);
+  // Even a canary may be waiting for the instances of a host that is away.
+  if (is_away_) rank = snapshot.record.begun ? "2y" : "2x";
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_.queue = keys_.zone_queue(zone);
@@ -341,6 +353,8 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
   watch_instances(reading);
   if (is_read_stale_) return read(clocks);
+  // Another plan may leave the host drained meanwhile.
+  if (reading.find(RolloutReason::canaries_first) != nullptr) surveyed_round_ = 0;
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
     if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
@@ -448,6 +462,10 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const Result<GroupSurvey> survey = std::exchange(survey_, std::nullopt).value();
   Reading reading = std::exchange(surveyed_, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
+  surveyed_round_ = reading.snapshot.round();
+  const bool was_away = std::exchange(
+      is_away_, !survey->left_drains().empty() && !CONCLAVE_PLANTED(away_host_waits_for_canary));
+  if (reading.only_asks_if_away || (was_away && !is_away_)) return read(clocks);
   // Instances under a new name were counted as another machine's, so keep_up must be judged again.
   // That takes no request, because a host with a short timeout has no time left for one.
   if (learn_names(*survey) && reading.capacity) {
@@ -503,7 +521,7 @@ void AcquireMachine::check_admission(const Snapshot& snapshot, const Txn& txn) c
   CONCLAVE_CHECK(!stored.has_list || listed_zone(snapshot.list, snapshot.id),
                  "a host that is not listed is admitted");
   const std::vector<std::string> canaries = canaries_due(snapshot);
-  CONCLAVE_CHECK(canaries.empty() || std::ranges::count(canaries, snapshot.id) > 0,
+  CONCLAVE_CHECK(canaries.empty() || std::ranges::count(canaries, snapshot.id) > 0 || is_away_,
                  "a host is admitted before a canary");
   CONCLAVE_CHECK(std::ssize(snapshot.holders) < plan.limit.of(plan.fleet),
                  "a permit exceeds the limit");

@@ -120,6 +120,7 @@ class AcquireMachine {
     bool follows_note = false;
     // The reply that `capacity` was made from, in case the survey finds further names of the host.
     TxnResult answer{};
+    bool only_asks_if_away = false;  // The survey for this reading leads to no admission.
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -182,6 +183,9 @@ class AcquireMachine {
   std::optional<Reading> surveyed_{};
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
+  // What the latest survey has found (GroupSurvey::left_drains()), and under which version.
+  bool is_away_ = false;
+  std::int64_t surveyed_round_ = 0;
 
   RestoreDetector restores_{};
   machine::TimerWatch timers_{};

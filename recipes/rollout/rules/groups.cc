@@ -137,6 +137,15 @@ std::vector<std::string> GroupSurvey::lines() const {
   return all;
 }
 
+std::vector<Drain> GroupSurvey::left_drains() const {
+  std::vector<Drain> left = own_drains;
+  for (const Holder& permit : other_permits) {
+    if (permit.is_counted()) continue;
+    std::erase_if(left, [&permit](const Drain& drain) { return drain.id == permit.id; });
+  }
+  return left;
+}
+
 std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
   std::vector<std::string> names;
   for (const std::string& line : lines) {
@@ -162,7 +171,17 @@ bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
 
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms) {
-  if (snapshot.plan.value().terms.ignore_groups) return std::nullopt;
+  const RolloutPlan& plan = snapshot.plan.value().terms;
+  // A reboot could leave a half-upgraded machine unable to start, and would repair nothing.
+  if (plan.is_standing() && survey.reboots && !CONCLAVE_PLANTED(away_host_is_rebooted)) {
+    for (const Drain& drain : survey.left_drains()) {
+      if (std::ranges::count(survey.other_plans, drain.rollout) == 0) continue;
+      return RolloutRefusal{RolloutReason::group_busy,
+                            "this host is not rebooted while it is left drained by the rollout " +
+                                drain.rollout + "; repair it there first"};
+    }
+  }
+  if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
   if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
@@ -180,8 +199,8 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
     return refusal;
   }
   if (CONCLAVE_PLANTED(service_is_no_group)) permits.clear();
-  if (auto refusal = service_obstacle(survey.services, permits, survey.machine)) return refusal;
-  return leader_cooldown(keys, snapshot, survey, now_ms);
+  auto refusal = service_obstacle(survey.services, permits, survey.machine, snapshot.id);
+  return refusal ? refusal : leader_cooldown(keys, snapshot, survey, now_ms);
 }
 
 }  // namespace conclave::rollout

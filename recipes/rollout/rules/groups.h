@@ -62,6 +62,14 @@ struct GroupSurvey {
   std::vector<std::string> aliases{};
   std::vector<std::string> shared_names{};
   KnownMachine machine{};  // The host's machine, including those names.
+  // What keeps its instances and candidates out of service, in rollouts that the user may read.
+  std::vector<Drain> own_drains{};
+  std::vector<std::string> other_plans{};  // The names of the other rollouts that exist.
+  bool reboots = false;                    // The host's run may reboot the machine.
+
+  // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:
+  // it counts as if it still held a permit, in every plan, and upgrading it costs no capacity.
+  std::vector<Drain> left_drains() const;
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.
   std::vector<std::string> lines() const;

@@ -179,7 +179,7 @@ std::vector<RolloutRefusal> stops(const Snapshot& snapshot) {
 }
 
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
-                                      const std::string& zone, std::int64_t now_ms) {
+                                      const std::string& zone, std::int64_t now_ms, bool is_away) {
   const StoredPlan& plan = snapshot.plan.value();
   std::vector<RolloutRefusal> found = stops(snapshot);
   const Windows::Span span = windows.at(now_ms);
@@ -190,15 +190,16 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
                      span.until_ms});
   }
   const std::vector<std::string> canaries = canaries_due(snapshot);
-  if (!canaries.empty() && std::ranges::count(canaries, snapshot.id) == 0 &&
-      !CONCLAVE_PLANTED(canaries_ignored)) {
+  const bool goes_first =
+      std::ranges::count(canaries, snapshot.id) > 0 || (is_away && !canaries.empty());
+  if (!canaries.empty() && !goes_first && !CONCLAVE_PLANTED(canaries_ignored)) {
     std::string text = "canaries have to succeed first:";
     for (const std::string& canary : canaries) text.append(" ").append(canary);
     found.push_back({Reason::canaries_first, std::move(text)});
   }
-  if (auto wave = wave_obstacle(snapshot, plan.terms, windows, now_ms)) {
-    found.push_back(*std::move(wave));
-  }
+  // The first wave has a place for each host that goes first.
+  auto wave = wave_obstacle(snapshot, plan.terms, windows, now_ms);
+  if (wave && (!goes_first || snapshot.tally.past_first)) found.push_back(*std::move(wave));
   add_limits(snapshot, plan.terms, zone, found);
   return found;
 }

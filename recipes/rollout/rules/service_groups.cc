@@ -7,6 +7,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/groups.h"
 
 namespace conclave::rollout {
@@ -14,7 +15,7 @@ namespace {
 
 constexpr std::size_t kAmpleMachines = 50;
 
-// A machine other than the asking one, and its permit.
+// A machine that holds a permit.
 struct AbsentMachine {
   const Holder* permit;
   KnownMachine machine;
@@ -29,15 +30,19 @@ struct AbsentMachine {
   }
 };
 
-// Machines behind different routers may have the same address, so fingerprints decide if possible.
-bool is_own_permit(const KnownMachine& holder, const KnownMachine& own) {
-  if (!holder.fingerprint.empty() && !own.fingerprint.empty()) {
-    return holder.fingerprint == own.fingerprint;
-  }
-  return !holder.hosts.empty() && match(own, {.host = holder.hosts.front()}) == Match::yes;
-}
-
 }  // namespace
+
+// Machines behind different routers may have the same address. Only the first part of a fingerprint
+// survives a reboot, but clones share that part, so the address or the id has to agree too.
+bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
+                   bool has_its_id) {
+  if (!fingerprint.empty() && !own.fingerprint.empty()) {
+    if (!own.fingerprint.starts_with(fingerprint.substr(0, fingerprint.find('/') + 1)))
+      return false;
+    if (fingerprint == own.fingerprint || has_its_id) return true;
+  }
+  return match(own, {.host = host}) == Match::yes;
+}
 
 bool ServiceGroup::is_ample() const {
   std::set<std::pair<std::string, std::string>> machines;
@@ -48,32 +53,49 @@ bool ServiceGroup::is_ample() const {
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.
-std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs,
-                                         const KnownMachine& own) {
+std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own,
+                                         std::vector<Drain>* own_drains) {
   std::map<std::string, ServiceGroup> all;
   std::set<std::string> served_here;
+  std::set<std::string> registered_here;
+  std::multimap<std::string, Drain> drained_here;  // by service
+  std::string own_override_key;
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
     if (!name || registry::is_election_entry(*name, *kv)) continue;
     ServiceGroup& service = all[name->service];
     if (name->kind == registry::EntryName::Kind::override_) {
-      for (Drain& drain : drains_in(*kv)) service.drains.push_back(std::move(drain));
+      for (Drain& drain : drains_in(*kv)) {
+        if (kv->key == own_override_key || is_of_machine(own, drain.host, drain.fingerprint)) {
+          drained_here.emplace(name->service, std::move(drain));
+        } else {
+          service.drains.push_back(std::move(drain));
+        }
+      }
       continue;
     }
     const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (!instance) continue;
+    const std::string override_key = registry::override_key(name->service, name->id);
     std::optional<InstanceOverride> decided;
-    if (const auto next = kv + 1;
-        next != kvs.end() && next->key == registry::override_key(name->service, name->id)) {
+    if (const auto next = kv + 1; next != kvs.end() && next->key == override_key) {
       if (auto read = registry::decode_override(*next)) decided = *std::move(read);
     }
     const bool serves = registry::gets_requests(*instance, decided);
     Location location = Location::of_instance(*name, *kv);
     if (match(own, location) != Match::yes) {
       (serves ? service.serving : service.idle).push_back(std::move(location));
-    } else if (serves) {
-      served_here.insert(name->service);
+    } else {
+      own_override_key = override_key;
+      registered_here.insert(name->service);
+      if (serves) served_here.insert(name->service);
     }
+  }
+  for (const auto& [name, drain] : drained_here) {
+    // On a machine that is in service, the drain of an id that has gone may be long outdated.
+    const bool counts =
+        served_here.empty() || (registered_here.contains(name) && !served_here.contains(name));
+    if (own_drains != nullptr && counts) own_drains->push_back(drain);
   }
   std::vector<ServiceGroup> services;
   for (const std::string& name : served_here) {
@@ -85,26 +107,31 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs,
 
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own) {
+                                               const KnownMachine& own, const std::string& id) {
   std::vector<AbsentMachine> absent;
-  for (const Holder& permit : permits) {
-    KnownMachine machine = machine_guessed_from(permit);
-    if (!is_own_permit(machine, own)) absent.push_back({&permit, std::move(machine)});
-  }
+  absent.reserve(permits.size());
+  for (const Holder& permit : permits) absent.push_back({&permit, machine_guessed_from(permit)});
   const auto stays = [&absent](const Location& instance) {
     return std::ranges::none_of(absent, [&](const auto& one) { return one.runs(instance); });
   };
   for (const ServiceGroup& service : services) {
     if (std::ranges::any_of(service.serving, stays)) continue;
-    const auto other =
-        std::ranges::find_if(absent, [&](const auto& one) { return one.is_in(service); });
-    if (other == absent.end()) continue;
-    const Holder& permit = *other->permit;
-    return RolloutRefusal{
-        RolloutReason::group_busy,
-        "the service " + printable(service.name) + " cannot spare this host while " + permit.id +
-            " holds a permit" +
-            (permit.is_counted() ? "; that host has failed, so repair or release it" : "")};
+    std::string text = "the service " + printable(service.name) + " cannot spare this host while ";
+    for (const AbsentMachine& other : absent) {
+      const Holder& permit = *other.permit;
+      const std::string host = other.machine.hosts.empty() ? "" : other.machine.hosts.front();
+      if (!other.is_in(service) || is_of_machine(own, host, permit.fingerprint, permit.id == id))
+        continue;
+      text += permit.id + " holds a permit";
+      if (permit.is_counted()) text += "; that host has failed, so repair or retire it";
+      return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
+    }
+    for (const Drain& drain : service.drains) {
+      if (drain.id == id || CONCLAVE_PLANTED(partner_ignores_left_drain)) continue;
+      text += drain.id + " is left drained by the rollout " + drain.rollout +
+              "; repair that host, or use conclave override --host " + drain.host + " --clear";
+      return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
+    }
   }
   return std::nullopt;
 }

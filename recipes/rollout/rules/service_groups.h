@@ -9,11 +9,11 @@
 #include "conclave/rollout/stored/entries.h"
 
 // Keeps a host from draining the last instance of a service while another machine of that service
-// holds a permit. Does no I/O.
+// is away: it holds a permit, or a rollout has left it drained. Does no I/O.
 //
-// The host waits only for a permit, and a host with a permit never waits for this rule. So hosts
-// cannot wait for each other. If the other instances are merely down, waiting would not help, and
-// the host goes ahead. RolloutPlan::keep_up is the stricter rule.
+// A machine that is away has no instance to lose, so hosts cannot wait for each other. If the other
+// instances are merely down, waiting would not help, and the host goes ahead. RolloutPlan::keep_up
+// is the stricter rule.
 namespace conclave::rollout {
 
 // A service that has an instance which gets requests on the machine that is asking for a permit.
@@ -21,7 +21,7 @@ struct ServiceGroup {
   std::string name{};
   std::vector<Location> serving{};  // The instances on other machines that get requests.
   std::vector<Location> idle{};     // The remaining instances on other machines.
-  // The drains in the service. They remain while a rebooting machine's instances are absent.
+  // The drains of other machines. They remain while a rebooting machine's instances are absent.
   std::vector<Drain> drains{};
 
   // True if at least 50 other machines serve. The service can then surely spare this machine, so
@@ -29,13 +29,19 @@ struct ServiceGroup {
   bool is_ample() const;
 };
 
+// Whether a permit or a drain that names this host and fingerprint is of `own`.
+bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
+                   bool has_its_id = false);
+
 // Returns the services that would lose an instance if `own` were drained. `kvs` are keys of the
 // registry, sorted. The entry of an election's leader is left out, because it moves.
-std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own);
+// `own_drains` gets the machine's drains in the other services, in which it gets no requests.
+std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const KnownMachine& own,
+                                         std::vector<Drain>* own_drains = nullptr);
 
-// Returns why `own` must wait, or nullopt. `permits` are those of all rollouts.
+// Returns why `own`, whose host is `id`, must wait, or nullopt. `permits` are of all rollouts.
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own);
+                                               const KnownMachine& own, const std::string& id);
 
 }  // namespace conclave::rollout

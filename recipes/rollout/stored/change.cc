@@ -139,7 +139,7 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
     record.state = HostState::due;
     record.reason = "it is a new machine";
     reopen(record);
-  } else if (sizes.empty() || tally_.first >= sizes.front()) {
+  } else if (sizes.empty() || (tally_.first >= sizes.front() && canaries_due(snapshot_).empty())) {
     tally_.past_first = true;
   }
   Holder holder{.id = request.id,
@@ -184,8 +184,10 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
+  // A host that goes ahead of the canaries has failed before, so it says little about the version.
   const bool always_stops =
-      is_canary(holder.id) || (holder.first_wave && !CONCLAVE_PLANTED(first_wave_bears_failure));
+      is_canary(holder.id) || (holder.first_wave && canaries_due(snapshot_).empty() &&
+                               !CONCLAVE_PLANTED(first_wave_bears_failure));
   if (always_stops && failures_.stop.empty()) {
     failures_.stop = is_canary(holder.id)
                          ? "the canary " + holder.id + " has failed (" + why + ")"

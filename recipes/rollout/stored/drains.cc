@@ -36,6 +36,13 @@ bool Drain::is_same_run(const Drain& other) const {
   return host == other.host && rollout == other.rollout && id == other.id;
 }
 
+bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan) {
+  const std::optional<StoredPlan> other = StoredPlan::decode(other_plan.value);
+  if (!other || round <= other->approval()) return false;
+  return other->aborted ||
+         (!other->terms.is_standing() && plan.create_revision > other_plan.mod_revision);
+}
+
 std::vector<Drain> drains_in(const KeyValue& override_kv) {
   std::vector<Drain> drains;
   for (KeyValue layer = override_kv; !layer.value.empty();) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,10 @@ struct Drain {
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
 };
+
+// Whether the version `round` of `plan` takes the place of `other_plan`, as where each release has
+// its own plan. A standing plan, or one with a command since `plan` was made, lasts until aborted.
+bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan);
 
 // Returns the out-of-service marks that rollouts have put on a service instance, newest first. They
 // are stored in the key that overrides the status which the instance reports.

@@ -103,6 +103,25 @@ TEST_F(RareRolloutOrders, ASkippedCanaryThatIsRetriedGoesFirstAgain) {
   EXPECT_EQ(canaries_due(snapshot()), std::vector<std::string>{"a"});
 }
 
+TEST_F(RareRolloutOrders, AHostAheadOfTheCanaryDoesNotCostTheCanaryItsSoak) {
+  const RolloutPlan plan{.version = "1", .canaries = {"a"}, .soak = std::chrono::hours(1)};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  for (const std::string id : {"away", "away too", "a"}) {
+    EXPECT_TRUE(
+        obstacles(snapshot(id), Windows::parse({}, {}).value(), "", kNowMs, id != "a").empty());
+    ASSERT_TRUE(commit(admission({.id = id})));
+    // Without a soak, the end of a host needs no lease for a timer.
+    Snapshot at_work = snapshot(id);
+    at_work.plan.value().terms.soak = {};
+    Change end(keys_, at_work, kNowMs);
+    end.finish(*at_work.own(), {});
+    ASSERT_TRUE(commit(end.txn()));
+  }
+  const auto found = obstacles(snapshot("b"), Windows::parse({}, {}).value(), "", kNowMs);
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_EQ(found[0].reason, RolloutReason::soaking);
+}
+
 TEST_F(RareRolloutOrders, ALowerBudgetCountsAFailureThatComesMeanwhile) {
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .failure_budget = 2}})));
   const RolloutOrder lower{.kind = Kind::set, .plan = {.version = "1", .failure_budget = 1}};

@@ -72,6 +72,9 @@ void RolloutChecker::changed(const std::vector<Event>& events) {
       const std::string id = rollout::Keys::id_in(keys_.deadline_timers, key);
       known_.deadlines[id] = timer_began(events, key) + kRolloutDeadline;
     }
+    if (key.ends_with("/override")) {
+      drain_changes_[registry::parse_key(key).value().id] = simulation_.world.now();
+    }
     if (const auto name = registry::parse_key(key); name && name->service != kPairService) {
       instance_changes_[name->id] = simulation_.world.now();
     } else if (name && name->kind == registry::EntryName::Kind::override_) {
@@ -150,6 +153,7 @@ bool RolloutChecker::is_past_deadline(const std::string& id) const {
 
 void RolloutChecker::take_plan(const Event& event, const RolloutEvent& news) {
   const auto before = std::exchange(known_.plan, rollout::StoredPlan::decode(event.kv.value));
+  if (!before) created_at_ = simulation_.world.now();
   if (!before || !known_.plan || before->round != known_.plan->round) {
     known_.round = {.restored = news.kind != "plan"};
   }
@@ -186,8 +190,11 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
   if (news.kind == "failure" && counts) {
     if (is_delay) round.overdue.insert(news.host);
     ++round.failures;
-    const bool first =
-        !plan.terms.wave_sizes().empty() && !round.past_first_wave && !round.restored;
+    const bool first = !plan.terms.wave_sizes().empty() && !round.past_first_wave &&
+                       !round.restored &&
+                       std::ranges::all_of(plan.terms.canaries, [this](const std::string& id) {
+                         return state_of(id) >= RolloutHost::State::skipped;
+                       });
     if (std::ranges::count(plan.terms.canaries, news.host) > 0 ||
         (first && (holder != known_.holders.end() || round.unchecked.contains(news.host)))) {
       round.stopped = true;
@@ -207,6 +214,7 @@ void RolloutChecker::check_stop() {
 void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
   const std::string id = rollout::Keys::id_in(keys_.holders, event.kv.key);
   idle_since_[machine_of(id)] = event.type == Event::Type::put ? 0 : event.kv.mod_revision;
+  permit_changes_[machine_of(id)] = simulation_.world.now();
   if (event.type != Event::Type::put) {
     const rollout::Holder gone = known_.holders.at(id);
     known_.holders.erase(id);
@@ -257,7 +265,8 @@ void RolloutChecker::take_record(const Event& event, const RolloutEvent& news, I
     round.unchecked.erase(id);
     if (record.state == RolloutHost::State::done) {
       round.done_machines.emplace(id, record.machine);
-      if (known_.plan->terms.recheck && !record.machine.empty()) round.unchecked.insert(id);
+      if (known_.plan->terms.recheck && !record.machine.empty() && !is_in_last_wave())
+        round.unchecked.insert(id);
     }
     // check_admission() makes sure that it is another machine.
     if (was_done && !record.former_machines.empty()) {
@@ -307,14 +316,38 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
       known_.holders, [&](const auto& other) { return other.second.zone == holder.zone; });
   forbid(!holder.zone.empty() && plan.zone_limit && in_zone >= plan.zone_limit->value,
          "above the limit of its zone");
-  if (std::ranges::count(plan.canaries, holder.id) == 0) {
-    for (const std::string& canary : plan.canaries) {
-      forbid(state_of(canary) != RolloutHost::State::done &&
-                 state_of(canary) != RolloutHost::State::skipped,
-             "before a canary");
-    }
+  const auto is_due = [this](const std::string& id) {
+    return state_of(id) < RolloutHost::State::skipped;
+  };
+  if (std::ranges::count(plan.canaries, holder.id) == 0 &&
+      std::ranges::any_of(plan.canaries, is_due)) {
+    forbid(!may_be_drained(holder.id), "before a canary");
+    simulation_.count("ahead of the canary");
   }
+  // Only the second rollout reboots under a standing plan with certainty.
+  forbid(holder.id.ends_with(kDomain) && other_rollout_->has_left_drained(machine_of(holder.id)),
+         "for a reboot although it is away");
+  // The first wave stays open for the canaries, and for the hosts that go ahead of them.
+  if (!known_.round.past_first_wave && std::ranges::any_of(plan.canaries, is_due)) return;
   if (!known_.round.restored && !is_new_machine_) check_wave(holder, plan);
+}
+
+// A host cannot know of a change that has come after its survey.
+bool RolloutChecker::may_be_drained(const std::string& id) const {
+  const ModelStore& store = simulation_.server.store();
+  const auto changed = drain_changes_.find(id);
+  return store.find(registry::override_key(kRolloutService, id)) != nullptr ||
+         store.find(registry::override_key(kPairService, id)) != nullptr ||
+         (changed != drain_changes_.end() &&
+          simulation_.world.now() < changed->second + kLatestArrival);
+}
+
+bool RolloutChecker::has_left_drained(const std::string& id, const char* service) const {
+  const auto permit = permit_changes_.find(id);
+  return known_.plan && drain_of(id, service) && permit != permit_changes_.end() &&
+         idle_since(id) != 0 &&
+         simulation_.world.now() >
+             std::max({permit->second, drain_changes_.at(id), created_at_}) + kLatestArrival;
 }
 
 void RolloutChecker::set_member(const std::string& id, bool is_up) {
@@ -362,22 +395,42 @@ void RolloutChecker::check_pair(const rollout::Holder& holder) {
       fail(holder.id + " takes the last instance of a service while " + id + " is away");
     }
   }
+  for (const auto& [id, changed] : pair_changes_) {
+    if (has_left_drained(id, kPairService) || other_rollout_->has_left_drained(id, kPairService)) {
+      fail(holder.id + " takes the last instance of a service while " + id + " is left drained");
+    }
+  }
+}
+
+// No wave follows the one that covers the whole fleet, so whoever finishes in it owes no recheck.
+// That stays so if its other hosts then say "not now", and another host has to open it again.
+bool RolloutChecker::is_in_last_wave() const {
+  const std::vector<std::int64_t> sizes = known_.plan.value().terms.wave_sizes();
+  return sizes.size() > 1 && sizes.back() == RolloutPlan::kEverybody &&
+         known_.round.past_first_wave && std::ssize(begun_hosts()) > sizes[sizes.size() - 2];
+}
+
+std::set<std::string> RolloutChecker::begun_hosts() const {
+  std::set<std::string> begun;
+  for (const auto& [id, holder] : known_.holders) {
+    if (holder.round == known_.plan.value().round) begun.insert(id);
+  }
+  for (const auto& [id, record] : known_.round.records) {
+    if (record.begun) begun.insert(id);
+  }
+  return begun;
 }
 
 void RolloutChecker::check_wave(const rollout::Holder& holder, const RolloutPlan& plan) {
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   if (sizes.empty()) return;
   State::Round& round = known_.round;
-  std::set<std::string> begun;
-  std::int64_t done = 0;
-  for (const auto& [id, other] : known_.holders) {
-    if (other.round == holder.round) begun.insert(id);
-  }
-  const std::int64_t at_work = std::ssize(begun);
-  for (const auto& [id, record] : round.records) {
-    if (record.begun) begun.insert(id);
-    if (record.state == RolloutHost::State::done) ++done;
-  }
+  const std::set<std::string> begun = begun_hosts();
+  const auto at_work = std::ranges::count_if(
+      known_.holders, [&](const auto& other) { return other.second.round == holder.round; });
+  const auto done = std::ranges::count_if(round.records, [](const auto& other) {
+    return other.second.state == RolloutHost::State::done;
+  });
   if (!round.past_first_wave && done < sizes.front()) {
     if (done + at_work >= sizes.front()) fail(holder.id + " has overfilled the first wave");
     return;

@@ -106,6 +106,11 @@ class RolloutChecker {
   Instant timer_began(const std::vector<Event>& events, const std::string& key) const;
   void take_record(const Event& event, const RolloutEvent& news, Instant ended);
   bool is_past_deadline(const std::string& id) const;
+  bool may_be_drained(const std::string& id) const;
+  // Whether this rollout has left the machine drained, and every host has had the time to see that.
+  bool has_left_drained(const std::string& id, const char* service = kRolloutService) const;
+  bool is_in_last_wave() const;
+  std::set<std::string> begun_hosts() const;
   void check_soak(const std::string& what);
   void check_capacity(const rollout::Holder& holder, const RolloutPlan::KeepUp& term);
   void check_admission(const rollout::Holder& holder);
@@ -130,7 +135,10 @@ class RolloutChecker {
   std::map<std::string, Instant> instance_changes_;  // the latest, by instance
   std::map<std::string, Instant> members_;
   std::map<std::string, Instant> repaired_;
-  std::map<std::string, Instant> pair_changes_;  // the latest of each override, by host
+  std::map<std::string, Instant> pair_changes_;    // the latest of each override, by host
+  std::map<std::string, Instant> drain_changes_;   // the latest of any override, by instance
+  std::map<std::string, Instant> permit_changes_;  // the latest, by machine
+  Instant created_at_{};                           // of the plan
   std::set<std::string> unproven_;
   std::set<std::string> awaiting_repair_;
   std::map<std::string, std::int64_t> idle_since_;

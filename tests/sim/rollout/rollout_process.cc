@@ -131,20 +131,26 @@ rollout::GroupSurvey RolloutProcess::survey() const {
                                .is_healthy = down_since == Instant::max()});
   }
   rollout::GroupSurvey survey{.groups = {cluster}};
-  const RolloutChecker* other = checker_.other_rollout();
-  if (other == nullptr) return survey;
   const ModelStore& store = simulation_.server.store();
-  for (const auto& [id, permit] : other->known().holders) survey.other_permits.push_back(permit);
-  const KeyValue* tally = store.find(other->keys().tally);
-  survey.guards = {modified_at(other->keys().tally, tally == nullptr ? 0 : tally->mod_revision)};
-  std::vector<KeyValue> entries;
-  for (const auto& [key, kv] : store.keys()) {
-    if (key.starts_with(registry::service_prefix(kPairService))) entries.push_back(kv);
-  }
   const RolloutRequest& request = computer_.options.request;
   survey.machine = rollout::KnownMachine::of(request.drain_host, request.drain_aliases,
                                              request.fingerprint, request.drain_names);
-  survey.services = rollout::service_groups(entries, survey.machine);
+  const auto group_of = [&](const char* service) {
+    std::vector<KeyValue> entries;
+    for (const auto& [key, kv] : store.keys()) {
+      if (key.starts_with(registry::service_prefix(service))) entries.push_back(kv);
+    }
+    return rollout::service_groups(entries, survey.machine, &survey.own_drains);
+  };
+  group_of(kRolloutService);
+  survey.services = group_of(kPairService);
+  const RolloutChecker* other = checker_.other_rollout();
+  if (other == nullptr) return survey;
+  for (const auto& [id, permit] : other->known().holders) survey.other_permits.push_back(permit);
+  const KeyValue* tally = store.find(other->keys().tally);
+  survey.guards = {modified_at(other->keys().tally, tally == nullptr ? 0 : tally->mod_revision)};
+  if (other->known().plan) survey.other_plans = {other->keys().name};
+  survey.reboots = computer_.options.reboots || computer_.options.reboots_if_needed;
   return survey;
 }
 
@@ -152,9 +158,8 @@ void RolloutProcess::acquire() {
   using rollout::AcquireMachine;
   const bool waits = setting_.calm || world_.chance(3, 4);
   const auto signal = std::make_shared<int>(0);
-  const bool has_groups = !checker_.members().empty() || checker_.other_rollout() != nullptr;
   const auto asker = std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
-                                                      world_.random().next(), has_groups);
+                                                      world_.random().next(), /*surveys=*/true);
   const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
       client_, asker,
       [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {

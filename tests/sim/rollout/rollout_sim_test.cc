@@ -24,6 +24,22 @@ std::vector<PlantedBug> bugs_of_two_plans() {
           {PLANTED_BUG(rollout, shared_address_counts), "another machine"}};
 }
 
+std::vector<PlantedBug> bugs_after_a_bad_version() {
+  return {{PLANTED_BUG(rollout, partner_ignores_left_drain), "is left drained"},
+          {PLANTED_BUG(rollout, away_host_waits_for_canary), "no progress"},
+          {PLANTED_BUG(rollout, away_host_is_rebooted), "although it is away"}};
+}
+
+TEST(RolloutSimulation, HoldsWithoutHelpAfterABadVersion) {
+  expect_no_violation(40, rollout_on(RolloutDay::bad_version), {"failure", "ahead of the canary"});
+}
+
+TEST(RolloutSimulation, FindsEachPlantedBugAfterABadVersion) {
+  expect_bugs_found(1000, rollout_on(RolloutDay::bad_version), bugs_after_a_bad_version());
+  expect_bugs_found(1000, rollout_on(RolloutDay::bad_version),
+                    {{PLANTED_BUG(runner, forgets_request), "no progress"}});
+}
+
 TEST(RolloutSimulation, HoldsWithoutFaultsOrHelp) {
   expect_no_violation(40, rollout_on(RolloutDay::calm), {"admitted", "a late instance"});
 }
@@ -131,7 +147,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
   constexpr std::size_t kInRareOrdersTest = 5;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
-                kInRareOrdersTest,
+                bugs_after_a_bad_version().size() + kInRareOrdersTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
   expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);

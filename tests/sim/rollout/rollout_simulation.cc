@@ -25,11 +25,16 @@ using Order = RolloutOrder::Kind;
 // If two rollouts run, every machine has this address on a bridge for its containers.
 constexpr const char* kBridgeAddress = "172.18.0.1";
 
+RolloutCalendar calendar_for(RolloutDay day, Random& random) {
+  const RolloutCalendar drawn = draw_calendar(random);
+  return day == RolloutDay::bad_version ? RolloutCalendar{drawn.start, "+"} : drawn;
+}
+
 class RolloutSimulation final : public Simulation {
  public:
   RolloutSimulation(std::uint64_t seed, RolloutDay day)
       : Simulation(seed),
-        checker_(*this, draw_calendar(world.random())),
+        checker_(*this, calendar_for(day, world.random())),
         setting_{*this,
                  checker_,
                  [this](RolloutProcess& process) { reboot(process); },
@@ -38,12 +43,14 @@ class RolloutSimulation final : public Simulation {
                  day == RolloutDay::calm},
         weather_(setting_.calm ? Weather{} : draw_weather(world)),
         fleet_(3 + draw(5)),
-        forgets_(setting_.restores || (day == RolloutDay::faults && world.chance(1, 3))) {
+        forgets_(setting_.restores || (day == RolloutDay::faults && world.chance(1, 3))),
+        has_operator_(day != RolloutDay::bad_version) {
+    const bool has_two_plans = day == RolloutDay::two_plans || day == RolloutDay::bad_version;
     world.step(Instant(checker_.calendar().start));
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string zone = i % 3 == 2 ? "" : "zone-" + std::to_string(i % 3);
       // A permit that is not pinned does not outlast a restore.
-      const bool pinned = forgets_ || day == RolloutDay::two_plans || world.chance(4, 5);
+      const bool pinned = forgets_ || has_two_plans || world.chance(4, 5);
       computers_.push_back({{.rollout = checker_.keys().name,
                              .request = {.id = host(i),
                                          .zone = zone,
@@ -67,13 +74,18 @@ class RolloutSimulation final : public Simulation {
     // This instance is a standby, whose check never passes. No upgrade may wait for it.
     apply(Put{.key = registry::instance_key("standby", "only"),
               .value = "address=" + address(0) + ":82\nstatus=down\n"});
-    if (day == RolloutDay::two_plans) add_reboot_plan();
+    if (has_two_plans) add_reboot_plan();
     for (RolloutComputer& computer : computers_) boot(computer);
-    start_version(false);
+    has_operator_ ? start_version(false) : start_bad_version();
   }
 
   SimReport run() {
-    if (setting_.restores) {
+    if (!has_operator_) {
+      repeat(1s, 10s, [this] { cut_power_at_admission(); });
+      advance(2min);
+      heal();
+      start_good_version();
+    } else if (setting_.restores) {
       for (int i = 0; i < 4; ++i) restore_after_outage();
       heal();
     } else if (setting_.calm) {
@@ -89,12 +101,12 @@ class RolloutSimulation final : public Simulation {
       heal();
     }
     // Only a host that is first in a queue notices a restore at once.
-    const Instant end = world.now() + (forgets_ ? 30min : 4min);
+    const Instant end = world.now() + (forgets_ || !has_operator_ ? 30min : 4min);
     while (!failed() && !unfinished().empty()) {
       if (world.now() > end) fail("no progress: " + unfinished());
       advance(10s);
-      if (ending) help();
-      if (reboots_) help_reboots();
+      if (ending && has_operator_) help();
+      if (reboots_ && has_operator_) help_reboots();
     }
     return report;
   }
@@ -130,6 +142,9 @@ class RolloutSimulation final : public Simulation {
     }
     RolloutPlan plan{.fleet = fleet_};
     draw_limits(plan);
+    // Here every reboot succeeds, and nobody would forgive one that a power cut has delayed.
+    if (!has_operator_) plan = {.fleet = fleet_, .limit = plan.limit};
+    reboots_->setting.calm = !has_operator_;
     const RolloutOrder start{.kind = Order::start, .plan = plan};
     const rollout::Keys& keys = reboots_->checker.keys();
     commit(rollout::order_txn(keys, look("", keys), start, checker_.now_ms()).value()).value();
@@ -145,27 +160,44 @@ class RolloutSimulation final : public Simulation {
     }
   }
 
-  // A host can lose power between its admission and the saving of its permit. After that boot it
-  // needs no reboot, so it does not ask again.
-  bool has_unsaved_overdue_permit(RolloutComputer& computer) const {
-    const auto& holders = reboots_->checker.known().holders;
-    const auto holder = holders.find(computer.options.request.id);
-    if (holder == holders.end() || !holder->second.overdue || computer.needs_reboot) return false;
-    const auto saved = runner::RolloutHostMachine::load(computer.disk, computer.options).value();
-    return !saved ||
-           rollout::SavedPermit::decode(saved->permit).value().holder.token != holder->second.token;
+  void start_bad_version() {
+    order(
+        {.kind = Order::start,
+         .plan = {.version = "bad", .fleet = fleet_, .limit = {2}, .failure_budget = 1 + draw(3)}});
   }
 
-  // The operator uses only `retry` and `forgive`, unless a host does not know of its permit.
+  void start_good_version() {
+    RolloutPlan plan{.version = "good",
+                     .fleet = fleet_,
+                     .limit = {1 + draw(3)},
+                     .canaries = {host(draw(fleet_))}};
+    if (world.chance(2, 3)) plan.keep_up = {{kRolloutService, fleet_ - 1}};
+    if (world.chance(1, 2)) plan.waves = {{1}, {100, true}};
+    plan.recheck = !plan.waves.empty() && world.chance(1, 2);
+    order({.kind = Order::start, .plan = plan});
+    if (checker_.known().plan.value().terms.version != "good")
+      fail("the good version has not started");
+  }
+
+  // A host needs a reboot, and may lose power when its timer has just asked for that.
+  void cut_power_at_admission() {
+    RolloutComputer& computer = computers_.at(static_cast<std::size_t>(fleet_ + draw(fleet_)));
+    computer.needs_reboot = true;
+    if (world.chance(1, 2)) return;
+    const Duration wait = std::chrono::milliseconds(8000 - checker_.now_ms() % 8000);
+    world.after(wait + world.between(10ms, 40ms), [this, &computer] {
+      for (const auto& process : processes_) {
+        if (&process->computer() == &computer && !ending) reboot(*process);
+      }
+    });
+  }
+
+  // The operator uses only `retry` and `forgive`.
   void help_reboots() {
     const RolloutChecker& checker = reboots_->checker;
     for (std::int64_t i = 0; i < fleet_; ++i) {
       const std::string id = host(i) + kDomain;
       if (has_failed(checker, id)) order({.kind = Order::retry, .host = id}, checker.keys());
-      RolloutComputer& computer = computers_.at(static_cast<std::size_t>(fleet_ + i));
-      if (ending && has_unsaved_overdue_permit(computer)) {
-        order({.kind = Order::release, .host = id}, checker.keys());
-      }
     }
     if (checker.known().stored_failures.find("stop=") != std::string::npos) {
       order({.kind = Order::forgive}, checker.keys());
@@ -455,38 +487,14 @@ class RolloutSimulation final : public Simulation {
         order({.kind = Order::unhold, .host = id});
       }
     }
-    if (ending && keep_up_forbids_every_host()) {
-      RolloutPlan lower = rollout::terms_of(look());
-      if (--lower.keep_up.front().instances == 0) lower.keep_up.clear();
-      order({.kind = Order::set, .plan = lower});
+    // A host that is left drained makes others wait, so the operator cannot leave it out.
+    for (std::int64_t i = 0; ending && i < fleet_; ++i) {
+      if (!checker_.drain_of(host(i)) || is_due(host(i)) || known.holders.contains(host(i)))
+        continue;
+      if (known.plan.value().has_list && !known.listed.contains(host(i)))
+        return start_version(false);
+      order({.kind = known.held.contains(host(i)) ? Order::unhold : Order::retry, .host = host(i)});
     }
-  }
-
-  // A host whose command was cut off stays drained, and the plan may forbid its repair, for example
-  // until a canary is done. If the service cannot spare one more host, every admission would break
-  // a promise, so the operator has to decide. This is judged without the product's rules. A host
-  // that is done counts as in service, so that a drain which it has left behind gets no help.
-  bool keep_up_forbids_every_host() {
-    const RolloutChecker::State& known = checker_.known();
-    const RolloutPlan& plan = known.plan.value().terms;
-    if (plan.keep_up.empty() || !known.holders.empty()) return false;
-    const auto is_drained = [this](const std::string& id) {
-      return checker_.state_of(id) != RolloutHost::State::done &&
-             server.store().find(registry::override_key(kRolloutService, id)) != nullptr;
-    };
-    std::vector<std::string> next;
-    std::int64_t in_service = 0;
-    for (std::int64_t i = 0; i < fleet_; ++i) {
-      if (is_due(host(i))) next.push_back(host(i));
-      if (!is_drained(host(i))) ++in_service;
-    }
-    std::vector<std::string> canaries = plan.canaries;
-    std::erase_if(canaries, [this](const std::string& id) {
-      return checker_.state_of(id) >= RolloutHost::State::skipped;
-    });
-    if (!canaries.empty()) next = std::move(canaries);
-    return !next.empty() && std::ranges::none_of(next, is_drained) &&
-           in_service <= plan.keep_up.front().instances;
   }
 
   bool is_due(const std::string& id) const {
@@ -515,10 +523,18 @@ class RolloutSimulation final : public Simulation {
     for (std::int64_t i = 0; i < fleet_; ++i) {
       if (is_due(host(i))) return host(i) + " is not done";
     }
+    if (reboots_ && !reboots_->checker.known().holders.empty()) {
+      return reboots_->checker.known().holders.begin()->first + " has a permit to reboot";
+    }
+    for (const RolloutComputer& computer : computers_) {
+      if (computer.needs_reboot && !has_operator_)
+        return computer.options.request.id + " needs a reboot";
+    }
     for (const auto& [key, kv] : server.store().keys()) {
       if (!reboots_ || !key.ends_with("/override")) continue;
       for (const rollout::Drain& drain : rollout::drains_in(kv)) {
-        if (drain.rollout == reboots_->checker.keys().name) return key + " stays drained";
+        if (drain.rollout == reboots_->checker.keys().name || !has_operator_)
+          return key + " stays drained";
       }
     }
     return "";
@@ -541,6 +557,7 @@ class RolloutSimulation final : public Simulation {
   Weather weather_;
   const std::int64_t fleet_;
   const bool forgets_;  // the store is restored and wiped
+  const bool has_operator_;
   int versions_ = 0;
   std::map<std::string, int> boots_;  // by machine
   std::optional<std::pair<ModelStore, RolloutChecker::State>> backup_;

@@ -13,6 +13,9 @@ enum class RolloutDay : std::uint8_t {
   // The faults, but no restores, while a standing plan also reboots the same hosts. In the end that
   // plan must have left no host drained.
   two_plans,
+  // A bad version fails on some hosts, beside that standing plan and power cuts. Then a good one
+  // starts with a canary and no instance to spare. No operator does anything else.
+  bad_version,
 };
 
 SimReport run_rollout_simulation(std::uint64_t seed, RolloutDay day);

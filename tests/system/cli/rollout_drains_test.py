@@ -125,6 +125,48 @@ class Drains(Machine):
         self.ends(self.host("a", NOTE, *DRAIN))
         self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:81"], []))
 
+    def test_an_instance_that_returns_on_another_port_stays_drained_until_the_repair(self) -> None:
+        first = self.conclave("register", "api", "127.0.0.7:81", "--drain", 0)
+        self.until("the instance", lambda: self.serving("api"))
+        self.fail_upgrade()
+        first.terminate()
+        first.wait()
+        for address in "127.0.0.7:82", "127.0.0.70:82":
+            self.conclave("register", "api", address, "--drain", 0)
+            self.until("the instance", lambda address=address: address in self.ask("discover", "api").stdout)
+        self.assertEqual(self.serving("api").split(), ["127.0.0.70:82"])
+        self.assertIn("copied=1", self.output("get", "+svc/api/127.0.0.7:81/override"))
+        self.order("start", "--version", "v2")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual((sorted(self.serving("api").split()), self.drains()), (["127.0.0.70:82", "127.0.0.7:82"], []))
+
+    def test_an_operator_ends_the_own_drain_first_whichever_came_first(self) -> None:
+        steps = [self.fail_upgrade, lambda: self.do("override", "--host", "127.0.0.7")]
+        for order in steps, steps[::-1]:
+            for step in order:
+                step()
+            self.assertIn("rollout up; to end that too", self.ask("override", "--host", "127.0.0.7", "--clear").stderr)
+            self.assertEqual(self.serving("web"), "")
+            self.assertIn("rollout up, which ends now", self.ask("override", "--host", "127.0.0.7", "--clear").stderr)
+            self.assertEqual(self.drains(), [])
+            self.order("delete")
+
+    def test_a_success_leaves_an_operators_drain_of_the_machine(self) -> None:
+        self.do("override", "--host", "127.0.0.7")
+        before = self.output("get", "+svc/web/a/override")
+        self.order("start", "--version", "v1")
+        self.ends(self.host("a", NOTE, *DRAIN))
+        self.assertEqual(self.output("get", "+svc/web/a/override"), before)
+
+    def test_status_does_not_advise_to_install_a_replaced_version_again(self) -> None:
+        self.fail_upgrade()
+        for plan, host in ("databases", "db-1"), ("later", "a"):
+            self.assertIn("conclave rollout retry up a", self.advice())
+            (self.folder / "hosts").write_text(f"{host}\n")
+            self.do("rollout", "start", plan, "--version", "v2", "--hosts", self.folder / "hosts")
+        self.assertNotIn("retry", self.advice())
+        self.assertIn("if the later rollout later replaces this one, run conclave rollout delete up", self.advice())
+
     def test_an_instance_that_was_not_up_does_not_hold_the_host(self) -> None:
         for name, status in ("scheduler/a", "starting"), ("backup/a", "down"), ("web/old", "down"):
             self.announce(name, status)
@@ -200,6 +242,45 @@ class RebootTimer(Machine):
         self.order("start", *plan_flags)
         self.ends(self.unit("conclave-reboot"))
         self.boot("a")
+
+    def test_a_host_that_an_upgrade_has_left_drained_reboots_only_after_its_repair(self) -> None:
+        def upgrade(version: str, command: str) -> Process:
+            self.do("rollout", "start", "upgrades", "--version", version)
+            return self.conclave("rollout", "run", "upgrades", "--id", "a", "--state-dir", "a", *DRAIN, "--", command)
+
+        self.ends(upgrade("bad", "false"), 1)
+        self.order("start")
+        reboot = self.unit("conclave-reboot")
+        self.until("the reason", lambda: "left drained by the rollout upgrades" in " ".join(self.order("status").split()))
+        self.assertNotIn("reboot", self.lines("systemctl"))
+        self.ends(upgrade("good", "true"))
+        self.ends(reboot)
+        self.assertIn("reboot", self.lines("systemctl"))
+
+    def test_a_failed_unit_of_a_rollout_does_not_make_the_machine_unhealthy(self) -> None:
+        healthy = re.findall(r'^HEALTHY="(.*)"$', (UNITS / "conclave-reboot.default").read_text(), re.MULTILINE)[0]
+        own, other = "conclave-rollout@up.service loaded failed\n", "nginx.service loaded failed\n"
+        for state, failed, status in ("running", "", 0), ("degraded", own, 0), ("degraded", own + other, 1), ("starting", own, 1):
+            (self.folder / "failed").write_text(failed)
+            systemctl = f'systemctl() {{ case $1 in list-units) cat failed;; *) echo {state}; test {state} = running;; esac; }}'
+            self.ends(self.start("/bin/sh", "-c", f"{systemctl}; {healthy}"), status)
+
+    def test_a_permit_that_a_power_cut_has_kept_off_the_disk_is_given_back(self) -> None:
+        self.order("start")
+        self.order("pause")
+        reboot = self.unit("conclave-reboot")
+        self.until("its wait", lambda: self.hosts() == {"a": "waiting"})
+        shutil.copytree(self.folder / "a", self.folder / "before")
+        self.order("resume")
+        self.ends(reboot)
+        shutil.rmtree(self.folder / "a")
+        (self.folder / "before").rename(self.folder / "a")
+        self.do("del", "+svc/web/a/override")
+        self.boot("a")
+        self.ends(self.unit("conclave-reboot-done"), 75)
+        self.assertEqual((self.state()["running"], self.drains()), (0, []))
+        self.stop_store()
+        self.ends(self.unit("conclave-reboot-done"))
 
     def test_a_retry_returns_a_host_whose_instance_came_up_too_late(self) -> None:
         self.reboot("--deadline", "1s")

@@ -54,6 +54,17 @@ class Elections(Groups):
         self.order("skip", "h1")
         self.ends(self.upgrade(broken, NOTE))
 
+    def test_a_candidate_that_is_left_drained_goes_ahead_of_the_canary(self) -> None:
+        for number in 1, 2:
+            self.conclave("elect", "db", f"127.0.0.{number}:5432", "--stay", "--on-leader", "true")
+        self.until("both candidates", lambda: len(self.output("get", "db/", "--prefix", "--keys-only").split()) == 2)
+        self.order("start", "--version", "v1")
+        self.ends(self.upgrade(2, "false"), 1)
+        self.order("start", "--version", "v2", "--canary", "h1")
+        for process in self.upgrade(1, NOTE), self.upgrade(2, NOTE):
+            self.ends(process)
+        self.assertEqual(self.lines(), ["h2 v2", "h1 v2"])
+
     def test_a_paused_primary_without_another_candidate_does_not_wait(self) -> None:
         self.candidate(1, "--stay", "--priority-from", "echo 5")
         self.do("elect", "db", "--pause")
@@ -105,10 +116,39 @@ class Services(Groups):
                 self.ends(process)
 
     def test_nobody_waits_for_an_instance_that_is_only_down(self) -> None:
-        self.ends(self.upgrade(1, "false"), 1)
-        self.order("forgive")
+        self.do("put", "+svc/api/1/instance", "address=127.0.0.1:80\nstatus=down")
         self.ends(self.upgrade(2, NOTE, "--timeout", 0))
         self.assertIn("the service api has no machine to spare", self.recent())
+
+    def test_the_last_instance_waits_for_a_host_that_any_plan_has_left_drained(self) -> None:
+        self.do("rollout", "start", "other", "--version", "v1")
+        self.ends(self.in_other_plan(1, "false"), 1)
+        self.is_refused(2, "api cannot spare this host while h1 is left drained by the rollout other")
+        self.do("del", "+svc/api/1/instance")
+        self.is_refused(2, "while h1 is left drained")
+        self.do("rollout", "retire", "other", "h1")
+        self.ends(self.upgrade(2, NOTE))
+
+    def test_a_host_that_is_left_drained_goes_ahead_of_the_canary(self) -> None:
+        self.order("delete")
+        for number, flags in enumerate((("--keep-up", "api=1"), ())):
+            self.order("start", "--version", f"bad{number}", "--canary", "h1", *flags)
+            self.ends(self.upgrade(1, "true"))
+            self.ends(self.upgrade(2, "false"), 1)
+            self.order("start", "--version", f"good{number}", "--canary", "h1", *flags)
+            canary = self.upgrade(1, NOTE)
+            self.until("its wait", lambda: self.hosts().get("h1") == "waiting" or "left drained" in self.order("status"))
+            self.is_refused(9, "canaries have to succeed first")
+            self.ends(self.upgrade(2, NOTE))
+            self.ends(canary)
+            self.assertEqual(self.lines()[-2:], [f"h2 good{number}", f"h1 good{number}"])
+            self.order("delete")
+
+    def test_a_host_whose_drain_was_ended_waits_for_the_canary(self) -> None:
+        self.ends(self.upgrade(2, "false"), 1)
+        self.order("start", "--version", "v1", "--canary", "h1")
+        self.do("override", "--host", "127.0.0.2", "--clear")
+        self.is_refused(2, "canaries have to succeed first")
 
     def test_the_right_to_another_plan_is_named(self) -> None:
         self.do("rollout", "start", "other")

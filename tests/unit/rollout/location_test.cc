@@ -109,11 +109,13 @@ class LastInstance : public testing::Test {
                     .value = registry::encode(instance, {1, 1}, {fingerprint})});
   }
   void drain(const std::string& id) {
-    kvs_.push_back({.key = registry::override_key("web", id),
-                    .value = with_drain({}, {.host = "10.0.0.7", .rollout = "other", .id = id})});
+    kvs_.push_back(
+        {.key = registry::override_key("web", id),
+         .value = with_drain(
+             {}, {.host = "10.0.0.7", .rollout = "other", .id = id, .fingerprint = id + "/2"})});
   }
   bool waits_for(const std::vector<Holder>& permits) const {
-    return service_obstacle(service_groups(kvs_, own_machine()), permits, own_machine())
+    return service_obstacle(service_groups(kvs_, own_machine()), permits, own_machine(), "a")
         .has_value();
   }
 
@@ -131,9 +133,11 @@ TEST_F(LastInstance, WaitsFromTheOtherMachinesAdmissionOn) {
   EXPECT_FALSE(waits_for({other_}));
 }
 
-TEST_F(LastInstance, WaitsWhileTheOtherMachineReboots) {
+TEST_F(LastInstance, WaitsWhileTheOtherMachineRebootsOrIsLeftDrained) {
   drain("b");
   EXPECT_TRUE(waits_for({other_}));
+  EXPECT_TRUE(waits_for({}));
+  add("c", "c/3");
   EXPECT_FALSE(waits_for({}));
 }
 
@@ -150,9 +154,31 @@ TEST_F(LastInstance, DoesNotWaitWhereThatCannotHelp) {
 }
 
 TEST_F(LastInstance, DoesNotWaitForItsOwnPermitOfAnotherRollout) {
+  const auto waits_for_permit = [this](const char* id, const char* host, const char* fingerprint) {
+    return waits_for(
+        {{.id = id, .drain_host = host, .fingerprint = fingerprint, .services = {"web"}}});
+  };
+  EXPECT_FALSE(waits_for_permit("z", "10.0.0.7", "a/1"));
+  EXPECT_FALSE(waits_for_permit("z", "10.0.0.7", ""));
+  EXPECT_FALSE(waits_for_permit("z", "10.0.0.7", "a/0")) << "it has booted since";
+  EXPECT_FALSE(waits_for_permit("a", "10.0.0.99", "a/0")) << "and has got another address";
+  EXPECT_TRUE(waits_for_permit("z", "10.0.0.99", "a/0")) << "a clone";
+  EXPECT_TRUE(waits_for_permit("a", "10.0.0.7", "b/2")) << "a machine behind another router";
+}
+
+TEST_F(LastInstance, AMachineIsAwayOnlyFromAServiceInWhichItGetsNoRequests) {
+  const auto own_drains = [this] {
+    std::vector<Drain> drains;
+    service_groups(kvs_, own_machine(), &drains);
+    return drains.size();
+  };
+  kvs_.push_back({.key = registry::override_key("web", "gone"),
+                  .value = with_drain({}, {.host = "10.0.0.7", .rollout = "other", .id = "a"})});
+  EXPECT_EQ(own_drains(), 0U);
+  EXPECT_FALSE(waits_for({}));
+  kvs_.erase(kvs_.begin());
   drain("z");
-  EXPECT_FALSE(waits_for({{.id = "z", .drain_host = "10.0.0.7", .fingerprint = "a/1"}}));
-  EXPECT_FALSE(waits_for({{.id = "z", .drain_host = "10.0.0.7"}}));
+  EXPECT_EQ(own_drains(), 1U);
 }
 
 TEST_F(LastInstance, AMachineThatServesNothingDoesNotWait) {

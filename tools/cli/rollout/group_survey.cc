@@ -52,15 +52,22 @@ class GroupSurveyor {
     if (read && drains()) read = registry.survey(client_, host_, survey_);
     if (read) read = read_groups(/*with_health=*/true);
     if (!read) return read.error();
+    survey_.reboots = host_.reboots || host_.reboots_if_needed;
+    // Without the right to read a rollout, its drain may as well be that of a running upgrade.
+    const auto is_unread = [this](const rollout::Drain& drain) {
+      return !has_item(read_rollouts_, drain.rollout);
+    };
+    std::erase_if(survey_.own_drains, is_unread);
     // A busy rollout would make the admission fail again and again, so guard only what needs it.
-    if (survey_.groups.empty() &&
+    if (survey_.groups.empty() && survey_.own_drains.empty() &&
         std::ranges::all_of(survey_.services, &rollout::ServiceGroup::is_ample)) {
       survey_.guards.clear();
     }
-    for (const rollout::ServiceGroup& service : survey_.services) {
-      if (!service.serving.empty()) continue;
-      warn_of_outage("the service " + service.name);
-      name_missing_right(service);
+    for (rollout::ServiceGroup& service : survey_.services) {
+      if (service.serving.empty()) warn_of_outage("the service " + service.name);
+      const auto unread = std::ranges::find_if(service.drains, is_unread);
+      if (service.serving.empty() && unread != service.drains.end()) name_missing_right(*unread);
+      std::erase_if(service.drains, is_unread);
     }
     for (const Group& group : survey_.groups) {
       if (group.cannot_spare_host()) warn_of_outage(group.text());
@@ -113,6 +120,7 @@ class GroupSurveyor {
       if (!read || read->kvs.empty()) continue;
       std::int64_t tally_revision = 0;
       for (const KeyValue& kv : read->kvs) {
+        if (kv.key == keys.plan) survey_.other_plans.push_back(name);
         if (kv.key == keys.tally) tally_revision = kv.mod_revision;
         if (!kv.key.starts_with(keys.holders)) continue;
         survey_.other_permits.push_back(
@@ -159,6 +167,13 @@ class GroupSurveyor {
     for (const auto& [name, kvs] : elections) {
       Group group = runner::election_group(name, kvs, machine);
       if (std::ranges::none_of(group.members, &Group::Member::is_own)) continue;
+      for (const KeyValue& kv : kvs) {
+        if (!drains() || !kv.key.starts_with(election::Keys(name).drains)) continue;
+        for (rollout::Drain& drain : rollout::drains_in(kv)) {
+          if (rollout::is_of_machine(survey_.machine, drain.host, drain.fingerprint))
+            survey_.own_drains.push_back(std::move(drain));
+        }
+      }
       survey_.groups.push_back(std::move(group));
     }
     return {};
@@ -186,14 +201,10 @@ class GroupSurveyor {
   }
 
   // A drain shows that another rollout exists, even if the user may not read that rollout.
-  void name_missing_right(const rollout::ServiceGroup& service) {
-    const auto unread = std::ranges::find_if(service.drains, [this](const rollout::Drain& drain) {
-      return !has_item(read_rollouts_, drain.rollout);
-    });
-    if (unread == service.drains.end()) return;
-    survey_.warnings.back() += "; to wait for the permits of the rollout " + unread->rollout +
+  void name_missing_right(const rollout::Drain& unread) {
+    survey_.warnings.back() += "; to wait for the permits of the rollout " + unread.rollout +
                                ", the user needs: conclave role grant-permission ROLE read " +
-                               shell_word(rollout::Keys(unread->rollout).root) + " --prefix";
+                               shell_word(rollout::Keys(unread.rollout).root) + " --prefix";
   }
 
   Client& client_;

@@ -67,15 +67,21 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
   // A host that does not drain only names its services in its permit. That is worth one request.
   const bool drains = !host.request.drain_host.empty();
   int pages = 0;
+  std::vector<KeyValue> kvs;  // The overrides, and then the machine's instances too.
   Result<void> read =
       read_in_pages(client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
         for (const KeyValue& kv : page.kvs) finder.take(kv);
+        std::ranges::copy_if(page.kvs, std::back_inserter(kvs),
+                             [](const KeyValue& kv) { return kv.key.ends_with("/override"); });
         if (++pages == 1 && !page.more) next.whole = std::move(page.kvs);
         return drains;
       });
   // The drain names the missing right.
   if (!read && read.error().code != Errc::permission_denied) return read;
   next.names = std::move(finder).finish();
+  std::ranges::copy(next.names.instances, std::back_inserter(kvs));
+  std::ranges::sort(kvs, {}, &KeyValue::key);
+  rollout::service_groups(kvs, next.names.machine, &next.own_drains);
   if (const std::optional<Error> error = std::exchange(lookup_error_, std::nullopt)) {
     if (drains && ++failed_lookups_ <= kMostFailedLookups) return *error;
     next.names.warnings.push_back(error->message);
@@ -109,7 +115,8 @@ Result<void> RegistrySurveyor::read_service(Client& client, const std::string& n
 
 Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostOptions& host,
                                       rollout::GroupSurvey& survey) {
-  if (scan_ && scan_->whole) scan_.reset();
+  // A reboot may wait for days, in which another plan may leave the machine drained.
+  if (scan_ && (scan_->whole || !scan_->own_drains.empty() || host.reboots)) scan_.reset();
   const bool drains = !host.request.drain_host.empty();
   if (Result<void> read = scan(client, host); !read) return drains ? read : Result<void>();
   const Scan& scanned = scan_.value();
@@ -121,6 +128,7 @@ Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostO
   survey.own_services.assign(services.begin(), services.end());
   if (!drains) return {};
   survey.machine = scanned.names.machine;
+  survey.own_drains = scanned.own_drains;
   survey.aliases = scanned.names.aliases;
   survey.shared_names = survey.machine.shared_names;
   std::ranges::copy(scanned.names.warnings, std::back_inserter(survey.warnings));

@@ -25,7 +25,7 @@ Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64
 // Hosts are admitted one after the other, so an admission must not read a large registry. A host
 // scans that once, while it waits, and at its admission reads only the beginning of its own
 // services. It scans again if its machine's listening ports or containers change. A registry that
-// fits into one page is read whole at each admission.
+// fits into one page is read whole at each admission. So is any, under --reboot or a left drain.
 class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
@@ -41,6 +41,7 @@ class RegistrySurveyor {
     rollout::FoundNames names{};
     std::set<std::uint16_t> ports{};
     std::vector<std::string> containers{};
+    std::vector<rollout::Drain> own_drains{};
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
   };
 

@@ -67,18 +67,6 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
   return std::nullopt;
 }
 
-// Whether the plan of `permit` takes the place of `other_plan`, as in a pipeline that makes a plan
-// for each release. A standing plan installs nothing, so its success repairs nothing. A plan that
-// has had a command since `own_plan` was made goes on beside it, as a standing plan always does,
-// until somebody aborts it.
-bool has_replaced(const rollout::Holder& permit, const KeyValue& own_plan,
-                  const KeyValue& other_plan) {
-  const std::optional<rollout::StoredPlan> other = rollout::StoredPlan::decode(other_plan.value);
-  if (!other || permit.version.empty() || permit.round <= other->approval()) return false;
-  return other->aborted ||
-         (!other->terms.is_standing() && own_plan.create_revision > other_plan.mod_revision);
-}
-
 std::string right_text(const char* right, const std::string& prefix) {
   return "the user needs: conclave role grant-permission ROLE " + std::string(right) + " " +
          shell_word(prefix) + " --prefix";
@@ -498,8 +486,8 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
     Turnover& turnover = turnover_[target.instance.service];
     // If an instance is gone for good, an operator ends the wait by lifting its drain.
     if (is_missed) turnover.gone.push_back(target.text());
-    // An instance that an operator has taken out of service has no drain, however old it is.
-    const bool is_new = own ? own->is_late : !is_out_by_operator(key_in(answer, target.key));
+    // An instance that an operator has taken out of service replaces nothing, however old it is.
+    const bool is_new = (!own || own->is_late) && !is_out_by_operator(key_in(answer, target.key));
     if (is_up && is_new && survey_.is_own_instance(target.instance, instance)) {
       ++turnover.new_and_up;
     }
@@ -548,10 +536,15 @@ void DrainMachine::edit(Instant now, const TxnResult& answer) {
 }
 
 std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValue& stored) const {
-  if (is_out_by_operator(stored)) return stored.value;
   rollout::Drain drain = drain_;
-  drain.is_late = target.is_late;
-  return rollout::with_drain(stored, drain_in(stored, drain_).value_or(drain));
+  drain.is_late = target.is_late || is_out_by_operator(stored);
+  drain = drain_in(stored, drain_).value_or(drain);
+  if (!is_out_by_operator(stored)) return rollout::with_drain(stored, drain);
+  // The drain goes below an operator's drain of the machine, so that it outlasts that one.
+  const registry::HostMark mark = registry::host_mark_of(stored);
+  if (mark.host.empty() || takes_out_of_service({.value = mark.before})) return stored.value;
+  return registry::with_host_decision({.value = rollout::with_drain({.value = mark.before}, drain)},
+                                      mark.host, registry::decode_override(stored).value());
 }
 
 // Adds the compares which hold as long as no other upgrade begins under a drain that is ended.
@@ -565,8 +558,11 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
     if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
     if (drain.rollout != drain_.rollout && !CONCLAVE_PLANTED(ends_drain_of_other_plan)) {
       const KeyValue plan = key_in(answer, drain.plan_key());
-      const KeyValue own_plan = key_in(answer, drain_.plan_key());
-      if (!plan.value.empty() && !has_replaced(config_.holder, own_plan, plan)) continue;
+      // A standing plan installs nothing, so its success repairs nothing.
+      const bool is_replaced =
+          !config_.holder.version.empty() &&
+          rollout::has_replaced(key_in(answer, drain_.plan_key()), config_.holder.round, plan);
+      if (!plan.value.empty() && !is_replaced) continue;
       compares.push_back(modified_at(plan.key, plan.mod_revision));
     }
     compares.push_back(modified_at(permit.key, permit.mod_revision));

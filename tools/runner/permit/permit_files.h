@@ -27,7 +27,7 @@ inline std::optional<session::Fields> verified_fields(std::string_view text) {
   return fields;
 }
 
-// The two files that a host has for a permit. STEM.run is its record, a PinnedRun or a RolloutRun.
+// The files that a host has for a permit. STEM.run is its record, a PinnedRun or a RolloutRun.
 // STEM.checkpoint is the checkpoint of its command. The disk must outlive this object.
 class PermitFiles {
  public:
@@ -60,6 +60,15 @@ class PermitFiles {
     return disk_->write(checkpoint_name(), bytes);
   }
   Result<void> remove_checkpoint() const { return disk_->remove(checkpoint_name()); }
+
+  // STEM.asked exists while the store may have given a permit that the record does not show yet. If
+  // the disk cannot take that file, it cannot take the record either, and the permit goes back.
+  void open_request() const { static_cast<void>(disk_->write(stem_ + ".asked", "")); }
+  void close_request() const { static_cast<void>(disk_->remove(stem_ + ".asked")); }
+  bool has_open_request() const {
+    const Result<std::optional<std::string>> file = disk_->read(stem_ + ".asked");
+    return file && file->has_value();
+  }
 
  private:
   std::string checkpoint_name() const { return stem_ + ".checkpoint"; }

@@ -126,7 +126,13 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
 }
 
 HostStep RolloutHostMachine::acquire() {
-  if (options_.resume_only) return exit(Outcome{});
+  if (options_.resume_only) {
+    options_.request.rechecks_only = true;
+    options_.request.rechecks = false;
+    const bool asks = files_.has_open_request() && !CONCLAVE_PLANTED(forgets_request);
+    return asks ? Step::acquire : exit(Outcome{});
+  }
+  files_.open_request();
   if (!options_.has_condition || options_.request.rechecks_only) return Step::acquire;
   condition_ = Condition::before_queue;
   return Step::ask_condition;
@@ -147,6 +153,8 @@ HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal
 }
 
 HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer, int signal) {
+  if (answer ? !answer->permit : !machine::is_transient(answer.error().code))
+    files_.close_request();
   if (!answer || !answer->is_due) declined_.clear();
   if (!declined_.empty()) {
     host_.tell(declined_);
@@ -160,6 +168,7 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   if (answer && answer->permit) return begin(answer->permit.value(), signal);
   if (signal != 0) return exit(Outcome{.signal = signal});
   if (!answer) return exit(answer.error());
+  if (options_.resume_only) return exit(Outcome{});
   if (answer->recheck != 0) {
     recheck_ticket_ = answer->recheck;
     return Step::recheck;
@@ -505,6 +514,7 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   }
   run_.recorded();
   save_or_warn();
+  files_.close_request();
 }
 
 HostStep RolloutHostMachine::exit(Result<Outcome> outcome) {

@@ -492,8 +492,8 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   Supervisor supervisor(options.supervisor);
   if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
 
-  const Result<bool> locked = lock_with_retries(
-      *directory, RolloutRun::files(*directory, host.rollout, host.request.id).stem());
+  const PermitFiles files = RolloutRun::files(*directory, host.rollout, host.request.id);
+  const Result<bool> locked = lock_with_retries(*directory, files.stem());
   if (!locked) return locked.error();
   if (!*locked) {
     supervisor.tell("this machine already waits or works as " + host.request.id);
@@ -503,10 +503,11 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (!loaded) return loaded.error();
   const std::optional<RolloutRun>& saved = *loaded;
   // A unit that runs at every boot then needs neither a password nor the store.
-  if (!saved && host.resume_only) return Outcome{};
+  const bool may_be_idle = host.resume_only && !files.has_open_request();
+  if (!saved && may_be_idle) return Outcome{};
   // Looking names up can be slow, and would keep the lock from a process that has work.
-  if (host.resume_only && saved.value().phase == RolloutRun::Phase::ended &&
-      !saved.value().is_drained && options.every.count() == 0) {
+  if (may_be_idle && saved.value().phase == RolloutRun::Phase::ended && !saved.value().is_drained &&
+      options.every.count() == 0) {
     return Outcome{};
   }
   const Result<std::string> boot_id =
