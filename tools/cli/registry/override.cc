@@ -1,15 +1,20 @@
+#include <algorithm>
 #include <cstdio>
 #include <optional>
 #include <span>
 #include <string>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
 #include "conclave/registry/summary.h"
+#include "conclave/rollout/stored/drains.h"
+#include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
 namespace {
@@ -87,12 +92,32 @@ int override_host(Client& client, const std::string& host,
   return print(lines);
 }
 
+// Says whose drain an order ends or leaves. `host` is empty if the order is for one instance.
+void name_rollouts(Client& client, const std::string& prefix, const std::string& host) {
+  const auto read = session::read(client, {.key = prefix, .range_end = prefix_end(prefix)});
+  if (!read) return;
+  const bool stays = !host.empty() && std::ranges::any_of(read->kvs, [&host](const KeyValue& kv) {
+    return registry::host_mark_of(kv).host == host && registry::host_mark_of(kv).owner.empty();
+  });
+  for (const KeyValue& kv : read->kvs) {
+    for (const rollout::Drain& drain : rollout::drains_in(kv)) {
+      if (!host.empty() && drain.host != host) continue;
+      say(printable(kv.key + " has a drain of the rollout " + drain.rollout) +
+          (stays ? "; to end that too, run this again" : ", which ends now"));
+    }
+  }
+}
+
 int run_override(const Arguments& arguments) {
   const auto request = override_request(arguments);
   if (!request) return fail(request.error());
   const auto& [host, service, id, decided] = *request;
   auto client = connect(arguments);
   if (!client) return fail(client.error());
+  if (host && !decided)
+    name_rollouts(*client, registry::registry_prefix(), registry::canonical_host(*host));
+  if (!host && (!decided || decided->status))
+    name_rollouts(*client, registry::instance_prefix(service, id), "");
   if (host) return override_host(*client, *host, decided);
   if (!decided) {
     const Result<void> done = Registry::undecide(*client, service, id);
@@ -127,6 +152,7 @@ constexpr Verb kOverrideVerbs[] = {
          "that conclave elect --register has listed; hand the leadership over instead. --host "
          "with "
          "--clear gives each instance its previous override back, even while the machine is off. "
+         "If there is nothing of --host to undo, it ends the drains of rollouts. "
          "The exit status is 1 if --host finds nothing.",
      .example = "  conclave override web web-3 --status down --reason hangs\n"
                 "  conclave override web web-4 --weight 10\n"
