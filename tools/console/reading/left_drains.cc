@@ -15,11 +15,28 @@
 namespace conclave::console {
 namespace {
 
+// Returns a later rollout that has this host and takes the place of the rollout `name`, or "".
+std::string successor_of(const KeyCache& keys, const StoreState& state, const std::string& name,
+                         const std::string& id) {
+  for (const auto& [other, item] : state[Section::rollouts]) {
+    const RolloutState& later = item.as<RolloutRecord>().state;
+    if (!later.plan.is_standing() && std::ranges::count(later.hosts, id, &RolloutHost::id) > 0 &&
+        rollout::has_replaced(keys.entry(rollout::Keys(other).plan), later.started_ms,
+                              keys.entry(rollout::Keys(name).plan))) {
+      return other;
+    }
+  }
+  return "";
+}
+
 // Says how an operator can make the rollout end its drain. The text leads up to the other way,
 // which is to clear the override.
-std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& drain) {
+std::string how_the_rollout_ends(const KeyCache& keys, const StoreState& state,
+                                 const rollout::Drain& drain) {
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so ";
+  const std::string later = successor_of(keys, state, drain.rollout, drain.id);
+  if (!later.empty()) return "let the host pass --until in the later rollout " + later + ", or ";
   if (plan->aborted) return "start that rollout again, or ";
   const std::string& result =
       keys.entry(rollout::Keys::of(rollout::Keys(drain.rollout).records, drain.id)).value;
@@ -34,7 +51,7 @@ std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& dra
 // The drains of one service or election whose permits are gone, or cannot be seen.
 class UnattendedDrains {
  public:
-  explicit UnattendedDrains(const KeyCache& keys) : keys_(keys) {}
+  UnattendedDrains(const KeyCache& keys, const StoreState& state) : keys_(keys), state_(state) {}
 
   // `kv` has the drains of `subject`, which is for people.
   void add(const std::string& subject, const KeyValue& kv) {
@@ -54,7 +71,7 @@ class UnattendedDrains {
       const std::string text = left_text +
                                summary::first_and_more(left_.subject, left_.count, "was", "were") +
                                " left drained by the rollout " + left_.drain.rollout + "; " +
-                               how_the_rollout_ends(keys_, left_.drain) +
+                               how_the_rollout_ends(keys_, state_, left_.drain) +
                                "use conclave override --host " + left_.drain.host + " --clear";
       found.push_back({{true, "left_drained", text}, section, name});
     }
@@ -75,6 +92,7 @@ class UnattendedDrains {
   };
 
   const KeyCache& keys_;
+  const StoreState& state_;
   Group left_{};
   Group unknown_{};
 };
@@ -139,7 +157,7 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
   for (const auto& [name, item] : state[Section::services]) {
     const ServiceView& service = *item.as<ServiceRecord>().view;
     if (service.available().size() == service.instances().size()) continue;
-    UnattendedDrains drains(keys);
+    UnattendedDrains drains(keys, state);
     for (const InstancePointer& one : service.instances()) {
       if (!one->decided || one->gets_requests()) continue;
       drains.add(one->instance.id, keys.entry(registry::override_key(name, one->instance.id)));
@@ -148,7 +166,7 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
   }
   for (const auto& [name, item] : state[Section::elections]) {
     const std::string prefix = election::Keys(name).drains;
-    UnattendedDrains drains(keys);
+    UnattendedDrains drains(keys, state);
     for (auto each = keys.values.lower_bound(prefix);
          each != keys.values.end() && each->first.starts_with(prefix); ++each) {
       drains.add("the candidate on " + registry::host_mark_of(each->second).host, each->second);
@@ -158,6 +176,14 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
   std::set<std::string> troubled;
   for (const auto& [name, item] : state[Section::rollouts]) {
     if (std::ranges::any_of(item.findings, &summary::Finding::is_problem)) troubled.insert(name);
+    // The summary advises `retry`, which would install the older version again.
+    const std::vector<RolloutHost>& hosts = item.as<RolloutRecord>().state.hosts;
+    const auto failed = std::ranges::find(hosts, RolloutHost::State::failed, &RolloutHost::state);
+    const auto later = failed == hosts.end() ? "" : successor_of(keys, state, name, failed->id);
+    if (later.empty()) continue;
+    const std::string text = failed->id + " has failed; if the later rollout " + later +
+                             " replaces this one, run conclave rollout delete " + shell_word(name);
+    found.push_back({{true, "failed", text, failed->since_ms}, Section::rollouts, name});
   }
   find_absent_instances(keys, std::move(troubled), found);
   return found;

@@ -85,9 +85,9 @@ void find_planned_absences(const KeyCache& keys, const StoreState& state, std::i
 
 bool is_replaced(const summary::Finding& finding, Section section, const std::string& name,
                  const std::vector<Finding>& found) {
-  return is_about_absence(finding) && std::ranges::any_of(found, [&](const Finding& other) {
-           return other.section == section && other.name == name && other.kind == finding.kind;
-         });
+  return std::ranges::any_of(found, [&](const Finding& other) {
+    return other.section == section && other.name == name && other.kind == finding.kind;
+  });
 }
 
 }  // namespace conclave::console

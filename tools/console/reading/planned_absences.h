@@ -15,7 +15,7 @@ namespace conclave::console {
 void find_planned_absences(const KeyCache& keys, const StoreState& state, std::int64_t now_ms,
                            std::vector<Finding>& found);
 
-// Whether `found` has a replacement for this finding of the election or member `name`.
+// Whether `found` has a replacement for this finding of the item `name`.
 bool is_replaced(const summary::Finding& finding, Section section, const std::string& name,
                  const std::vector<Finding>& found);
 
