@@ -62,22 +62,41 @@ def upgrade_and_reboot(site, act):
     await_service(site, "the time after both plans", site.web.servers)
 
 
-@planned("webs", ids="lasting")
-def reboot_broken_host(site, act):
-    """An upgrade breaks off after a new kernel. The backend passes the registry's check, but must get no request before its repair."""
-    rollout, host = site.rollout, pick_current(site, act)
+def break_upgrade(site, act: Act, host: Host, hosts: list[Host], canary: Host | None = None) -> None:
+    """The version fails on this host, which then needs a reboot. Its backend passes the registry's check, but must get no request."""
+    rollout = site.rollout
     rollout.store_standing_plan()
     host.file(BREAKS).touch()
-    with rebooting(site, "the reboot of a failed host", [host]):
-        rollout.start([host])
-        act.expect(site.wait_until(host.file(BROKEN).exists, ttls=3), "breaking the backend")
+    rollout.start(hosts, canary)
+    act.expect(site.wait_until(lambda: host.file(BROKEN).exists() and rollout.has_stopped(UPGRADES), WHOLE_SITE_TTLS), "breaking the backend")
+    with site.demanding(Promise.HOSTS_STAY_UP, "the time after a failed upgrade", [host]):
         rollout.require_reboot([host])
-    time.sleep(site.ttl_s)
-    for path in BREAKS, BROKEN:
-        host.file(path).unlink(missing_ok=True)
-    rollout.retry_and_forgive(UPGRADES, host, act.expect)
-    await_plan(site, "the upgrade of a repaired host", rollout.is_done)
+        time.sleep(2 * site.ttl_s)
+    host.file(BREAKS).unlink()
+
+
+@planned("webs", ids="lasting")
+def reboot_broken_host(site, act):
+    """The host was at fault, so the operator repairs it. Its reboot has to wait for that."""
+    rollout, host = site.rollout, pick_current(site, act)
+    break_upgrade(site, act, host, [host])
+    with rebooting(site, "the reboot of a repaired host", [host]):
+        rollout.retry_and_forgive(UPGRADES, host, act.expect)
+        await_plan(site, "the upgrade of a repaired host", rollout.is_done)
     await_service(site, "the time after the repair", [host])
+
+
+@planned("webs")
+def recover_from_bad_version(site, act):
+    """The operator only starts a better version. With the failed host drained, --keep-up cannot spare the canary."""
+    rollout, host = site.rollout, pick_current(site, act)
+    canary = act.chance.choice([other for other in act.hosts if other is not host])
+    break_upgrade(site, act, host, act.hosts, canary)
+    with rebooting(site, "the reboot after a better version", [host]):
+        rollout.start(act.hosts, canary)
+        site.wait_until(lambda: rollout.is_done() or rollout.has_stopped(UPGRADES), WHOLE_SITE_TTLS)
+        await_plan(site, "the better version", rollout.is_done)
+    await_service(site, "the time after the better version", act.hosts)
 
 
 @planned("webs")

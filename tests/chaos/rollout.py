@@ -8,7 +8,7 @@ from .packaged_units import unit_of, variables_in
 
 UPGRADES, REBOOTS = "upgrades", "reboots"
 MARK = "/var/lib/out-of-service/upgrading"
-# While the first of these files exists, an upgrade fails and leaves the second.
+# While the first of these files exists, an upgrade fails and leaves the second. A good upgrade removes that.
 BREAKS, BROKEN = "/var/lib/upgrade-breaks", "/var/lib/out-of-service/broken"
 # While it exists, `systemctl is-system-running` fails.
 DEGRADED = "/var/lib/degraded"
@@ -34,6 +34,7 @@ class Rollout:
         self.manual: Manual = site.manual
         self.version = 0
         self.hosts: list[Host] = []
+        self.canary: Host | None = None
         self.timers: dict[Host, Unit] = {}
         self.has_both_timers = site.settings["timers"] == "both"
         self.plans = [UPGRADES, REBOOTS] if self.has_both_timers else [UPGRADES]
@@ -68,7 +69,7 @@ class Rollout:
         work, reboot_flag = ("sleep 2\nreboot", "--reboot ") if reboots else (f"systemctl restart {unit}\nsleep 3", "")
         if reboots and (self.has_no_zones() or self.has_both_timers):
             work, reboot_flag = "sleep 2\ntouch /run/reboot-required", "--reboot-if-needed "
-        before += f"if [ -e {BREAKS} ]; then touch {BROKEN}; exit 100; fi\n"
+        before += f"if [ -e {BREAKS} ]; then touch {BROKEN}; exit 100; fi\nrm -f {BROKEN}\n"
         host.add_script("upgrade.sh", f"{before}touch {MARK}\n{work}")
         host.add_script("healthy.sh", f"{check}\ntest ! -e {BROKEN}\nrm -f {MARK}")
         if self.has_both_timers:
@@ -85,9 +86,9 @@ class Rollout:
         for name, unit in units.items() if self.may_reboot(host) else ():
             host.enable(name, unit)
 
-    def start(self, hosts: list[Host]) -> None:
+    def start(self, hosts: list[Host], canary: Host | None = None) -> None:
         self.version += 1
-        self.hosts = hosts
+        self.hosts, self.canary = hosts, canary
         self.store_plan()
         for host in hosts:
             host.enable("rollout", self.timers[host])
@@ -96,6 +97,8 @@ class Rollout:
         rows = "".join(f"{host.name},{self.zone(host)}\n" for host in self.hosts)
         (self.site.workstation.folder / "root/hosts.csv").write_text("host,zone\n" + rows)
         limits = "--limit 50%" if self.has_no_zones() else "--limit 4 --zone-limit 1"
+        if self.canary:
+            limits += f" --canary {self.canary.name}"
         self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
                               f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
 
