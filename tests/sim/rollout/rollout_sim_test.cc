@@ -146,8 +146,9 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
   constexpr std::size_t kInRareOrdersTest = 5;
+  constexpr std::size_t kInLocationSimTest = 3;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
-                bugs_after_a_bad_version().size() + kInRareOrdersTest,
+                bugs_after_a_bad_version().size() + kInRareOrdersTest + kInLocationSimTest,
             sizeof(rollout::PlantedBugs) / sizeof(bool));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
   expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);
