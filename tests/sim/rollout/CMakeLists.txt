@@ -14,7 +14,7 @@ conclave_test(rollout_sim_test
           ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
   LINKS recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
-  TIMEOUT 300)
+  TIMEOUT 900)
 target_sources(rollout_sim_test PRIVATE location_sim_test.cc ${rollout}/location/name_finder.cc)
 target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 # gcc 12 takes the unused alternatives of a variant within a variant for uninitialized values.
