@@ -156,6 +156,24 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   });
 }
 
+// A restore gives every member a new id. So a server of another cluster that has the peer URLs of a
+// listed member is that member, on the other side of a restore, and gets its id in `heard`.
+void recognize_restored(Client& client, const etcdserverpb::MemberListResponse& list,
+                        const CallOptions& options, const ClusterState& cluster,
+                        EndpointAnswers& heard) {
+  for (auto& [endpoint, answer] : heard) {
+    if (std::ranges::count(cluster.foreign_endpoints, endpoint) == 0) continue;
+    const auto other = client::call_at<api::MemberListCall>(client, endpoint, {}, options);
+    if (!other) continue;
+    for (const etcdserverpb::Member& self : other->members()) {
+      for (const etcdserverpb::Member& one : list.members()) {
+        if (self.id() == answer.member_id && std::ranges::equal(one.peerurls(), self.peerurls()))
+          answer.member_id = one.id();
+      }
+    }
+  }
+}
+
 bool has_answered(const EndpointAnswers& answers, std::uint64_t member_id) {
   return std::ranges::any_of(answers,
                              [&](const auto& one) { return one.second.member_id == member_id; });
@@ -225,6 +243,9 @@ void find_splits(Client& client, const CallOptions& options, const EndpointAnswe
       if (answer.member_id != member.id) continue;
       if (!is_in_cluster || has_other_history(client, answer, answers, options)) {
         member.split = MemberState::Split{answer.status ? answer.status->header().revision() : 0};
+        member.role = MemberState::Role::unknown;
+        member.knows_leader = false;
+        if (member.address.empty()) member.address = endpoint;
       }
       break;
     }
@@ -331,8 +352,9 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
     }
   }
   ask_at_once(client, remaining, options, answers);
-  const EndpointAnswers heard = answers;
+  EndpointAnswers heard = answers;
   separate_foreign(client, list.header().cluster_id(), options, answers, cluster);
+  recognize_restored(client, list, options, cluster, heard);
   find_misaddressed(client, list, before, options, heard, answers, cluster);
   find_splits(client, options, heard, answers, cluster);
   std::uint64_t newest_index = 0;

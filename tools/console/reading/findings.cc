@@ -24,9 +24,9 @@ std::string split_text(const MemberState::Split& split) {
             std::to_string(split.cluster_revision) + ")";
   }
   return text +
-         ". If they have started empty, only this member has the earlier data. Delete no "
-         "data directory: stop the clients, save a snapshot of each side, and restore all "
-         "members from the right one";
+         ". If a restore is under way, finish it. Otherwise, if they have started empty, only "
+         "this member has the earlier data. Delete no data directory: stop the clients, save a "
+         "snapshot of each side, and restore all members from the right one";
 }
 
 std::string unreachable_text(const MemberState& member) {
