@@ -10,6 +10,8 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
+#include "conclave/lmdb/store.h"
+#include "conclave/node/peer_links.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/install.h"
@@ -44,6 +46,34 @@ bool is_in_use(const RestoreTarget& target) {
   return !lock && lock.error().code == Errc::unavailable;
 }
 
+// Settings and snapshots may be out of date, so this asks the data. The members that run are asked
+// too, because this member's store may be in use, behind, damaged or gone.
+RestoreFacts::Names former_peer_urls(const MachineFacts& former) {
+  RestoreFacts::Names urls;
+  const auto add = [&urls](const replica::Membership& members) {
+    for (const replica::Member& one : members.all())
+      urls.insert(one.peer_urls.begin(), one.peer_urls.end());
+  };
+  const std::filesystem::path directory = former.data_directory() / "store";
+  // Opening a store that is not there would make one.
+  if (std::error_code absent; std::filesystem::exists(directory / "data.mdb", absent)) {
+    const auto store = lmdb::Store::open(directory);
+    const auto members = store ? replica::StateMachine::stored_membership(**store) : store.error();
+    if (members) add(*members);
+  }
+  const RestoreFacts::Names peers = configured_peer_urls(former);
+  const tls::Files files{.certificate = former.server_setting("PEER_CERT_FILE"),
+                         .private_key = former.server_setting("PEER_KEY_FILE"),
+                         .trusted_ca = former.server_setting("PEER_TRUSTED_CA_FILE")};
+  const auto take = [&add](const std::string& answer) {
+    if (const auto cluster = server::decode_description(answer)) add(cluster->membership);
+    return false;
+  };
+  static_cast<void>(transport::fetch_description({peers.begin(), peers.end()}, files,
+                                                 std::chrono::seconds(3), take));
+  return urls;
+}
+
 Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const MachineFacts& former,
                                           const RestoreTarget& target) {
   Result<server::SnapshotSummary> snapshot = server::inspect_snapshot(options.snapshot_path);
@@ -59,7 +89,8 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const M
   struct stat alone {};
   if (::stat((target.machine.data_directory() / "alone").c_str(), &alone) == 0)
     facts.forced_at = alone.st_mtime;
-  for (const Url& url : left_out_members(target, former, facts.snapshot)) {
+  if (!former.server_settings.empty()) facts.former_peer_urls = former_peer_urls(former);
+  for (const Url& url : left_out_members(target, former, facts)) {
     if (is_open(url)) facts.running_outsiders.push_back(url.address());
   }
   return facts;
@@ -146,15 +177,12 @@ Result<void> restore_member(const RestoreOptions& options, const MachineFacts& f
   if (!facts) return with_nothing_changed(facts.error());
   // The run that only offers an id touches no data, so the server may go on serving.
   if (options.id.empty()) facts->is_server_running = false;
-  // A new id must be later than the last one, even within the same second.
-  std::time_t time = std::max(former.now, facts->forced_at + 1);
-  for (const std::string& earlier : {facts->recorded_id, facts->marked_id})
-    time = std::max(time, time_of_restore(earlier).value_or(0) + 1);
+  const std::time_t time = std::max(former.now, earliest_id_time(*facts, former.now));
   const std::string id =
       options.id.empty() ? restore_id(time, facts->snapshot, target) : options.id;
   const Result<RestorePlan> plan = plan_restore(id, target, *facts, options.is_forced);
   if (!plan) return with_nothing_changed(plan.error());
-  for (const std::string& risk : plan->risks) remark("warning: " + risk);
+  for (const std::string& warning : plan->warnings) remark("warning: " + warning);
   if (options.id.empty()) return offer_id(options, target, *facts, id);
   if (plan->is_finished) {
     tell(false, "This member has had that restore already, and keeps its present data.");

@@ -13,7 +13,7 @@ namespace conclave::setup {
 namespace {
 
 constexpr char kFormerDataPrefix[] = "before-restore-";
-constexpr char kNewIdHint[] = "run the command without --id to get a new id for all members";
+constexpr char kNewIdHint[] = "run the command here without --id to get a new id for all members";
 
 std::string setting_or(const MachineFacts& machine, const std::string& name,
                        const std::string& fallback) {
@@ -73,35 +73,25 @@ std::string folder_for_former_data(const RestoreFacts& facts) {
   return kFormerDataPrefix + std::to_string(has_room ? last : last + 1);
 }
 
+// When the fences of this member were last set to the clock; 0: never.
+std::time_t last_bump_time(const RestoreFacts& facts) {
+  return std::max({time_of_restore(facts.marked_id).value_or(0),
+                   time_of_restore(facts.recorded_id).value_or(0), facts.forced_at});
+}
+
 // An id must be used for one restore only, because a second one would give the same fences again.
 Result<void> check_unused(const std::string& id, std::time_t time, const RestoreTarget& target,
                           const RestoreFacts& facts) {
   // No server has run on the data of an unfinished restore.
   if (facts.marked_id == id) return {};
-  for (const std::string& earlier : {facts.marked_id, facts.recorded_id}) {
-    if (time > time_of_restore(earlier).value_or(0)) continue;
-    return refusal("this member has had the restore " + earlier + ", and the id must be later; " +
-                   kNewIdHint);
-  }
-  if (time <= facts.forced_at) {
-    return refusal(
-        std::string(
-            "this member has gone on alone since the id was made, and its fences would fall; ") +
-        kNewIdHint);
+  if (time < earliest_id_time(facts, target.machine.now)) {
+    const std::string& last = facts.marked_id.empty() ? facts.recorded_id : facts.marked_id;
+    const std::string event = time <= facts.forced_at ? "gone on alone" : "had the restore " + last;
+    return refusal("this member has " + event + ", and the id must be later; " + kNewIdHint);
   }
   const Result<void> recent = server::check_restore_time(time, target.machine.now);
   if (recent) return {};
   return refusal("the id " + recent.error().message + "; check the clocks, or " + kNewIdHint);
-}
-
-// The settings of a member learn of a change of the members only from a renewed bundle.
-bool may_have_stale_members(const RestoreTarget& target, const server::SnapshotSummary& snapshot) {
-  if (target.has_bundle || target.member.initial_cluster.empty() || snapshot.peer_urls.empty())
-    return false;
-  std::vector<std::string> configured;
-  for (const auto& one : target.member.initial_cluster)
-    configured.insert(configured.end(), one.peer_urls.begin(), one.peer_urls.end());
-  return !std::ranges::is_permutation(configured, snapshot.peer_urls);
 }
 
 std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
@@ -118,10 +108,18 @@ std::vector<std::string> risks_of(std::time_t time, const RestoreTarget& target,
                                        : "authentication may be off in etcd's snapshot") +
         ", which gives every certificate full access until you run conclave setup client");
   }
-  if (may_have_stale_members(target, facts.snapshot)) {
+  // The settings of a member learn of a change of the members only from a renewed bundle.
+  const std::vector<std::string>& saved = facts.snapshot.peer_urls;
+  if (!target.has_bundle && !target.member.initial_cluster.empty() && !saved.empty() &&
+      !std::ranges::is_permutation(configured_peer_urls(target.machine), saved)) {
     risks.push_back("the snapshot has other members than this machine's settings, " +
                     target.members() +
                     ", so add this member's renewed bundle as a second argument");
+  }
+  if (const std::time_t last = last_bump_time(facts); last > time) {
+    risks.push_back("this member was restored or went on alone at a time " +
+                    std::to_string(last - target.machine.now) +
+                    " s ahead of its clock, so fences may fall if the cluster has served since");
   }
   if (facts.snapshot.revision / 1'000'000 > time) {
     risks.emplace_back(
@@ -179,18 +177,25 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& m
   return target;
 }
 
+std::set<std::string> configured_peer_urls(const MachineFacts& machine) {
+  const Result<server::NodeOptions> member = configured_member(machine);
+  if (!member) return {};
+  std::set<std::string> urls(member->peer_urls.begin(), member->peer_urls.end());
+  for (const auto& one : member->initial_cluster)
+    urls.insert(one.peer_urls.begin(), one.peer_urls.end());
+  return urls;
+}
+
 std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
-                                  const server::SnapshotSummary& snapshot) {
-  std::set<std::string> urls(snapshot.peer_urls.begin(), snapshot.peer_urls.end());
+                                  const RestoreFacts& facts) {
+  std::set<std::string> urls = configured_peer_urls(former);
+  urls.insert(facts.snapshot.peer_urls.begin(), facts.snapshot.peer_urls.end());
+  urls.insert(facts.former_peer_urls.begin(), facts.former_peer_urls.end());
   if (const Result<server::NodeOptions> before = configured_member(former)) {
-    for (const auto& one : before->initial_cluster)
-      urls.insert(one.peer_urls.begin(), one.peer_urls.end());
     // The restore stops this machine's own server.
     for (const std::string& own : before->peer_urls) urls.erase(own);
   }
-  for (const auto& one : target.member.initial_cluster) {
-    for (const std::string& url : one.peer_urls) urls.erase(url);
-  }
+  for (const std::string& url : configured_peer_urls(target.machine)) urls.erase(url);
   std::vector<Url> left_out;
   for (const std::string& text : urls) {
     // Every standalone server has this peer URL, so it says nothing about the machine.
@@ -198,6 +203,11 @@ std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFact
     if (const Result<Url> url = parse_url(text)) left_out.push_back(*url);
   }
   return left_out;
+}
+
+std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now) {
+  const std::time_t last = last_bump_time(facts);
+  return last > now && !server::check_restore_time(last, now - 1) ? 0 : last + 1;
 }
 
 std::string restore_id(std::time_t time, const server::SnapshotSummary& snapshot,
@@ -262,10 +272,18 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
     return plan;
   }
   if (Result<void> good = check_unused(id, *time, target, facts); !good) return good.error();
-  plan.risks = risks_of(*time, target, facts);
+  plan.warnings = risks_of(*time, target, facts);
   // All risks are named at once, since --force accepts all of them.
-  if (!plan.risks.empty() && !is_forced)
-    return refusal(joined(plan.risks, "; also, ") + ". To go on regardless, add --force");
+  if (!plan.warnings.empty() && !is_forced)
+    return refusal(joined(plan.warnings, "; also, ") + ". To go on regardless, add --force");
+  // A member that does not answer is usually lost, and data are often damaged. So this only warns.
+  if (const auto& urls = facts.former_peer_urls; urls.empty()
+                                                     ? !target.member.initial_cluster.empty()
+                                                     : urls != configured_peer_urls(machine)) {
+    plan.warnings.push_back(
+        "the former members " + (urls.empty() ? "are unknown" : "were " + joined(urls, ",")) +
+        "; stop those that are left out for good, or restore all with their renewed bundles");
+  }
   if (facts.is_server_running && !machine.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(WriteFile{target.mark(), id + "\n"});

@@ -42,9 +42,8 @@ struct RestoreTarget {
 Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
                                      bool is_forced);
 
-// The members of the saved cluster and of this machine's former one that are not in the new one.
-std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
-                                  const server::SnapshotSummary& snapshot);
+// The peer URLs in a machine's settings, with its own.
+std::set<std::string> configured_peer_urls(const MachineFacts& machine);
 
 // An id has the time at which the new revisions begin, and a checksum of all that the members must
 // agree on: that time, the snapshot and the list of members.
@@ -63,12 +62,20 @@ struct RestoreFacts {
   std::string recorded_id{};  // the text of RestoreTarget::record()
   std::time_t forced_at = 0;  // when --force-new-cluster was carried out here; 0: never
   bool is_server_running = false;
+  Names former_peer_urls{};  // as the data that are replaced name them; empty: unknown
   std::vector<std::string> running_outsiders{};  // the addresses of left_out_members() that answer
 };
 
+// The members in the snapshot, the former data or the former settings that the new cluster lacks.
+std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
+                                  const RestoreFacts& facts);
+// An id must be later than the last restore. Returns 0 if a wrong clock has put that so far ahead
+// that no member would take a later id; the restore then needs --force.
+std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now);
+
 struct RestorePlan {
   bool is_finished = false;  // by an earlier run, so the snapshot must not be unpacked again
-  std::vector<std::string> risks{};  // that --force has accepted
+  std::vector<std::string> warnings{};  // also the risks that --force has accepted
   // These follow when the snapshot is in RestoreTarget::unpacked().
   std::vector<Change> stop{};
   // A running server may change its directory. So after `stop`, call plan_exchange() anew.

@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import pathlib
+import re
 import select
 import shutil
 import subprocess
@@ -11,6 +12,8 @@ import time
 
 from rig import BIN, Process, get
 from setup_test import SetupRig
+
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/recovery.md"
 
 
 class Restore(SetupRig):
@@ -143,6 +146,113 @@ class Restore(SetupRig):
         self.restore("backup moved/x.bundle", "x", self.new_id("backup moved/x.bundle", "x"))
         self.serve("x")
         self.assertIn("backup", self.run_line(". moved/admin.env; conclave --command-timeout 60s get saved"))
+
+    def add_member(self, name: str, flags: str = "") -> str:
+        """Returns the address of its peer port."""
+        self.ports[name] = self.three_ports()
+        self.run_line(f"conclave setup member {name}=127.0.0.1:{self.ports[name]} --command-timeout 60s {flags}")
+        self.members[name] = self.start_member(name)
+        self.until("a new voter", lambda: re.search(f"started, {name}, .*false", self.admin("member list")))
+        return f"127.0.0.1:{self.ports[name] + 1}"
+
+    def check(self, name: str, status: int = 0, operands: str = "backup") -> str:
+        return self.run_line(f"conclave setup restore {operands} --root {name} --dry-run", status)
+
+    def test_members_that_were_added_after_the_snapshot_must_be_stopped(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        self.assertNotIn("warning", self.check("a"))
+        self.run_line("cp conclave-ca/a.bundle stale.bundle")
+        added = self.add_member("d")
+        refusal = f"still run at {added},"
+        self.assertIn(refusal, self.check("a", 1))
+        self.members["a"].terminate()
+        self.members["a"].wait()
+        self.stop("b")
+        # The member c tells what the data of b cannot.
+        for damage in "truncate -s 100 data/store/data.mdb", "rm -r data":
+            self.run_line(f"cd b/var/lib/conclave; {damage}")
+            before = self.files("b")
+            self.assertIn(refusal, self.check("b", 1))
+            self.assertEqual(self.files("b"), before)
+        self.stop("c")
+        self.assertIn(refusal, self.check("a", 1))
+        self.assertIn("warning: the former members are unknown", self.check("b"))
+        self.run_line("conclave setup cluster")
+        self.assertNotIn("warning", self.check("a", operands="backup conclave-ca/a.bundle"))
+        self.stop("d")
+        for operands in "backup", "backup stale.bundle":
+            self.assertRegex(self.check("a", operands=operands), f"warning: the former members were .*{added}.*renewed bundle")
+
+    def test_a_member_that_was_replaced_or_removed_after_the_snapshot_is_noticed(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        self.stop("c")
+        added = self.add_member("d", "--replaces c")
+        self.assertIn(f"still run at {added},", self.check("a", 1))
+        self.admin("member remove " + re.search(r"(\w+), started, d,", self.admin("member list"))[1])
+        self.stop("d")
+        remaining = ",".join(sorted(f"https://127.0.0.1:{self.ports[name] + 1}" for name in "ab"))
+        self.until("the warning", lambda: f"warning: the former members were {remaining};" in self.check("a"))
+
+    def test_a_time_that_a_wrong_clock_has_left_behind_needs_force(self) -> None:
+        self.make_site()
+        self.save("backup")
+        self.stop("a")
+        for record in "etc/conclave/last-restore", "var/lib/conclave/data/restoring":
+            (self.folder / "a" / record).write_text(f"{int(time.time()) + 7200}-5c1d09e7\n")
+            self.assertRegex(self.check("a", 1), "ahead of its clock.*--force")
+            self.restore("backup --force", "a", self.new_id("backup --force"))
+            self.assertNotIn("warning", self.check("a"))
+        self.serve("a")
+        self.assertEqual(self.saved(), "backup")
+
+    def test_status_names_the_members_on_the_other_side_of_a_restore(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        self.stop("a")
+        self.restore("backup", "a", self.new_id("backup"))
+        self.serve("a")
+        self.until("the restored member", lambda: get(self.ports["a"] + 2, "/health")[0] in (200, 503))
+        for order, others in ("abc", ["b", "c"]), ("bca", ["a"]):
+            status = "status --endpoints " + ",".join(f"https://127.0.0.1:{self.ports[name]}" for name in order)
+            line = f"unset CONCLAVE_ENDPOINTS; conclave {status} || true"
+            self.until("both sides", lambda: re.findall(r"(\w) +has other data, https", self.run_line(f". conclave-ca/admin.env; {line}")) == others)
+            self.assertNotIn("unreachable", self.run_line(f". conclave-ca/admin.env; {line.replace('status', 'status -w json')}"))
+
+    def test_a_restore_is_undone_as_the_manual_says(self) -> None:
+        steps = re.search(r"### Undo a restore.*?```sh\n(.*?)```", MANUAL.read_text(encoding="utf-8"), re.DOTALL)[1]
+        self.make_site("abc")
+        self.save("backup")
+        for restored in "a", "abc":
+            self.admin(f"put saved before-{restored}")
+            self.stop(restored)
+            restore_id = self.new_id("backup")
+            for name in restored:
+                self.restore("backup", name, restore_id)
+                self.serve(name)
+            if restored == "abc":
+                highest = self.fence()
+            self.stop(restored)
+            for name in restored:
+                own_steps = re.sub("/(var|etc)/", rf"{self.folder}/{name}/\1/", steps)
+                self.run_line(own_steps)
+                before = self.files(name)
+                self.run_line(own_steps, 2)
+                self.assertEqual(self.files(name), before)
+                self.assertIn("must be later", self.restore("backup", name, restore_id, 1))
+                self.serve(name)
+            self.await_healthy(3)
+            self.assertEqual(self.saved(), f"before-{restored}")
+            self.assertIn("Cluster: healthy", self.admin("status"))
+        self.save("again")
+        self.stop("abc")
+        restore_id = self.new_id("again")
+        for name in "abc":
+            self.restore("again", name, restore_id)
+            self.serve(name)
+        self.assertGreater(self.fence(), highest)
+        self.assertEqual(len(list(self.folder.glob("a/var/lib/conclave/data/before-restore-undone-*/member"))), 2)
 
     def test_install_founds_a_changed_cluster_on_fresh_machines(self) -> None:
         self.make_site("abc")

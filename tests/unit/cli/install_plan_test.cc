@@ -83,6 +83,38 @@ TEST(RestoreTimeTest, RefusesAnIdThatIsOldOrAhead) {
   EXPECT_FALSE(plan_at(400));
 }
 
+TEST(RestoreTimeTest, AMemberTakesTheIdThatItOffersWhateverAClockHasLeftBehind) {
+  constexpr std::time_t kNow = 1'800'000'000;
+  const RestoreTarget target{.machine = {.now = kNow}};
+  for (const std::time_t ahead_s : {-7200, 0, 1, 299, 300, 301, 7200}) {
+    const std::string earlier = std::to_string(kNow + ahead_s) + "-0";
+    for (const RestoreFacts& facts :
+         {RestoreFacts{.marked_id = earlier}, RestoreFacts{.recorded_id = earlier},
+          RestoreFacts{.forced_at = kNow + ahead_s}}) {
+      const std::time_t time = std::max(kNow, earliest_id_time(facts, kNow));
+      const std::string id = restore_id(time, {}, target);
+      EXPECT_TRUE(plan_restore(id, target, facts, true).has_value()) << ahead_s;
+      // Only --force lets fences fall.
+      EXPECT_EQ(plan_restore(id, target, facts, false).has_value(), time > kNow + ahead_s);
+      EXPECT_EQ(time > kNow + ahead_s, ahead_s < 300) << ahead_s;
+    }
+  }
+}
+
+TEST(SettingsFileTest, TreatsAValueOfSeveralLinesAsOneSetting) {
+  for (const std::string value : {"\"x,\nB=y\"", "'x,\n\nB=y'", "x,\\\nB=y", "\"x,\\\nB=y\""}) {
+    const std::string text = "# it's a comment\nA=" + value + "\nC=1\n";
+    EXPECT_EQ(settings_in(text).size(), 2U) << text;
+    EXPECT_TRUE(settings_in(text)["A"].ends_with("B=y")) << text;
+    EXPECT_EQ(with_settings(text, settings_in(text)), text);
+    EXPECT_EQ(with_settings(text, {{"A", "new"}}), "# it's a comment\nA=new\nC=1\n");
+    EXPECT_EQ(with_settings(text, {{"B", "new"}}), text + "B=new\n");
+    EXPECT_EQ(settings_in(with_settings(text, {{"A", ""}})), (Settings{{"C", "1"}})) << text;
+  }
+  // A forgotten quote does not swallow the settings below it.
+  EXPECT_EQ(with_settings("A=\"x\nB=\"y\"\n", {{"A", "new"}}), "A=new\nB=\"y\"\n");
+}
+
 TEST_F(InstallPlanTest, RefusesAnotherMachinesBundle) {
   machine.has_member_address = false;
   EXPECT_TRUE(refusal(Bundle::Kind::member, "a").starts_with("it is for the machine 10.0.0.1"));
