@@ -119,6 +119,7 @@ Result<void> Issuer::read_record() {
   const Result<KeyPair> administrator = read_key_pair(kAdministratorName);
   if (!administrator) return administrator.error();
   remember(kAdministratorName, administrator->certificate);
+  has_record_gaps = record.size() > recorded->size();
   return {};
 }
 

@@ -80,6 +80,7 @@ class Issuer {
   std::size_t withdrawn_count = 0;  // of the entries that this step has withdrawn
   // Also has the certificates that are only in the files of release 0.5.
   std::vector<IssuedCertificate> record{};
+  bool has_record_gaps = false;   // there are such certificates, so others may be unknown
   std::vector<Bundle> bundles{};  // as open() has found them
   bool is_dry_run = false;
   bool is_only_if_needed = false;

@@ -41,18 +41,6 @@ bool has_unrevoked_certificate(const std::string& machine,
   });
 }
 
-std::vector<std::string> hosts_of_predecessors(const Site& site, const Member& listed,
-                                               const std::vector<std::string>& named_hosts) {
-  std::vector<std::string> hosts;
-  for (const Member& former : site.former_members) {
-    if (former.name == listed.name) hosts.push_back(normalized_host(former.host));
-  }
-  for (const std::string& host : named_hosts) {
-    if (host != normalized_host(listed.host)) hosts.push_back(host);
-  }
-  return hosts;
-}
-
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,
                                        const tls::RevocationList& earlier) {

@@ -31,11 +31,6 @@ struct RevocationPlan {
   std::vector<std::string> remarks{};
 };
 
-// For a name that a listed member has: the hosts of the former members of that name. A host in
-// `named_hosts` counts too if the listed member is elsewhere, because release 0.5 has no record.
-std::vector<std::string> hosts_of_predecessors(const Site& site, const Member& listed,
-                                               const std::vector<std::string>& named_hosts);
-
 // Entries by name and by host cover the certificates of which there is no record. If the machine
 // has got nothing since its last revocation, the plan adds no entry. A certificate that is left out
 // of `record` gets no entry of its own.

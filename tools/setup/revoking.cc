@@ -4,6 +4,7 @@
 #include <chrono>
 #include <ctime>
 #include <optional>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -88,7 +89,8 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
     if (!listed) return listed;
     cure = "Upgrade such a member, or name a copy of " + (issuer.directory / kCrlFile).string() +
            " in its --client-crl-file and --peer-crl-file and restart it. That file lacks the "
-           "certificates of which the directory has no copy";
+           "certificates of which the directory has no copy. Also copy the file revocations beside "
+           "the --trusted-ca-file of each bridge and console";
   }
   return refusal("not every member confirms the revocations: " + joined(faults, "; ") + ". " +
                  cure);
@@ -117,76 +119,42 @@ Result<void> take_rights(Issuer& issuer, Client& client, const std::string& name
   return done ? Result<void>() : done.error();
 }
 
-// The hosts at which this machine is or was a member.
-std::vector<std::string> member_hosts(const Issuer& issuer, const std::string& name,
-                                      bool spares_listed_member) {
-  std::vector<std::string> hosts;
+// The hosts at which this machine is or was a member. The listed member's host is left out, unless
+// a former member of the name has had it too.
+std::vector<std::string> former_hosts(const Issuer& issuer, const std::string& name,
+                                      const std::string& listed_host) {
+  std::set<std::string> hosts;
   for (const IssuedCertificate& one : issuer.record) {
-    if (one.machine == name)
-      hosts.insert(hosts.end(), one.facts.hosts.begin(), one.facts.hosts.end());
+    if (one.machine == name) hosts.insert(one.facts.hosts.begin(), one.facts.hosts.end());
   }
-  if (const Member* const listed = issuer.site.find(name)) {
-    std::erase(hosts, normalized_host(listed->host));
-    if (!spares_listed_member) hosts.push_back(normalized_host(listed->host));
-  }
+  hosts.erase(listed_host);
   for (const Member& former : issuer.site.former_members) {
-    if (former.name == name) hosts.push_back(normalized_host(former.host));
+    if (former.name == name) hosts.insert(normalized_host(former.host));
   }
-  std::ranges::sort(hosts);
-  hosts.erase(std::ranges::unique(hosts).begin(), hosts.end());
-  return hosts;
+  return {hosts.begin(), hosts.end()};
 }
 
-// Whether the request means only former members, although a listed member has the same name.
-// Errors: refused: the request may mean the listed member, which may still be in use.
-Result<bool> means_predecessor(const Site& site, const RevocationRequest& request,
-                               bool is_connected, bool is_forced) {
-  const std::string& name = request.machine;
-  const Member* const member = site.find(name);
-  if (member == nullptr) return false;
-  const std::vector<std::string> former = hosts_of_predecessors(site, *member, request.hosts);
-  if (!request.hosts.empty() && std::ranges::count(former, request.hosts.front()) > 0) return true;
-  if (is_open(member->client_url())) {
-    if (request.hosts.empty() && !former.empty()) return true;
-    return refusal("nothing is revoked, because " + name +
-                   " is a running member; stop it, or run conclave setup remove " + name +
-                   ". For a former member of that name, write " + name + "=ADDRESS");
+// Takes out of `record` the certificate with which the listed member runs, and that of its latest
+// bundle, which it may not have installed yet. If the member has not said which one it runs with,
+// all those for its host are taken out, unless a former member has had that host.
+void spare_member(std::vector<IssuedCertificate>& record, const Issuer& issuer,
+                  const Member& member, bool is_host_reused,
+                  const std::vector<MemberAnswer>& answers) {
+  std::set<std::string> serials;
+  bool spares_host = !is_host_reused;
+  for (const MemberAnswer& answer : answers) {
+    for (const auto& facts : answer.own_certificates()) serials.insert(facts.serial);
+    if (answer.member == member.name && answer.report) spares_host = false;
   }
-  if (is_forced) return false;
-  if (request.hosts.empty() && !former.empty()) {
-    return refusal("nothing is revoked, because " + name +
-                   " is the name of a former member and of a listed one; write " + name + "=" +
-                   former.back() + " for the former member, or add --force to revoke both");
+  for (const Bundle& bundle : issuer.bundles) {
+    const auto facts = tls::facts_in(bundle.own.certificate);
+    if (facts && bundle.name == member.name && bundle.host() == member.host)
+      serials.insert(facts->serial);
   }
-  if (is_connected) return false;
-  return refusal("nothing is revoked, because the cluster does not answer, and its member " + name +
-                 " may be running; if that member is lost, add --force");
-}
-
-// The recorded certificates that a request covers. It leaves out the members' certificates for
-// other hosts, and those of a successor.
-std::vector<IssuedCertificate> record_for(const Issuer& issuer, const RevocationRequest& request,
-                                          const std::vector<MemberAnswer>& answers) {
-  std::vector<std::string> spared_serials;
-  if (request.spares_listed_member) {
-    const std::string& listed_host = issuer.site.find(request.machine)->host;
-    for (const MemberAnswer& answer : answers) {
-      for (const auto& facts : answer.own_certificates()) spared_serials.push_back(facts.serial);
-    }
-    // The successor may not have installed its latest bundle yet.
-    for (const Bundle& bundle : issuer.bundles) {
-      const auto facts = tls::facts_in(bundle.own.certificate);
-      if (facts && bundle.name == request.machine && bundle.host() == listed_host)
-        spared_serials.push_back(facts->serial);
-    }
-  }
-  std::vector<IssuedCertificate> record = issuer.record;
   std::erase_if(record, [&](const IssuedCertificate& one) {
-    const std::vector<std::string>& hosts = one.facts.hosts;
-    return std::ranges::count(spared_serials, one.facts.serial) > 0 ||
-           (!hosts.empty() && std::ranges::find_first_of(hosts, request.hosts) == hosts.end());
+    return serials.contains(one.facts.serial) ||
+           (spares_host && std::ranges::count(one.facts.hosts, normalized_host(member.host)) > 0);
   });
-  return record;
 }
 
 bool is_users_authority(const Issuer& issuer) {
@@ -201,11 +169,52 @@ bool is_users_authority(const Issuer& issuer) {
 Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest request,
                                bool is_forced) {
   const std::string& name = request.machine;
-  const Result<bool> spares = means_predecessor(issuer.site, request, client != nullptr, is_forced);
-  if (!spares) return spares.error();
-  request.spares_listed_member = *spares;
+  const Member* const listed = issuer.site.find(name);
+  const std::string listed_host = listed != nullptr ? normalized_host(listed->host) : "";
+  const std::string address = request.hosts.empty() ? "" : request.hosts.front();
+  request.hosts = former_hosts(issuer, name, listed_host);
   request.is_users_authority = is_users_authority(issuer);
-  if (request.hosts.empty()) request.hosts = member_hosts(issuer, name, *spares);
+  const auto has_host = [&](const auto& host) {
+    return std::ranges::count(request.hosts, host) > 0;
+  };
+  if (!address.empty() && address != listed_host && !has_host(address)) {
+    const std::string doubt =
+        "the CA's directory knows no certificate of " + name + " for " + address;
+    // A renewal of the members' certificates hides that release 0.5 has used the directory.
+    const auto is_renewed = [&](const Member& member) {
+      return std::ranges::count_if(issuer.record, [&](const IssuedCertificate& one) {
+               return one.machine == member.name &&
+                      std::ranges::count(one.facts.hosts, normalized_host(member.host)) > 0;
+             }) > 1;
+    };
+    const bool may_be_unrecorded =
+        issuer.has_record_gaps || request.is_users_authority ||
+        (request.hosts.empty() && std::ranges::any_of(issuer.site.members, is_renewed));
+    if (!is_forced && !may_be_unrecorded &&
+        issuer.revocations.covering({.hosts = {address}}).empty()) {
+      return refusal(
+          "nothing is revoked, because " + doubt +
+          "; if release 0.5 has made one, add --force, and otherwise leave the address out");
+    }
+    remark("warning: " + doubt + ", so check that the address is right");
+    request.hosts.push_back(address);
+  }
+  const bool spares = listed != nullptr && (has_host(address) || is_open(listed->client_url()));
+  request.spares_listed_member = spares;
+  if (listed != nullptr && !spares) {
+    if (!is_forced && address.empty() &&
+        std::ranges::count(issuer.site.former_members, name, &Member::name) > 0) {
+      return refusal("nothing is revoked, because " + name +
+                     " is the name of a former member and of a listed one; write " + name + "=" +
+                     request.hosts.back() +
+                     " for the former member, or add --force to revoke both");
+    }
+    if (!is_forced && client == nullptr) {
+      return refusal("nothing is revoked, because the cluster does not answer, and its member " +
+                     name + " may be running; if that member is lost, add --force");
+    }
+    if (!has_host(listed_host)) request.hosts.push_back(listed_host);
+  }
   Result<std::vector<MemberAnswer>> answers = std::vector<MemberAnswer>();
   if (client != nullptr) answers = ask_members(*client, issuer.site);
   if (!answers) return answers.error();
@@ -214,24 +223,37 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
     if (!roles) return roles.error();
     request.has_user = roles->has_value();
   }
+  std::vector<IssuedCertificate> record = issuer.record;
+  if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *answers);
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
-                        revokes_name(issuer.revocations, name) ||
-                        std::ranges::count(issuer.record, name, &IssuedCertificate::machine) > 0;
-  if (!is_known && !is_forced) {
+                        std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
+  if (spares && (!is_known || (address == listed_host && !has_host(address)))) {
+    return refusal("nothing is revoked, because " + name +
+                   " is a running member; stop it, or run conclave setup remove " + name +
+                   ". For a former member of release 0.5, write " + name + "=ADDRESS");
+  }
+  if (!is_known && !is_forced && !revokes_name(issuer.revocations, name)) {
     return refusal("no certificate, user or member with the name " + name +
                    " is known; if the name is right, add --force");
   }
-  const Result<RevocationPlan> plan = plan_revocation(
-      request, issuer.site, record_for(issuer, request, *answers), issuer.revocations);
+  const auto plan = plan_revocation(request, issuer.site, record, issuer.revocations);
   if (!plan) return plan.error();
   for (const std::string& entry : plan->revocations.missing_from(issuer.revocations)) {
     if (const std::string objection = objection_to(entry, *answers); !objection.empty())
       return refusal(objection);
   }
   for (const std::string& line : plan->remarks) remark(line);
-  if (*spares) {
+  for (const IssuedCertificate& one : issuer.record) {
+    if (one.machine == name && plan->revocations.covering(one.facts).empty())
+      remark("stays valid: certificate " + one.facts.serial + " for " +
+             joined(one.facts.hosts, ", "));
+  }
+  if (spares) {
     remark("the present member " + name +
            " keeps its certificate; to revoke that too, first run conclave setup remove " + name);
+    if (request.hosts.empty())
+      remark("warning: no former member " + name + " is recorded; for one of release 0.5, write " +
+             name + "=ADDRESS");
     if (request.has_user)
       remark("the client " + name + " is revoked too; make a new one with conclave setup client");
   }

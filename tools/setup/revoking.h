@@ -9,9 +9,9 @@ namespace conclave::setup {
 
 class Issuer;
 
-// `machine` is NAME, or NAME=ADDRESS for the former member at that address. A running member keeps
-// its certificate if it has the name of a former one. Without `is_forced`, this refuses a name that
-// nobody knows, and a listed member that may not be the machine that is meant.
+// `machine` is NAME, or NAME=ADDRESS for a former member that the record may lack. Only the listed
+// member of that name keeps a certificate, if it runs or the address is a predecessor's. Without
+// `is_forced`, this refuses an unknown name or address, and a listed member that may not be meant.
 Result<void> revoke_machine(const IssuingOptions& options, const std::string& machine,
                             bool is_forced);
 // Gives the cluster the directory's revocations, and checks each member.

@@ -181,6 +181,42 @@ class Revoking(Workstation):
         self.assertIn(NOTHING, self.setup("revoke c"))
         self.assertNotIn("write conclave-ca/c.bundle", self.setup("cluster --if-needed").replace(f"{self.folder}/", ""))
 
+    def test_an_address_that_the_record_lacks_is_an_error(self) -> None:
+        self.replace_stolen_member("127.0.0.3")
+        before = self.files("conclave-ca")
+        for machine in "c=127.0.0.33", "c=stolen.example", "b=127.0.0.3", "cc=127.0.0.3", "app=127.0.0.3":
+            self.assertIn("knows no certificate", self.setup(f"revoke {machine}", 1))
+        self.assertEqual(self.files("conclave-ca"), before)
+        self.assertRegex(self.setup("revoke c=127.0.0.33 --force"), r"stays valid: certificate \w+ for 127.0.0.1\n")
+        self.expect_only_the_successor()
+        self.assertIn(NOTHING, self.setup("revoke c=127.0.0.3"))
+
+    def test_a_wrong_address_spares_no_recorded_certificate_in_a_directory_with_gaps(self) -> None:
+        self.replace_stolen_member("127.0.0.3")
+        self.run_line("rm conclave-ca/issued/a.*")
+        self.assertIn("check that the address is right", self.setup("revoke c=127.0.0.33"))
+        self.expect_only_the_successor()
+
+    def test_a_former_member_without_a_record_after_a_renewal(self) -> None:
+        self.replace_stolen_member("127.0.0.3")
+        self.run_line("rm -r conclave-ca/issued; sed -i /^former/d conclave-ca/cluster")
+        self.setup("cluster")
+        self.setup("client app")
+        self.setup("revoke c=127.0.0.3")
+        self.expect_only_the_successor()
+
+    def test_a_running_member_loses_its_earlier_certificates(self) -> None:
+        self.make_site()
+        self.install("a", "leaked")
+        self.setup("cluster")
+        self.assertIn("running member", self.setup("revoke a", 1))
+        self.install("a")
+        self.until("the new certificate in use", lambda: "Every member" in self.run_line("conclave setup revoke a || true"))
+        self.assertEqual(self.setup("revoke a").count("stays valid"), 1)
+        self.assertIn("running member", self.setup("revoke a=127.0.0.1", 1))
+        self.expect_refused("leaked", "member", "a")
+        self.assertTrue(self.shown_certificate("a", "member", self.ports["a"]))
+
     def test_a_former_member_without_a_record_whose_name_a_successor_has(self) -> None:
         self.replace_stolen_member("127.0.0.3")
         self.run_line("rm -r conclave-ca/issued; sed -i /^former/d conclave-ca/cluster")

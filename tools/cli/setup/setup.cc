@@ -99,7 +99,7 @@ constexpr auto kSetupClusterFlags = concatenated(
     kIssuerFlags);
 constexpr auto kSetupRevokeFlags = concatenated(
     {{kSetupForceFlag,
-      {.help = "revoke a name that nobody knows, or a listed member that cannot be reached"}}},
+      {.help = "revoke an unknown name or address, or a listed member that cannot be reached"}}},
     kIssuerFlags);
 constexpr auto kSetupClientFlags = concatenated(
     {kForRow,
@@ -169,8 +169,9 @@ constexpr Verb kSetupVerbs[] = {
      .operands = "[NAME]",
      .operand_kinds = {ValueKind::word},
      .summary = "revoke all certificates of a machine, and take its rights away",
-     .details = "NAME is a client, a member that is stopped or removed, or root for the "
-                "administrator. Write NAME=ADDRESS for the former member at that address. The "
+     .details = "NAME is a client, a member, or root for the administrator. A running member "
+                "keeps its present certificate, and the command lists what stays valid. Write "
+                "NAME=ADDRESS for a former member that release 0.5 has not recorded. The "
                 "command fails unless every member confirms that it refuses the "
                 "certificates. Without NAME, it gives the cluster any earlier revocation that it "
                 "lacks, and checks the members again.",
