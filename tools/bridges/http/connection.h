@@ -115,6 +115,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   }
 
   std::unique_ptr<Socket> socket;
+  std::unique_ptr<tls::RevocationGate::Pass> pass;  // may be null; must not outlive `socket`
   std::string peer_ip;
   SSL* ssl = nullptr;  // belongs to `socket`
   Descriptor events;   // borrows the descriptor of `socket`

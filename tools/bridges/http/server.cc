@@ -149,6 +149,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
 
   // Does what the connection's state allows without blocking, and arranges for the next call.
   void proceed(Connection& connection) {
+    if (connection.pass && connection.pass->is_revoked()) return close(connection);
     switch (connection.state) {
       case State::handshake:
         return shake_hands(connection);
@@ -200,6 +201,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void shake_hands(Connection& connection) {
     switch (connection.continue_handshake()) {
       case SSL_ERROR_NONE:
+        connection.pass = tls_->admit_client(*connection.ssl);
         connection.state = State::reading;
         return proceed_soon(connection);
       case SSL_ERROR_WANT_READ:
@@ -375,6 +377,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
     ++connection.wait_epoch;
     connection.clear_timer();
     connection.events.release();
+    connection.pass.reset();
     connection.socket.reset();
     release_body(connection);
     held_bytes_ -= std::exchange(connection.charged_bytes, 0);

@@ -17,4 +17,4 @@ conclave_optimize_lightly(conclave_xds_formats)
 
 conclave_room(xds
   SOURCES ads.cc assignments.cc clusters.cc messages.cc server.cc unfinished_requests.cc
-  DEPENDS base registry tls listener http xds_formats)
+  DEPENDS base registry tls listener transport http xds_formats)

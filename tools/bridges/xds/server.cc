@@ -19,6 +19,7 @@
 #include "conclave/http/directory_source.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
+#include "conclave/transport/peer_certificate.h"
 #include "conclave/xds/ads.h"
 #include "conclave/xds/unfinished_requests.h"
 
@@ -147,6 +148,7 @@ struct Call {
   std::string peer;
   grpc::GenericServerContext context;
   grpc::GenericServerAsyncReaderWriter stream{&context};
+  std::unique_ptr<tls::RevocationGate::Pass> pass;  // uses `context`, so it is destroyed first
   grpc::ByteBuffer request;
   Tag accepted{this, Step::accept};
   Tag read{this, Step::read};
@@ -186,8 +188,8 @@ class XdsServer {
     listener::keep_grpc_initialised();
     grpc::ServerBuilder builder;
     set_limits(builder);
-    auto ports =
-        listener::Listener::open({url}, tls.value_or(tls::Files()), builder, kReservedDescriptors);
+    tls_ = tls.value_or(tls::Files());
+    auto ports = listener::Listener::open({url}, tls_, builder, kReservedDescriptors);
     if (!ports) return ports.error();
     ports_ = *std::move(ports);
     builder.RegisterAsyncGenericService(&service_);
@@ -309,6 +311,8 @@ class XdsServer {
                  "the world (api_type: GRPC)"});
       return write(call);
     }
+    call.pass = transport::admit_peer(call.context.auth_context(), tls_,
+                                      [&call] { call.context.TryCancel(); });
     call.peer = call.context.peer();
     unfinished_.open(BootClock::now(), call.peer, call.id);
     ads().open(BootClock::now(), call.id, call.peer);
@@ -371,6 +375,7 @@ class XdsServer {
     }
   }
 
+  tls::Files tls_;
   PeerSockets sockets_;
   grpc::AsyncGenericService service_;
   std::unique_ptr<listener::Listener> ports_;

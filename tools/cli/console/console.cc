@@ -125,7 +125,7 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
 int run_console(const Arguments& arguments) {
   Result<ConsoleFlags> flags = console_flags(arguments);
   if (!flags) return fail(flags.error());
-  return run_serving(arguments, [&flags](Client& client, const std::stop_token& stop) {
+  const auto serve = [&flags](Client& client, const std::stop_token& stop) {
     int status = 0;
     const auto announce = [&](const Url& url) {
       if (flags->is_quiet) return true;
@@ -136,7 +136,8 @@ int run_console(const Arguments& arguments) {
     flags->site.store = client.options();
     const Result<void> served = console::serve(flags->listener, flags->site, stop, announce);
     return served ? status : fail(served.error());
-  });
+  };
+  return run_serving(arguments, serve, flags->listener);
 }
 
 constexpr Flag kConsoleFlags[] = {

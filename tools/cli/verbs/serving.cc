@@ -6,6 +6,8 @@
 #include <sys/resource.h>
 
 #include "conclave/runner/supervisor/signals.h"
+#include "conclave/setup/revocation_follower.h"
+#include "conclave/tls/revocation_gate.h"
 
 namespace conclave::cli {
 
@@ -34,6 +36,7 @@ Result<http::ServerOptions> listener_options(const Arguments& arguments) {
   if (files.require_client_certificate && files.trusted_ca.empty()) {
     return usage_error("--trusted-ca-file names no file");
   }
+  if (files.require_client_certificate) files.revocations = std::make_shared<tls::RevocationGate>();
   files.on_refused = [](const std::string& why) { say(why); };
   return http::ServerOptions{.url = *url, .tls = std::move(files)};
 }
@@ -49,7 +52,8 @@ http::OperatorLog operator_log(const Arguments& arguments) {
   return arguments.get(kQuietFlag) ? http::OperatorLog{.warn = say} : http::OperatorLog{say, say};
 }
 
-int run_serving(const Arguments& arguments, const StoppableWork& serve) {
+int run_serving(const Arguments& arguments, const StoppableWork& serve,
+                const http::ServerOptions& listener, const std::string& copy) {
   // Each client has a connection, and one Prometheus with many services needs more than the usual
   // soft limit of 1,024.
   if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
@@ -57,7 +61,11 @@ int run_serving(const Arguments& arguments, const StoppableWork& serve) {
     ::setrlimit(RLIMIT_NOFILE, &files);
   }
   ignore_broken_pipes();
-  return run_until_signal(arguments, serve);
+  if (!listener.tls || !listener.tls->revocations) return run_until_signal(arguments, serve);
+  return run_until_signal(arguments, [&, &tls = *listener.tls](Client& client, const auto& stop) {
+    const auto follower = setup::follow_revocations(client, tls, copy, stop);
+    return stop.stop_requested() ? 0 : serve(client, stop);
+  });
 }
 
 }  // namespace conclave::cli

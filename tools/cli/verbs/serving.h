@@ -44,16 +44,23 @@ Result<std::optional<Url>> metrics_url(const Arguments& arguments);
 http::OperatorLog operator_log(const Arguments& arguments);
 
 // run_until_signal() for a verb that serves. Start servers inside `serve`, and stop them there.
-int run_serving(const Arguments& arguments, const StoppableWork& serve);
+// If `listener` checks certificates, it gets the cluster's revocations, kept beside `copy`.
+int run_serving(const Arguments& arguments, const StoppableWork& serve,
+                const http::ServerOptions& listener = {}, const std::string& copy = "");
 
 // The whole of a bridge's verb: runs `serve` with the options that were parsed from the flags.
 template <class Options>
 int run_bridge(const Arguments& arguments, const Result<Options>& options,
                Result<void> (*serve)(Store&, const Options&, const std::stop_token&)) {
   if (!options) return fail(options.error());
-  return run_serving(arguments, [&](Client& client, const std::stop_token& stop) {
+  http::ServerOptions listener;
+  std::string copy;
+  if constexpr (requires { options->listener.tls; }) listener = options->listener;
+  if constexpr (requires { options->directory.copy; }) copy = options->directory.copy;
+  const auto work = [&](Client& client, const std::stop_token& stop) {
     return exit_status_of(serve(client, *options, stop), stop);
-  });
+  };
+  return run_serving(arguments, work, listener, copy);
 }
 
 }  // namespace conclave::cli

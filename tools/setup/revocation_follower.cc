@@ -1,0 +1,90 @@
+#include "conclave/setup/revocation_follower.h"
+
+#include <set>
+
+#include "conclave/api/revocation_report.h"
+#include "conclave/base/os/file.h"
+#include "conclave/base/os/stop.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
+#include "conclave/client/api_call.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/tls/revocation_gate.h"
+
+namespace conclave::setup {
+
+std::jthread follow_revocations(Client& client, const tls::Files& files, const std::string& copy,
+                                const std::stop_token& stop) {
+  tls::RevocationGate& gate = *files.revocations;
+  const auto given = std::filesystem::path(files.trusted_ca).replace_filename("revocations");
+  const std::filesystem::path kept = copy.empty() ? "" : copy + ".revocations";
+  // Returns whether the cluster has answered, if only with a refusal.
+  auto learn = [&client, &gate, given, kept, rounds_to_wait = 0,
+                said = std::set<std::string>()](const std::stop_token& end) mutable {
+    const auto warn = [&](const std::string& line) {
+      if (!end.stop_requested() && said.insert(line).second) remark("warning: " + line);
+    };
+    const auto load = [&](const std::filesystem::path& path) {
+      const auto read = read_file_if_present(path);
+      const std::string text = read ? read->value_or("") : "";
+      const auto whole = read ? tls::RevocationList::decode(text) : read.error();
+      if (!whole) warn(path.string() + " cannot be read in full: " + whole.error().message);
+      tls::RevocationList list;
+      for (const std::string_view line : split_at(text, '\n')) list.add(trimmed(line));
+      return list;
+    };
+    const tls::RevocationList saved = kept.empty() ? tls::RevocationList() : load(kept);
+    gate.enforce(saved);
+    gate.enforce(load(given));
+    const CallOptions options{.timeout = client.options().dial_timeout, .stop = end};
+    const auto is_refusal = [](const Error& error) {
+      return error.code == Errc::permission_denied || error.code == Errc::refused;
+    };
+    bool has_answer = false;
+    bool has_report = false;
+    // A member that is cut off still answers, but may lack an entry.
+    for (const std::string& endpoint : client.options().endpoints) {
+      const auto status = client::call_at<api::StatusCall>(client, endpoint, {}, options);
+      const auto report = status ? api::revocation_report_of(*status) : std::nullopt;
+      if (report) gate.enforce(tls::RevocationList(report->entries));
+      has_answer |= status || is_refusal(status.error());
+      has_report |= report && !report->is_proxy;
+    }
+    if (!has_answer) warn("cannot learn of revoked certificates while no member answers");
+    // etcd writes each listing into its log, so this asks seldom, and more so after a refusal.
+    if (has_answer && !has_report && --rounds_to_wait < 0) {
+      const auto roles = client::call<api::RoleListCall>(client, {}, {.stop = end});
+      if (roles) gate.enforce(tls::RevocationList({roles->roles().begin(), roles->roles().end()}));
+      const bool lacks_right = !roles && is_refusal(roles.error());
+      rounds_to_wait = lacks_right ? 300 : 4;
+      if (lacks_right) {
+        warn(
+            "reading revocations needs a login, and on etcd or through a proxy the role root; "
+            "after each conclave setup revoke, copy the CA's file revocations to " +
+            given.string());
+      }
+    }
+    if (const auto all = gate.list(); !kept.empty() && all->entries() != saved.entries()) {
+      const std::filesystem::path fresh = kept.string() + ".new";
+      Result<void> done = write_synced(fresh, all->encode());
+      if (done) done = rename_over(fresh, kept);
+      // An agent makes its directory only after the first round.
+      if (std::error_code unknown; !done && exists(kept.parent_path() / ".", unknown))
+        warn("revocations cannot be saved: " + done.error().message);
+    }
+    return has_answer;
+  };
+  constexpr std::chrono::seconds kInterval(1);
+  if (std::error_code unknown; !learn(stop) && kept.empty() && !exists(given, unknown)) {
+    remark("listens only once a member answers, or " + given.string() + " exists");
+    for (bool knows = false; !knows && sleep_for(kInterval, stop);) {
+      knows = exists(given, unknown);
+      knows |= learn(stop);
+    }
+  }
+  return std::jthread([learn, kInterval](const std::stop_token& end) mutable {
+    while (sleep_for(kInterval, end)) learn(end);
+  });
+}
+
+}  // namespace conclave::setup
