@@ -356,6 +356,10 @@ void CoreThread::tick(Instant now) {
 }
 
 void CoreThread::update_marks() {
+  if (replica_->raft().is_halted() && !std::exchange(knows_halt_, true)) {
+    const raft::Term term = replica_->raft().term();
+    store_thread_->run_soon([this, term] { return directory_.set(Mark::halted, term); });
+  }
   if (!knows_removal_ && replica_->is_removed()) {
     knows_removal_ = true;
     store_thread_->run_soon([this] {

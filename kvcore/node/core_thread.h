@@ -156,6 +156,7 @@ class CoreThread final : public Node {
   std::optional<transport::Options> later_links_;
   std::shared_ptr<ArrivedSnapshot> arrived_;
   bool repairs_ = false;
+  bool knows_halt_ = replica_->raft().is_halted();
   bool knows_removal_ = false;  // the data directory records the removal
 
   const DataDirectory directory_;

@@ -321,7 +321,7 @@ Result<std::optional<std::string>> DataDirectory::damage() const {
 }
 
 std::string DataDirectory::path_of(Mark mark) const {
-  constexpr std::array kNames{"/removed", "/alone", "/restoring", "/repairing"};
+  constexpr std::array kNames{"/removed", "/alone", "/restoring", "/repairing", "/halted"};
   return path_ + kNames.at(static_cast<std::size_t>(mark));
 }
 
@@ -330,6 +330,7 @@ Result<bool> DataDirectory::has(Mark mark) const {
 }
 
 Result<void> DataDirectory::mark_alone() const {
+  if (Result<void> resumed = clear(Mark::halted); !resumed) return resumed;
   if (Result<void> kept = clear(Mark::removed); !kept) return kept;
   return set(Mark::alone);
 }

@@ -12,7 +12,7 @@
 namespace conclave::server {
 
 // The files below whose mere presence says something.
-enum class Mark : std::uint8_t { removed, alone, restoring, repairing };
+enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted };
 
 // The files in a member's data directory, and the operations on them that must survive a crash at
 // any point:
@@ -27,6 +27,7 @@ enum class Mark : std::uint8_t { removed, alone, restoring, repairing };
 //   damaged        the log lacks entries that this member had acknowledged; holds the reason
 //   repairing      this member was damaged, and does not vote until it has all data again
 //   damaged-N/     damaged files, kept for an operator to examine
+//   halted         the members have two histories; holds the term in which this one has halted
 //   removed        the cluster has removed this member
 //   alone          --force-new-cluster was carried out, and is ignored at later starts
 //   revocations    the revoked certificates; conclaved/revocation_keeper.h writes this file
@@ -91,9 +92,11 @@ class DataDirectory {
   // Setting and clearing a mark is durable.
   std::string path_of(Mark mark) const;
   Result<bool> has(Mark mark) const;
-  Result<void> set(Mark mark) const { return write_durably(path_of(mark), "1\n"); }
+  Result<void> set(Mark mark, std::uint64_t number = 1) const {
+    return write_durably(path_of(mark), std::to_string(number) + "\n");
+  }
   Result<void> clear(Mark mark) const { return remove_durably(path_of(mark)); }
-  // Sets `alone`, and clears `removed`.
+  // Sets `alone`, and clears `removed` and `halted`.
   Result<void> mark_alone() const;
   // Sets `repairing`, without a moment in which a mark that was there is missing.
   Result<void> mark_repairing() const;

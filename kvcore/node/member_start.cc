@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <optional>
 #include <utility>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/node/restore.h"
 #include "conclave/replica/membership/cluster_start.h"
@@ -471,6 +473,12 @@ Result<void> Start::make_replica() {
       BootClock::now());
   if (!replica) return replica.error();
   member_.replica = *std::move(replica);
+  const Result<std::string> halted_in = read_file(directory_.path_of(Mark::halted));
+  if (!halted_in) return {};
+  // A halted member enters no new term. If this one has, an earlier release has run since.
+  const raft::Term term = std::strtoull(halted_in->c_str(), nullptr, 10);
+  if (term != 0 && member_.replica->raft().term() > term) return directory_.clear(Mark::halted);
+  member_.replica->halt();
   return {};
 }
 

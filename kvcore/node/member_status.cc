@@ -6,7 +6,7 @@
 namespace conclave::server {
 
 void MemberStatus::update(const replica::Replica& replica, bool has_failed, Instant now) {
-  if (!has_joined_) {
+  if (!has_joined_ || replica.raft().is_halted()) {
     has_joined_ = replica.readiness().is_reached();
     const std::lock_guard lock(mutex_);
     why_not_joined_ = replica.readiness().obstacle();

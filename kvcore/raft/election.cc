@@ -56,7 +56,7 @@ void Node::learn_commit(const Message& refusal) {
 }
 
 bool Node::can_campaign() const {
-  if (!votes() || installing_ != 0 || snapshot_to_install_) return false;
+  if (!votes() || is_halted_ || installing_ != 0 || snapshot_to_install_) return false;
   // A committed change that is not applied yet might remove this node, or change whose votes count.
   return !log_.has_config_change(std::max(log_.applied(), log_.compacted().index) + 1,
                                  log_.committed());

@@ -78,6 +78,7 @@ struct Message {
   std::string context = {};
 
   std::optional<SnapshotMetadata> snapshot = {};  // snapshot
+  std::string landmark = {};                      // opaque data of the node's owner
 
   friend bool operator==(const Message&, const Message&) = default;
 };

@@ -64,6 +64,10 @@ void Node::become_follower(Term term, NodeId leader) {
   leader_ = leader;
 }
 
+void Node::halt() {
+  if (!std::exchange(is_halted_, true)) become_follower(hard_state_.term, 0);
+}
+
 void Node::randomize_election_timeout() {
   const auto ticks = static_cast<std::uint64_t>(options_.election_ticks);
   randomized_election_ticks_ = options_.election_ticks + static_cast<int>(random_.below(ticks));
@@ -100,7 +104,7 @@ void Node::tick() {
 
 void Node::step(Message message) {
   if (message.to != options_.id || message.from == 0 || message.from == options_.id ||
-      message.term == 0) {
+      message.term == 0 || is_halted_) {
     return;
   }
   if (message.term != hard_state_.term && !step_other_term(message)) return;

@@ -224,6 +224,9 @@ class Node {
   // Call it when the leader is known to be gone (its process ended): the node forgets it, so that a
   // pre-vote of any node can succeed before the election timeout. No effect on a leader.
   void forget_leader();
+  // From now on the node neither leads, follows nor votes. Its log stays as it is.
+  void halt();
+  bool is_halted() const { return is_halted_; }
 
   // Gives a voteless node its vote back. Call it once the node has applied an entry that was
   // proposed after it came back: then no candidate that it voted for and has forgotten can still
@@ -349,6 +352,7 @@ class Node {
   ConfigState applied_config_;  // as of log_.applied(); what a snapshot message names
 
   bool voteless_ = false;
+  bool is_halted_ = false;
 
   HardState hard_state_;  // its commit is log_.committed(); see hard_state()
   Role role_ = Role::follower;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/planted_bugs.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
 namespace {
@@ -47,6 +48,15 @@ void Core::answer_carried_out(Answer answer) {
 bool Core::is_grouped() const {
   const raft::ConfigState& config = raft.config();
   return config.voters.size() + config.learners.size() > 1 || !config.contains(options.self.id);
+}
+
+// A founder that starts late knows the members, but lacks all that the others have written. It has
+// that once it has applied a snapshot, or the entry with which it has published itself.
+bool Core::has_data() const {
+  const Member* self = state.membership().find(options.self.id);
+  if (self != nullptr && self->data_incarnation == options.self.data_incarnation) return true;
+  const raft::Index base = raft.log().compacted().index;
+  return !is_grouped() || (base > kFounding.index && base <= state.applied_index());
 }
 
 void Core::fill_header(etcdserverpb::ResponseHeader* header) const {

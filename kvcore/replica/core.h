@@ -38,6 +38,8 @@ struct Core {
   bool has_leader() const { return raft.leader() != 0; }
   // Whether the cluster has members other than this one.
   bool is_grouped() const;
+  // Whether the state has ever had the cluster's keys and users. Until then it must answer nothing.
+  bool has_data() const;
   // This member knows a leader, and has applied an entry of that leader's term.
   bool is_ready() const { return has_leader() && state.applied_term() == raft.term(); }
   // Whether this member can propose now: it knows a leader and, if it is the leader itself, is not

@@ -50,6 +50,7 @@ void Outbox::send(std::vector<raft::Message> messages) {
     if (message.kind == raft::MessageKind::heartbeat)
       message.log_index = core_.raft.log().settled();
     message.leaving = core_.draining;
+    histories_.stamp(message);
     kept.push_back(&message);
   }
   core_.output.to_peers.reserve(core_.output.to_peers.size() + kept.size());

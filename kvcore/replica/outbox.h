@@ -6,6 +6,7 @@
 
 #include "conclave/replica/core.h"
 #include "conclave/replica/snapshots/snapshot_exchange.h"
+#include "conclave/replica/storage/histories.h"
 
 namespace conclave::replica {
 
@@ -13,7 +14,8 @@ namespace conclave::replica {
 // member's log holds, so they wait until the log is synced.
 class Outbox {
  public:
-  Outbox(Core& core, SnapshotExchange& snapshots) : core_(core), snapshots_(snapshots) {}
+  Outbox(Core& core, SnapshotExchange& snapshots, const Histories& histories)
+      : core_(core), snapshots_(snapshots), histories_(histories) {}
 
   void send(std::vector<raft::Message> messages);
 
@@ -35,6 +37,7 @@ class Outbox {
 
   Core& core_;
   SnapshotExchange& snapshots_;
+  const Histories& histories_;
   std::deque<Held> held_;
   std::deque<std::uint64_t> unsynced_;
 };

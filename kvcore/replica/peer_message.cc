@@ -30,6 +30,7 @@ void encode(const raft::Message& message, RaftMessage& out) {
   out.set_leadership_transfer(message.leadership_transfer);
   out.set_round(message.round);
   out.set_context(message.context);
+  out.set_landmark(message.landmark);
   if (message.snapshot) {
     out.mutable_snapshot()->set_index(message.snapshot->index);
     out.mutable_snapshot()->set_term(message.snapshot->term);
@@ -55,7 +56,8 @@ std::optional<raft::Message> decode(RaftMessage& encoded) {
                         .leaving = encoded.leaving(),
                         .leadership_transfer = encoded.leadership_transfer(),
                         .round = encoded.round(),
-                        .context = std::move(*encoded.mutable_context())};
+                        .context = std::move(*encoded.mutable_context()),
+                        .landmark = std::move(*encoded.mutable_landmark())};
   message.entries.reserve(static_cast<std::size_t>(encoded.entries_size()));
   for (LogEntry& entry : *encoded.mutable_entries()) {
     if (entry.kind() > static_cast<std::uint32_t>(raft::EntryKind::config_change)) {

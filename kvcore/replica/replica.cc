@@ -139,6 +139,7 @@ std::optional<Instant> Replica::next_deadline() const {
 std::optional<Refusal> Replica::refuse_watches() const {
   const raft::ConfigState& config = core_.raft.config();
   if (corruption_.holds_back()) return Refusal::no_leader;
+  if (!core_.has_data()) return Refusal::unhealthy;  // etcd's Go client then tries again
   if (config.is_voter(core_.options.self.id)) return std::nullopt;
   return config.is_learner(core_.options.self.id) ? Refusal::not_supported_for_learner
                                                   : Refusal::no_leader;
@@ -188,6 +189,13 @@ void Replica::detect_stall() {
                             .time_for_defragmentation = checkpoints_.time_for_defragmentation()});
   core_.is_disk_slow = stall_detector_.is_disk_slow();
   if (CONCLAVE_PLANTED(stalled_member_keeps_streams)) core_.stall.is_behind = false;
+  if (core_.raft.is_halted()) {
+    core_.stall = {.is_behind = true, .divergence = histories_.describe()};
+    // The landmark tells the others. Raft ignores a message without a term.
+    for (const Member& peer : core_.state.membership().all()) {
+      if (peer.id != core_.raft.id()) outbox_.send({{.from = core_.raft.id(), .to = peer.id}});
+    }
+  }
   if (core_.stall.is_behind && !was_behind) turns_.refuse_all();
 }
 
@@ -195,7 +203,7 @@ std::optional<Error> Replica::reason_to_end(Instant now) {
   if (departure_.is_over(now)) {
     return Error{Errc::refused, "this member was removed from the cluster"};
   }
-  if (recovery_.has_lost_log()) {
+  if (has_lost_log()) {
     return Error{Errc::corrupt,
                  "this member has acknowledged log entries that its data directory does not hold; "
                  "when it is started again it asks the others for everything anew, and they say "
@@ -407,6 +415,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
   if (auto* message = std::get_if<raft::Message>(&content)) {
     // A snapshot comes with its bytes; see snapshot_arrived().
     if (message->from != from || message->kind == raft::MessageKind::snapshot) return;
+    if (!histories_.accepts(*message, data_incarnation)) return;
     // Drop the append while the store lags. The leader resends the entries after a heartbeat.
     if (!message->entries.empty() && proposals_.must_wait_for_store()) return;
     backlog_.note_leader_commit(*message);
@@ -448,7 +457,8 @@ void Replica::snapshot_arrived(std::uint64_t data_incarnation, const SnapshotHea
                                std::unique_ptr<StateMachine> state, Instant now) {
   const raft::Message message = message_of(head);
   if (head.cluster_id() != core_.options.cluster_id ||
-      !core_.state.membership().accepts(message.from, data_incarnation)) {
+      !core_.state.membership().accepts(message.from, data_incarnation) ||
+      !histories_.accepts(message, data_incarnation, state.get())) {
     core_.output.discard_arrived = true;
     return;
   }

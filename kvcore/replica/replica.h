@@ -36,6 +36,7 @@
 #include "conclave/replica/storage/checkpoints.h"
 #include "conclave/replica/storage/compactions.h"
 #include "conclave/replica/storage/corruption_checks.h"
+#include "conclave/replica/storage/histories.h"
 #include "conclave/replica/storage/quota.h"
 #include "conclave/replica/storage/stall_detector.h"
 #include "conclave/replica/submission.h"
@@ -176,14 +177,14 @@ class Replica {
 
   bool is_ready() const { return core_.is_ready(); }
   // Whether clients can be served.
-  bool may_serve() const { return is_ready() && !corruption_.holds_back(); }
+  bool may_serve() const { return is_ready() && core_.has_data() && !corruption_.holds_back(); }
   // Whether this member, since its start, has become able to take the place of another one.
   const Readiness& readiness() const { return readiness_; }
   // What this member tells one that has no data; see membership/empty_start.h.
   Phase phase() const;
   std::set<raft::NodeId> linked_members() const { return core_.peer_levels.linked(); }
-  // Whether authentication is on: then clients have to show who they are.
-  bool needs_credentials() const { return core_.state.accounts().enabled(); }
+  // Whether authentication is on, or may be: then clients have to show who they are.
+  bool needs_credentials() const { return core_.state.accounts().enabled() || !core_.has_data(); }
   bool has_leader() const { return core_.has_leader(); }
   // Whether this member accepts calls that require a leader. It also accepts them just after
   // startup: clients may reconnect to a restarted cluster before the first election, and a refusal
@@ -209,7 +210,8 @@ class Replica {
   // some election timeouts later, since it may be the only member that knows of the removal.
   bool is_removed() const { return departure_.is_removed(); }
   // Whether this member's log lacks entries that it had acknowledged. Then process() fails.
-  bool has_lost_log() const { return recovery_.has_lost_log(); }
+  bool has_lost_log() const { return recovery_.has_lost_log() || histories_.has_lost_log(); }
+  void halt() { core_.raft.halt(); }  // at the start, if an earlier run has halted
   // Whether a member that began with Options::repairs has its vote back, durably.
   bool is_repaired() const { return !core_.raft.voteless() && outbox_.oldest_unsynced() == 0; }
   // What to tell a client whose call is refused with upgrade_needed.
@@ -249,7 +251,8 @@ class Replica {
   MemberChanges members_;
   Checkpoints checkpoints_;
   SnapshotExchange snapshots_{core_, checkpoints_, queue_writes_};
-  Outbox outbox_{core_, snapshots_};
+  Histories histories_{core_};
+  Outbox outbox_{core_, snapshots_, histories_};
   Proposals proposals_;
   Publication publication_{core_, proposals_};
   LeaseDriver leases_{core_, proposals_};

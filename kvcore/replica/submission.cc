@@ -258,6 +258,15 @@ struct Submission {
   const StateMachine& state() const { return parts.core.state; }
 
   std::optional<Refusal> read(const api::AnyCall& call, bool serializable) {
+    const Core& core = parts.core;
+    if (serializable && (!core.has_data() || core.raft.is_halted())) {
+      // The operator has to hear why this member does not serve, and may save a halted one's data.
+      const bool saves = core.has_data() && std::holds_alternative<api::SnapshotRightCall>(call);
+      const bool describes = std::holds_alternative<api::StatusCall>(call) ||
+                             std::holds_alternative<api::MemberListCall>(call);
+      const bool has_error = !core.has_leader() || core.stall.any();
+      if (!saves && !(describes && has_error)) return Refusal::no_leader;
+    }
     if (serializable) {
       parts.reads.read_applied(id, call, now);
     } else {
@@ -267,6 +276,7 @@ struct Submission {
   }
   // Checks the client's rights to a call that this member carries out without a log entry.
   std::optional<Refusal> refuse(const api::AnyCall& call) {
+    if (!parts.core.has_data()) return Refusal::no_leader;
     if (!state().accounts().enabled()) return std::nullopt;
     return parts.callers.refusal_of(call, now);
   }
@@ -379,7 +389,7 @@ std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) co
   // Nothing was proposed, so clients of a cluster may ask another member.
   if (parts_.core.draining) return parts_.core.is_grouped() ? Refusal::no_leader : Refusal::stopped;
   if (parts_.corruption.holds_back()) return Refusal::no_leader;
-  const raft::ConfigState& config = parts_.core.raft.config();
+  const raft::ConfigState& config = parts_.core.state.membership().config();
   if (config.is_voter(parts_.core.options.self.id)) {
     // A stalled member could forward these calls, but would never learn their outcome.
     const bool is_futile =
@@ -387,7 +397,7 @@ std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) co
         (api::writes(call) || std::holds_alternative<api::LeaseKeepAliveCall>(call));
     return is_futile ? std::optional(Refusal::no_leader) : std::nullopt;
   }
-  // A member that has just joined has no state yet to answer from.
+  // A member that has just joined has no state yet to answer from, even once raft lists it.
   if (!config.is_learner(parts_.core.options.self.id)) return Refusal::no_leader;
   return api::learner_answers(call) ? std::nullopt
                                     : std::optional(Refusal::not_supported_for_learner);

@@ -21,10 +21,12 @@ void Readiness::receive(raft::NodeId from, const LinkReport& report) {
 }
 
 std::string Readiness::obstacle() const {
+  if (!core_.stall.divergence.empty()) return core_.stall.divergence;
   if (is_reached_) return "";
   if (core_.state.membership().empty()) return "this member waits for the cluster's data";
   if (core_.raft.voteless()) return "this member does not vote until it has caught up";
-  if (!core_.is_ready()) return "this member has not caught up with a Raft leader yet";
+  const bool has_caught_up = core_.is_ready() && core_.has_data();
+  if (!has_caught_up) return "this member has not caught up with a Raft leader yet";
   const std::set<raft::NodeId> unlinked = unlinked_voters();
   if (unlinked.empty()) return "";
   // Releases up to 0.5 never answer.

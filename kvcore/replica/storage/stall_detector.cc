@@ -6,6 +6,7 @@ namespace conclave::replica {
 
 std::string describe(const Stall& stall) {
   std::string text(api::kStallPrefix);
+  if (!stall.divergence.empty()) return text + stall.divergence;
   if (stall.log_hangs) {
     text += "its disk has not finished a write to the log";
   } else if (stall.store_hangs) {

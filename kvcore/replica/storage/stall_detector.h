@@ -26,6 +26,8 @@ struct Stall {
   // do clients gain by going to another member. If the disk of a lone server hangs, or all disks
   // do, nothing is committed, and so no watcher misses anything.
   bool is_behind = false;
+  // Why the member has halted for good; see histories.h. Such a member counts as behind.
+  std::string divergence{};
 
   bool any() const { return log_hangs || store_hangs || defragmentation_hangs || is_behind; }
   friend bool operator==(const Stall&, const Stall&) = default;

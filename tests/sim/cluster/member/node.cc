@@ -57,6 +57,9 @@ void SimNode::step() {
   if (drain_) replica_->flush();
   const Result<void> processed = replica_->process(now);
   site_.ledger.observe(id(), *replica_, seen_);
+  if (replica_->raft().is_halted()) {
+    site_.trace.violation("node ", id(), " sees two histories, although no disk went back");
+  }
   if (!processed) {
     removed_ = replica_->is_removed();
     // A wiped member is expected to fail when its peers tell it that it has lost data.

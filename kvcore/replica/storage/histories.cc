@@ -1,0 +1,135 @@
+#include "conclave/replica/storage/histories.h"
+
+#include <algorithm>
+
+#include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
+
+namespace conclave::replica {
+namespace {
+
+// A proposal begins with a name that no other has. All releases must compute the same digest.
+std::uint32_t digest_of_payload(std::string_view payload) {
+  constexpr std::size_t kNameBytesMax = 96;
+  return payload.empty() ? 0 : crc32c(payload.substr(0, kNameBytesMax)) | 1;
+}
+
+// All leaders begin with the same empty entry, so the entry before stands for it. 0: unknown.
+std::uint32_t digest_at(const raft::Log& log, raft::LogPosition position) {
+  if (!log.matches(position)) return 0;
+  for (raft::Index index = position.index; index >= log.first_index(); --index) {
+    if (const std::uint32_t digest = digest_of_payload(log.at(index).payload)) return digest;
+  }
+  return 0;
+}
+
+bool contradicts(const raft::Node& node, raft::LogPosition at, std::uint32_t digest,
+                 bool is_committed) {
+  const raft::Log& log = node.log();
+  const raft::Index near = std::clamp(at.index, log.compacted().index, log.committed());
+  const raft::Term term = log.term_at(near).value_or(0);
+  const bool is_crossed = at.term > term ? at.index <= near : at.term < term && at.index >= near;
+  const std::uint32_t own = digest_at(log, at);
+  return (own != 0 && digest != 0 && own != digest) ||
+         (node.role() == raft::Role::leader && at.term == node.term() &&
+          at.index > log.last_index()) ||
+         (is_committed && at.index != 0 && is_crossed);
+}
+
+bool contradicts(const raft::Node& node, const raft::Message& append, std::uint32_t log_digest) {
+  const auto differs = [&](const raft::Entry& entry) {
+    return contradicts(node, {entry.term, entry.index}, digest_of_payload(entry.payload),
+                       entry.index <= append.commit);
+  };
+  return contradicts(node, {append.log_term, append.log_index}, log_digest,
+                     append.log_index <= append.commit) ||
+         std::ranges::any_of(append.entries, differs);
+}
+
+// The sender of a snapshot has dropped the entries that could differ, but it still has the keys.
+bool lacks_last_changes(const StateMachine& state, const StateMachine& arrived) {
+  constexpr std::int64_t kRevisions = 32;
+  const mvcc::Store& own = state.store();
+  const mvcc::Store& other = arrived.store();
+  const std::int64_t last = own.current_revision();
+  if (other.current_revision() < last) return arrived.applied_index() >= state.applied_index();
+  const std::int64_t first = std::max({last - kRevisions, own.compact_revision(), std::int64_t{1}});
+  for (std::int64_t revision = first; revision <= last; ++revision) {
+    const auto page = own.events_from(revision, 1, 1);
+    if (!page || page->revisions.empty() || page->revisions[0]->events.empty()) continue;
+    etcdserverpb::RangeRequest request;
+    request.set_key(page->revisions[0]->events[0].kv().key());
+    const auto ours = own.range(request);
+    request.set_revision(std::max(last, other.compact_revision()));
+    const auto theirs = other.range(request);
+    if (!ours || !theirs) continue;
+    // A value alone may differ by a fault of one member's memory, which the snapshot mends.
+    const std::int64_t our = ours->kvs().empty() ? 0 : ours->kvs(0).mod_revision();
+    const std::int64_t their = theirs->kvs().empty() ? 0 : theirs->kvs(0).mod_revision();
+    if (our != their && (request.revision() == last || (their != 0 && their <= last))) return true;
+  }
+  return false;
+}
+
+Landmark landmark_of(const StateMachine& state) {
+  Landmark landmark;
+  landmark.set_index(state.applied_index());
+  landmark.set_term(state.applied_term());
+  landmark.set_revision(state.store().current_revision());
+  return landmark;
+}
+
+}  // namespace
+
+void Histories::stamp(raft::Message& message) const {
+  if (message.term != 0 && message.term < core_.raft.term()) return;  // it has waited for a sync
+  Landmark own = landmark_of(core_.state);
+  own.set_digest(digest_at(core_.raft.log(), {own.term(), own.index()}));
+  own.set_log_digest(digest_at(core_.raft.log(), {message.log_term, message.log_index}));
+  if (const auto kept = kept_.find(message.to); kept != kept_.end()) own.set_kept(kept->second);
+  own.set_is_halted(core_.raft.is_halted());
+  message.landmark = own.SerializeAsString();
+}
+
+bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarnation,
+                        const StateMachine* arrived) {
+  raft::Node& node = core_.raft;
+  Landmark seen = arrived != nullptr ? landmark_of(*arrived) : Landmark();
+  if (!seen.MergeFromString(message.landmark)) return false;
+  const bool is_append = message.kind == raft::MessageKind::append;
+  const bool acknowledges = message.kind == raft::MessageKind::append_response && core_.is_ready();
+  const bool differs =
+      seen.is_halted() || contradicts(node, {seen.term(), seen.index()}, seen.digest(), true) ||
+      (is_append && contradicts(node, message, seen.log_digest())) ||
+      (acknowledges && contradicts(node, {message.term, message.log_index}, 0, false)) ||
+      (arrived != nullptr && lacks_last_changes(core_.state, *arrived));
+  // A member that a restore or --force-new-cluster has left behind must not halt this cluster.
+  const Member* sender = core_.state.membership().find(message.from);
+  if (sender != nullptr && data_incarnation != 0 && sender->data_incarnation == data_incarnation) {
+    if (differs) node.halt();
+    if (seen.term() == message.term) kept_[sender->id] = std::max(kept_[sender->id], seen.index());
+    has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
+    landmarks_[sender->id] = seen;
+  }
+  return !differs && !node.is_halted() && !has_lost_log_;
+}
+
+std::string Histories::describe() const {
+  std::map<raft::NodeId, Landmark> known = landmarks_;
+  known[core_.raft.id()] = landmark_of(core_.state);
+  std::multimap<raft::Index, std::string, std::greater<>> by_length;
+  for (const Member& member : core_.state.membership().all()) {
+    const Landmark& seen = known[member.id];
+    const std::string length =
+        std::to_string(seen.index()) + " entries, revision " + std::to_string(seen.revision());
+    by_length.emplace(seen.index(), (member.name.empty() ? hex(member.id) : member.name) + ": " +
+                                        (seen.index() == 0 ? "unknown" : length));
+  }
+  std::string text = "the members have two histories, and serve no clients. The longest first";
+  for (const auto& [length, line] : by_length) text += "; " + line;
+  return text +
+         ". Was a disk reset to a snapshot? Stop all members, start the one whose history "
+         "you keep with --force-new-cluster, and replace the others";
+}
+
+}  // namespace conclave::replica
