@@ -2,11 +2,13 @@
 #
 #   podman build -t conclave .                             the server and the command, on Debian
 #   podman run -p 127.0.0.1:2379:2379 -v conclave:/var/lib/conclave conclave --name a
+#   podman run --entrypoint conclave conclave --endpoints HOST:2379 status
 #
 #   podman build -t conclave-dev --target development .    Debian 12 with everything that build and tests need
 #   podman run -it -v .:/conclave conclave-dev make test
 #
-# To build the first image without compiling, give the folder of an unpacked release tarball as the context:
+# To build the first image without compiling, give the folder of an unpacked release tarball as the context.
+# Docker needs BuildKit for that, because its older builder runs every stage: put DOCKER_BUILDKIT=1 before the command.
 #
 #   podman build -t conclave -f Containerfile --build-arg PROGRAMS=prebuilt FOLDER
 #

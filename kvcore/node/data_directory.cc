@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
@@ -101,7 +102,8 @@ Result<void> DataDirectory::make() const {
   wal::PosixDisk disk;
   if (Result<void> made = disk.make_directory(path_); !made) {
     return Error{Errc::io, "data directory " + path_ + " cannot be made: " + made.error().message +
-                               "; choose another with --data-dir"};
+                               "; choose another with --data-dir, or let user " +
+                               std::to_string(::geteuid()) + " write there"};
   }
   // An earlier process may have made the directory and ended before it synced the parent. Errors
   // are ignored, since this user may not be allowed to open the parent.

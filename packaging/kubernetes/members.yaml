@@ -47,8 +47,11 @@ spec:
   serviceName: conclave-members
   # No member is ready without a majority, so the pods have to start together.
   podManagementPolicy: Parallel
-  # The cluster's DNS may give out a pod's former address for 30 s. Evictions and some releases of Kubernetes ignore
-  # this pause, so a new pod also fails its readiness probe until it is connected to the other members.
+  # Kubernetes' own rolling update would delete a pod while another one is down. update.sh replaces the pods instead.
+  # The null removes what the API server has filled in for earlier releases of this file.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  # The cluster's DNS may give out a pod's former address for 30 s. update.sh waits for this long, but draining a
+  # node does not, so a new pod also fails its readiness probe until it is connected to the other members.
   minReadySeconds: 35
   selector:
     matchLabels:
@@ -93,6 +96,10 @@ spec:
               [ ! -e data/revocations ] || cp data/revocations restored
               [ ! -e data ] || mv -T data "before-restore-$(date +%s)"
               mv -T restored data
+          # A ResourceQuota refuses a container without these. A pod is charged for the larger container, not for both.
+          resources:
+            requests: {cpu: 250m, memory: 512Mi}
+            limits: {cpu: "1", memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -158,7 +165,7 @@ spec:
             failureThreshold: 3
           resources:
             requests: {cpu: 250m, memory: 512Mi}
-            limits: {memory: 2Gi}
+            limits: {cpu: "1", memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

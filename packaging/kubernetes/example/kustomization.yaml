@@ -4,6 +4,7 @@ kind: Kustomization
 namespace: conclave
 resources:
   - web.yaml
+  # - network-policy.yaml
 # Name your copy of the image here.
 images:
   - name: conclave

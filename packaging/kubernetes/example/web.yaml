@@ -69,7 +69,8 @@ spec:
             httpGet: {path: /, port: http}
             periodSeconds: 2
           resources:
-            requests: {cpu: 10m, memory: 64Mi}
+            requests: {cpu: 100m, memory: 128Mi}
+            limits: {cpu: 400m, memory: 256Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

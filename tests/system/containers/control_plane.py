@@ -13,7 +13,7 @@ from .support import BUILD, LOGS, ROOT, TOOLS, expect, output_of, until
 Object = dict[str, Any]
 FOLDER = ROOT / "control-plane"
 PORT = 6443
-CONTROLLERS = "statefulset,deployment,replicaset,disruption,serviceaccount,pvc-protection"
+CONTROLLERS = "statefulset,deployment,replicaset,disruption,serviceaccount,pvc-protection,resourcequota"
 
 
 def start(*words: object) -> None:

@@ -16,18 +16,20 @@ from collections.abc import Iterator
 from ...chaos import network
 from ...chaos.__main__ import TREE
 from ...chaos.manual import Manual
-from . import name_server
+from . import name_server, policies
 from .clients import CREATE_USER, Clients
 from .control_plane import ControlPlane, Object
 from .forwarder import Forwarder
 from .image import build_image
 from .node import Node
-from .pod import CORE, NAMESPACE, Pod, get
-from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, run, say, throughout, until
+from .pod import CORE, NAMESPACE, Pod, get, unschedulable
+from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, in_background, output_of, run, say, throughout, until
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
 HOME = ROOT / "home"
 AUTHORITY = HOME / "conclave-ca"
+# The last release whose StatefulSet had Kubernetes' rolling update.
+RELEASE_0_6 = "b5c783d6"
 # Long enough for a session to expire, and for every old answer of the name server.
 PATIENCE_S = name_server.TTL_S + 10
 
@@ -119,10 +121,16 @@ class Story:
     # The chapters
 
     def start(self) -> None:
-        say("The cluster starts, after a mistake in the image's name")
+        say("The manifest of 0.6 is applied with a mistake in the image's name, and then today's under the usual policies")
+        manifest = HOME / "packaging/kubernetes/members.yaml"
+        manifest.write_text(output_of("git", "-C", TREE, "-c", "safe.directory=*", "show", f"{RELEASE_0_6}:packaging/kubernetes/members.yaml"))
         self.do("sed -i 's/newName: conclave/newName: mistyped/' packaging/kubernetes/kustomization.yaml")
-        self.follow("setup certificate", ("rollout status", "get"))
+        self.follow("setup certificate", ("packaging/kubernetes/update.sh", ""))
         until("the pods exist", lambda: len(self.node.pods) == 3)
+        shutil.copy(TREE / "packaging/kubernetes/members.yaml", manifest)
+        self.do(f"kubectl -n conclave apply -f - <<< '{json.dumps(policies.USUAL)}'")
+        until("the quota is in force", lambda: self.api.get(f"{CORE}/resourcequotas/usual")["status"].get("used"))
+        self.follow("network-policy")
         self.do("sed -i 's/newName: mistyped/newName: conclave/' packaging/kubernetes/kustomization.yaml")
         self.follow("delete pod -l")
         self.follow("port-forward service/")
@@ -144,6 +152,13 @@ class Story:
             pod["spec"]["containers"][0]["securityContext"].update(privileged=True, allowPrivilegeEscalation=True)
             status, said = self.api.request("POST", f"{CORE}/pods?dryRun=All", pod)
             expect(status == 403 and "restricted" in said, f"a privileged pod gets {status}: {said}")
+        say("The network policies allow what members, clients and monitoring need, and close the peer port")
+        found = self.api.get(f"/apis/networking.k8s.io/v1/namespaces/{NAMESPACE}/networkpolicies")["items"]
+        for flow in (("conclave", "conclave", 2380), ("conclave", "conclave", 2379), ("web", "conclave", 2379), (None, "conclave", 2379),
+                     (None, "conclave", 2381), (None, "web", 8080),
+                     *((pod, None, 53, protocol) for pod in ("conclave", "web") for protocol in ("UDP", "TCP"))):
+            expect(policies.allows(found, *flow), f"the policies deny {flow}")
+        expect(not policies.allows(found, None, "conclave", 2380), "the peer port is open to all")
 
     def drain_example(self) -> None:
         def instances() -> dict[str, list[str]]:
@@ -164,13 +179,21 @@ class Story:
         until("its successor is registered", all_are_up)
 
     def upgrade(self) -> None:
-        with self.harmless("An upgrade restarts each member at a new address"):
+        with self.harmless("An upgrade waits for a member that is down, and then restarts each member at a new address"):
             before, stale_answers = {self.address_of(member) for member in range(3)}, self.node.names.stale_answers
             self.follow("snapshot save backup-")
             self.do("conclave snapshot status backup-*.db")
             # This is what a restore leaves behind if it is given up.
             self.do("kubectl -n conclave exec -i conclave-0 -c conclaved -- sh -ec 'cd /var/lib/conclave; mkdir restored; touch -d -1hour restored'")
-            self.follow("newTag")
+            unschedulable.add("conclave-0")
+            until("an eviction is allowed", lambda: self.evict(0))
+            until("one member is down", lambda: not self.address_of(0))
+            upgrading = in_background(self.follow, "newTag")
+            throughout(20, "the majority stays", lambda: self.ready_members() == {1, 2} and {self.address_of(1), self.address_of(2)} <= before)
+            expect(upgrading.is_alive(), "the upgrade has ended without one member")
+            unschedulable.clear()
+            while upgrading.is_alive():
+                throughout(1, "the majority stays", lambda: len(self.ready_members()) >= 2)
             expect((self.node.pods["conclave-0"].volumes["data"] / "restored").exists(), "an old restore has taken effect")
             expect(not before & {self.address_of(member) for member in range(3)}, "a member has kept its address")
             expect(self.node.names.stale_answers > stale_answers, "the name server has given no old answer")
@@ -226,7 +249,7 @@ class Story:
         say("The operator continues with the remaining member's data")
         self.follow("snapshot save survivor")
         expect(not self.attempt("head -c -1 survivor.db > cut.db; packaging/kubernetes/restore.sh cut.db")[0], "a damaged snapshot is restored")
-        self.follow("restore.sh", ("SNAPSHOT", "survivor.db"))
+        self.follow("restore.sh SNAPSHOT", ("SNAPSHOT", "survivor.db"))
         self.follow("port-forward service/")
         until("all members are ready", lambda: self.ready_members() == {0, 1, 2})
         expect("hello" in self.do("conclave get greeting"), "the data has not come back")

@@ -23,6 +23,8 @@ ENTRIES = ROOT / "entries"
 # A container with another field, such as envFrom or lifecycle, would not run here as it does under a kubelet.
 KNOWN_FIELDS = {"name", "image", "imagePullPolicy", "command", "args", "workingDir", "env", "ports", "resources", "securityContext",
                 "volumeMounts", "startupProbe", "livenessProbe", "readinessProbe", "terminationMessagePath", "terminationMessagePolicy"}
+# Pods of these names stay pending, as if no node had room for them.
+unschedulable: set[str] = set()
 
 
 def expanded(text: str, variables: dict[str, str]) -> str:
@@ -55,7 +57,7 @@ class Pod:
     def live(self) -> None:
         if any(one["image"].partition(":")[0] != "conclave" for one in self.spec.get("initContainers", []) + self.spec["containers"]):
             return  # There is no such image, so the pod stays pending.
-        while (volumes := self.find_volumes()) is None:
+        while self.name in unschedulable or (volumes := self.find_volumes()) is None:
             if self.deleted.wait(0.5):
                 return
         self.volumes = volumes
