@@ -17,6 +17,7 @@
 #include "conclave/api/token_text.h"
 #include "conclave/api/txn_batch.h"
 #include "conclave/api/txn_stream.h"
+#include "conclave/base/os/dial_target.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/client/core/txn_batcher.h"
 #include "conclave/client/core/verdict.h"
@@ -46,6 +47,9 @@ constexpr int kAddressesTried = 4;
 constexpr int kDialsBeforeReturn = 3;
 // Each stream carries one transaction at a time, and counts against a server's limit of calls.
 constexpr std::size_t kTxnStreamsMax = 4;
+constexpr Duration kLookupPollPause = std::chrono::milliseconds(2);
+// After this time the last known addresses are used, since a renewal may be waiting.
+constexpr Duration kRepeatedLookupPatience = std::chrono::milliseconds(200);
 constexpr std::string_view kSignOfLife = "/grpc.health.v1.Health/Check";
 
 grpc::ByteBuffer to_buffer(const std::string& bytes) {
@@ -64,13 +68,13 @@ std::string to_string(const grpc::ByteBuffer& buffer) {
   return out;
 }
 
-// A call that was never sent, because there was no connection, has no peer and ends with one of
-// these texts of gRPC's balancer and resolver. The missing peer alone proves nothing: a call that
-// timed out may have none although its request was sent.
+// A call that was never sent, because there was no connection, has the channel's target as its
+// peer, and ends with one of these texts of gRPC's balancer and resolver. The missing peer alone
+// proves nothing: a call that timed out may have none although its request was sent.
 bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
   if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return true;
   const std::string peer = context.peer();
-  if (!peer.starts_with("dns:") && !peer.starts_with("unix:")) return true;
+  if (peer.find(":///") == std::string::npos && !peer.starts_with("unix:")) return true;
   const std::string text = status.error_message();
   return !text.starts_with("failed to connect to all addresses") &&
          !text.starts_with("DNS resolution failed");
@@ -146,12 +150,17 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
   grpc::ClientContext& context() { return context_; }
 
   void start(grpc::GenericStub& stub, const std::string& method) {
+    if (!sink_) return;
     // A batch is sent whole, so its headers wait for its one message and leave in the same packet.
-    is_corked_ = method == api::kTxnBatchPath;
+    is_corked_ = method == api::kTxnBatchPath && !no_more_;
     context_.set_initial_metadata_corked(is_corked_);
     stream_ = stub.PrepareCall(&context_, method, &completions_->queue());
     // gRPC does not complete the start of a corked call.
     stream_->StartCall(is_corked_ ? nullptr : begin(start_));
+  }
+
+  void close(const CallStatus& status) {
+    if (sink_) std::exchange(sink_, nullptr)->closed(status);
   }
 
   void send(std::string request) {
@@ -206,7 +215,7 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     if (step == Step::write) writing_ = false;
     if (step == Step::read) reading_ = false;
     if (!sink_) return;
-    if (step == Step::finish) return closed();
+    if (step == Step::finish) return close(to_status(status_, context_));
     if (step == Step::read && ok) deliver();
     if (!sink_) return;
     if (!ok && step != Step::write) ended_ = true;
@@ -246,8 +255,6 @@ class StreamCall final : public std::enable_shared_from_this<StreamCall> {
     if (writing_ || std::exchange(finishing_, true)) return;
     stream_->Finish(&status_, begin(finish_));
   }
-
-  void closed() { std::exchange(sink_, nullptr)->closed(to_status(status_, context_)); }
 
   Completions* completions_;
   std::shared_ptr<Channel::StreamSink> sink_;  // empty: abandoned, or closed
@@ -289,17 +296,20 @@ class GrpcStream final : public Stream {
 
 class GrpcChannel final : public Channel {
  public:
-  // Makes a gRPC channel to this address of the endpoint's host. With "", gRPC chooses the address.
-  using Make = std::function<std::shared_ptr<grpc::Channel>(const std::string& ip)>;
+  // Makes a gRPC channel to this target, or with "" to the endpoint as it is written.
+  using Make = std::function<std::shared_ptr<grpc::Channel>(const std::string& target)>;
 
   // `tls` is nullptr for a channel without TLS. `host` is empty for a local socket.
   GrpcChannel(Executor& executor, Completions& completions, Duration dial_timeout,
-              const TlsFiles* tls, std::string host, Make make)
+              const TlsFiles* tls, std::string host, std::uint16_t port, Make make)
       : executor_(&executor),
         tls_(tls),
         completions_(&completions),
         dial_timeout_(dial_timeout),
         host_(std::move(host)),
+        port_(port),
+        target_(host_, port),
+        has_target_(target_.get()),
         make_(std::move(make)),
         channel_(make_("")),
         stub_(channel_),
@@ -324,8 +334,13 @@ class GrpcChannel final : public Channel {
       return probe(std::exchange(abandoned_, nullptr), std::move(done));
     }
     const bool wants_next_address = std::exchange(wants_next_address_, false);
-    if (connected() || !wants_next_address) return dial("", std::move(done));
-    rotation_->next([this, done = std::move(done)](const std::string& ip) { dial(ip, done); });
+    if (connected()) return dial("", std::move(done));
+    const auto dial_at = [this, done = std::move(done)](const std::string& ip) {
+      if (!ip.empty()) return dial(ip, done);
+      const auto dial_any = [this, done] { dial("", done); };
+      look_up(Instant::max(), dial_any, done);
+    };
+    wants_next_address ? rotation_->next(dial_at) : dial_at("");
   }
 
   // Each call holds its gRPC channel, so the old connection closes when its last call has ended.
@@ -365,14 +380,18 @@ class GrpcChannel final : public Channel {
       streams_max_ = 2 * streams_.size() + 16;
     }
     streams_.push_back(call);
-    renew_if_lost();
     add_token(call->context(), auth_token);
     // With this header a member that loses its leader closes the stream instead of going silent.
     if (method.starts_with("/etcdserverpb.Watch/") || method.ends_with("/LeaseKeepAlive")) {
       call->context().AddMetadata("hasleader", "true");
     }
-    const OwnConnectionScope scope;
-    call->start(stub_, std::string(method));
+    const auto start = [this, call, path = std::string(method)] {
+      const OwnConnectionScope scope;
+      call->start(stub_, path);
+    };
+    const auto fail = [call](const CallStatus& status) { call->close(status); };
+    renew_if_lost();
+    has_target_ ? start() : look_up(Instant::max(), start, fail);
     return std::make_unique<GrpcStream>(std::move(call));
   }
 
@@ -392,6 +411,26 @@ class GrpcChannel final : public Channel {
 
   // A proxy may accept a connection although no member is behind it, so being ready is not enough.
   bool has_working_connection() const { return has_answered_ && connected(); }
+
+  // Asks for the host's addresses again. Calls `found` once `channel_` has some, or else `failed`.
+  void look_up(Instant deadline, const std::function<void()>& found, const ConnectDone& failed) {
+    target_.refresh();
+    if (has_target_ && !target_.is_looking_up()) return found();
+    const Duration patience = target_.get() ? kRepeatedLookupPatience : dial_timeout_;
+    await_lookup(std::min(deadline, executor_->now() + patience), found, failed);
+  }
+  void await_lookup(Instant deadline, const std::function<void()>& found,
+                    const ConnectDone& failed) {
+    const Instant next = executor_->now() + kLookupPollPause;
+    executor_->run_at(next, [=, this, alive = std::weak_ptr(alive_)] {
+      if (alive.expired()) return;
+      const Result<std::string>& target = target_.get();
+      if (target_.is_looking_up() && next < deadline) return await_lookup(deadline, found, failed);
+      if (!target) return failed({grpc::UNAVAILABLE, target.error().message, /*sent=*/false});
+      if (!has_target_) renew();
+      found();
+    });
+  }
 
   void dial(const std::string& ip, ConnectDone done) {
     if (!connected()) renew(ip);
@@ -429,7 +468,13 @@ class GrpcChannel final : public Channel {
   void start_call(std::string_view method, const std::string& request, std::string_view auth_token,
                   Instant deadline, UnaryDone done) {
     renew_if_lost();
-    start_call_on(stub_, method, request, auth_token, deadline, std::move(done));
+    if (has_target_) {
+      return start_call_on(stub_, method, request, auth_token, deadline, std::move(done));
+    }
+    const auto start = [=, this, path = std::string(method), token = std::string(auth_token)] {
+      start_call_on(stub_, path, request, token, deadline, done);
+    };
+    look_up(deadline, start, [done](const CallStatus& status) { done(status, {}); });
   }
 
   void start_call_on(grpc::GenericStub& stub, std::string_view method, const std::string& request,
@@ -447,18 +492,23 @@ class GrpcChannel final : public Channel {
   void use(std::shared_ptr<grpc::Channel> channel) {
     channel_ = std::move(channel);
     stub_ = grpc::GenericStub(channel_);
+    has_target_ = true;
   }
-  // Replaces the gRPC channel. The old one would back off between attempts, and would not resolve
-  // the name again for 30 s.
+  // Replaces the gRPC channel. The old one would back off between attempts, and keep its addresses.
   void renew(const std::string& ip = "") {
-    use(make_(ip));
+    const Result<std::string> target = ip.empty() ? target_.get() : DialTarget::by_name(ip, port_);
+    use(make_(target ? *target : ""));
+    has_target_ = static_cast<bool>(target);
     used_ = false;
     has_answered_ = false;
   }
   void renew_if_lost() {
     const grpc_connectivity_state state = channel_->GetState(false);
     const bool had_connection = state == GRPC_CHANNEL_IDLE && used_;
-    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || had_connection) renew();
+    if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || had_connection) {
+      renew();
+      target_.refresh();  // for a caller that never calls connect()
+    }
     used_ = true;
   }
 
@@ -471,12 +521,16 @@ class GrpcChannel final : public Channel {
   Completions* completions_;
   Duration dial_timeout_;
   std::string host_;
+  std::uint16_t port_;
+  DialTarget target_;
+  bool has_target_;  // otherwise `channel_` must get no call, or gRPC would look the name up itself
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>();
   Make make_;
   std::shared_ptr<grpc::Channel> channel_;
   grpc::GenericStub stub_;
   std::list<TxnStream> txn_streams_;
   TxnBatcher batcher_;
-  bool used_ = false;  // since the gRPC channel was made
+  bool used_ = false;                         // since the gRPC channel was made
   bool has_answered_ = false;                 // a probe on `channel_` got an answer
   std::shared_ptr<grpc::Channel> abandoned_;  // kept until it is tried again or a new one answers
   int dials_ = 0;                             // attempts to connect since `abandoned_` was set
@@ -489,9 +543,7 @@ class GrpcChannel final : public Channel {
 
 std::string target_of(const Endpoint& endpoint) {
   if (!endpoint.socket_path.empty()) return "unix:" + endpoint.socket_path;
-  const bool ipv6 = endpoint.host.find(':') != std::string::npos;
-  return "dns:///" + (ipv6 ? "%5B" + endpoint.host + "%5D" : endpoint.host) + ":" +
-         std::to_string(endpoint.port);
+  return DialTarget::by_name(endpoint.host, endpoint.port);
 }
 
 grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
@@ -530,7 +582,7 @@ grpc::ChannelArguments arguments_for(const Endpoint& endpoint, bool tls,
   return arguments;
 }
 
-// For a connection to one address of a host name. Certificates and gateways still go by the name.
+// For a connection to addresses of a host name. Certificates and gateways still go by the name.
 void keep_host_name(grpc::ChannelArguments& arguments, const Endpoint& endpoint, bool tls,
                     const GrpcOptions& options) {
   if (tls && !options.tls.server_name.empty()) return;
@@ -584,12 +636,14 @@ Result<std::unique_ptr<Channel>> GrpcChannelFactory::open(const std::string& end
   if (const auto& problem = impl_->files.problem(); tls && problem && !impl_->tls) return *problem;
   return std::unique_ptr<Channel>(std::make_unique<GrpcChannel>(
       impl_->executor, impl_->completions, impl_->options.dial_timeout,
-      tls ? &impl_->files : nullptr, parsed->host,
-      [impl = impl_.get(), named = *parsed, tls](const std::string& ip) {
+      tls ? &impl_->files : nullptr, parsed->host, parsed->port,
+      [impl = impl_.get(), named = *parsed, tls](const std::string& target) {
         grpc::ChannelArguments arguments = arguments_for(named, tls, impl->options);
-        if (!ip.empty()) keep_host_name(arguments, named, tls, impl->options);
+        const bool is_as_written =
+            target.empty() || named.host.empty() || target == target_of(named);
+        if (!is_as_written) keep_host_name(arguments, named, tls, impl->options);
         return grpc::CreateCustomChannel(
-            target_of(ip.empty() ? named : Endpoint{.host = ip, .port = named.port}),
+            is_as_written ? target_of(named) : target,
             tls ? impl->tls_credentials() : grpc::InsecureChannelCredentials(), arguments);
       }));
 }

@@ -4,11 +4,13 @@
 #include <cstdint>
 #include <ctime>
 #include <limits>
+#include <map>
 #include <utility>
 
 #include <grpc/grpc.h>
 #include <openssl/x509.h>
 
+#include "conclave/base/os/dial_target.h"
 #include "conclave/tls/client_rules.h"
 #include "conclave/tls/common_name.h"
 
@@ -160,12 +162,25 @@ std::shared_ptr<grpc::ChannelCredentials> ChannelMaker::credentials() const {
   return tls_->credentials;
 }
 
+Result<std::string> ChannelMaker::target_of(const Url& url) {
+  // These belong to the process, because a slow lookup may outlast the links that asked for it.
+  static std::mutex mutex;
+  static auto* const targets = new std::map<std::string, DialTarget>;
+  const std::lock_guard guard(mutex);
+  DialTarget& target = targets->try_emplace(url.address(), url.host, url.port).first->second;
+  target.refresh(std::chrono::seconds(1));
+  const Result<std::string>& known = target.get();
+  return known || !target.is_looking_up() ? known : Error{Errc::would_block, known.error().message};
+}
+
 std::shared_ptr<grpc::Channel> ChannelMaker::connect(const Url& url) const {
-  const bool is_ipv6 = url.host.find(':') != std::string::npos;
-  const std::string target =
-      "dns:///" + (is_ipv6 ? "%5B" + url.host + "%5D" : url.host) + ":" + std::to_string(url.port);
+  const Result<std::string> found = target_of(url);
+  const std::string target = found ? *found : DialTarget::by_name(url.host, url.port);
+  grpc::ChannelArguments arguments = arguments_;
+  // Certificates go by the host's name.
+  if (!target.starts_with("dns:")) arguments.SetString(GRPC_ARG_DEFAULT_AUTHORITY, url.address());
   return grpc::CreateCustomChannel(
-      target, url.is_tls() ? credentials() : grpc::InsecureChannelCredentials(), arguments_);
+      target, url.is_tls() ? credentials() : grpc::InsecureChannelCredentials(), arguments);
 }
 
 void set_server_arguments(const Options& options, grpc::ServerBuilder& builder) {

@@ -19,7 +19,12 @@ class ChannelMaker {
   // Reads the TLS files, if any is named. Errors: Errc::io.
   static Result<ChannelMaker> create(const Options& options);
 
-  // Every call gives a separate connection, which is opened when it is first used.
+  // The host's last known addresses, which are looked up again in the background. Errors:
+  // would_block: there are none yet, and a lookup is running; unavailable: the lookup has failed.
+  static Result<std::string> target_of(const Url& url);
+
+  // Every call gives a separate connection, which is opened when it is first used. Call it once
+  // target_of() has succeeded.
   std::shared_ptr<grpc::Channel> connect(const Url& url) const;
 
   // This member's TLS certificate and trusted CA. Returns a new object after the files change;

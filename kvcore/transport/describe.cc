@@ -55,17 +55,30 @@ Result<void> ask_for_descriptions(
   }
 
   grpc::CompletionQueue queue;
-  std::vector<std::unique_ptr<Question>> questions;
+  std::vector<std::unique_ptr<Question>> questions(parsed.size());
+  std::vector<bool> awaits_lookup(parsed.size(), true);
   const auto deadline = std::chrono::system_clock::now() + timeout;
-  for (const Url& url : parsed) {
-    questions.push_back(std::make_unique<Question>(channels->connect(url), queue, deadline));
-  }
   constexpr std::chrono::milliseconds kPollPause{20};
   bool is_given_up = false;
   bool is_over = false;
   void* tag = nullptr;
   bool ok = false;
   for (std::size_t open = questions.size(); open > 0;) {
+    for (std::size_t i = 0; i < parsed.size(); ++i) {
+      if (!awaits_lookup[i]) continue;
+      const Result<std::string> target = ChannelMaker::target_of(parsed[i]);
+      awaits_lookup[i] = !is_over && !target && target.error().code == Errc::would_block &&
+                         std::chrono::system_clock::now() < deadline;
+      if (target && !is_over) {
+        questions[i] = std::make_unique<Question>(channels->connect(parsed[i]), queue, deadline);
+      } else if (!awaits_lookup[i]) {
+        --open;
+        is_over = is_over || is_enough(i, Error{Errc::unavailable, target.error().message});
+      }
+    }
+    for (const auto& question : questions) {
+      if (is_over && question != nullptr) question->context.TryCancel();
+    }
     const auto event = queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kPollPause);
     const bool has_ended = event == grpc::CompletionQueue::GOT_EVENT;
     if (has_ended) --open;
@@ -77,8 +90,6 @@ Result<void> ask_for_descriptions(
     } else {
       is_over = is_given_up = keeps_waiting && !keeps_waiting();
     }
-    if (!is_over) continue;
-    for (const auto& other : questions) other->context.TryCancel();
   }
   queue.Shutdown();
   while (queue.Next(&tag, &ok)) continue;

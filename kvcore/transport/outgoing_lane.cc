@@ -160,8 +160,15 @@ void OutgoingLane::dial() {
   const std::uint64_t dial = ++dials_;
   was_accepted_ = has_timed_out_ = has_new_addresses_ = false;
   const Url& next = addresses_.next();
+  const Result<std::string> target = ChannelMaker::target_of(next);
+  if (!target) {
+    if (++failed_lookups_ > kFailedLookupsUntilReport) report_reason(target.error().message);
+    addresses_.failed();
+    return dial_after(shared_.options.redial_pause_max);
+  }
   const auto credentials = next.is_tls() ? shared_.channels.credentials() : nullptr;
-  if (channel_ == nullptr || url_ != next || credentials_ != credentials) {
+  if (channel_ == nullptr || url_ != next || credentials_ != credentials || target_ != *target) {
+    target_ = *target;
     url_ = next;
     credentials_ = credentials;
     channel_ = shared_.channels.connect(url_);
@@ -194,6 +201,7 @@ void OutgoingLane::close() {
 void OutgoingLane::call_accepted(Call& call, Level level) {
   was_accepted_ = true;
   was_refused_ = false;
+  failed_lookups_ = 0;
   accepted_at_ = steady_clock::now();
   addresses_.reached();
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {

@@ -53,6 +53,8 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   // After this many consecutive timeouts, the lane tries each address once in fail-fast mode,
   // because only a fail-fast call reports why it could not connect.
   static constexpr std::size_t kTimeoutsUntilFailFast = 3;
+  // Names often appear a little after their members, so a few seconds pass before a report.
+  static constexpr std::size_t kFailedLookupsUntilReport = 30;
 
   void dial();
   void dial_after(std::chrono::milliseconds pause);
@@ -70,8 +72,9 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   const std::weak_ptr<Owner> owner_;
 
   DialList addresses_;
-  Url url_;  // the URL of channel_, and the credentials that it uses
+  Url url_;  // the URL of channel_, and the credentials and addresses that it uses
   std::shared_ptr<grpc::ChannelCredentials> credentials_;
+  std::string target_;
   std::shared_ptr<grpc::Channel> channel_;
   Redial redial_;
   std::shared_ptr<Call> call_;
@@ -83,7 +86,8 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   bool closed_ = false;
   std::size_t timed_out_ = 0;        // calls in a row that timed out
   std::size_t fail_fast_tries_ = 0;  // calls since then that did not wait for a connection
-  std::uint64_t dials_ = 0;          // counts dials, so that outdated timers are recognized
+  std::size_t failed_lookups_ = 0;
+  std::uint64_t dials_ = 0;  // counts dials, so that outdated timers are recognized
 };
 
 }  // namespace conclave::transport

@@ -5,7 +5,7 @@ set_target_properties(check_history PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJEC
 
 conclave_python_test(containers_certificate processes certificate_test)
 if(NOT CONCLAVE_SANITIZE)
-  foreach(name IN ITEMS compose kubernetes)
+  foreach(name IN ITEMS compose kubernetes lookup)
     add_test(NAME containers_${name} COMMAND /usr/bin/python3 -B -m tests.system.containers.${name}_test ${PROJECT_BINARY_DIR}
       WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     set_tests_properties(containers_${name} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)

@@ -12,8 +12,9 @@ TYPE_A = b"\0\1"
 
 
 class NameServer:
-    def __init__(self, addresses_of: Callable[[str], list[str]], ttl_s: int = TTL_S) -> None:
-        self.addresses_of, self.ttl_s = addresses_of, ttl_s
+    def __init__(self, addresses_of: Callable[[str], list[str]], ttl_s: int = TTL_S, zone: str = "") -> None:
+        """A question about a name outside the zone gets no answer, as if the name servers behind this one were down."""
+        self.addresses_of, self.ttl_s, self.zone = addresses_of, ttl_s, zone
         self.kept: dict[str, tuple[float, list[str]]] = {}
         # How often an answer was out of date. A test that sees none has not tested what it meant to.
         self.stale_answers = 0
@@ -24,7 +25,8 @@ class NameServer:
     def serve(self) -> None:
         while True:
             query, sender = self.socket.recvfrom(4096)
-            self.socket.sendto(self.answer(query), sender)
+            if answer := self.answer(query):
+                self.socket.sendto(answer, sender)
 
     def answer(self, query: bytes) -> bytes:
         labels, at = [], 12
@@ -32,6 +34,8 @@ class NameServer:
             labels.append(query[at + 1:at + 1 + length].decode().lower())
             at += 1 + length
         name, now = ".".join(labels), time.monotonic()
+        if not name.endswith(self.zone):
+            return b""
         current = self.addresses_of(name)
         if name not in self.kept or self.kept[name][0] <= now:
             self.kept[name] = now + self.ttl_s, current

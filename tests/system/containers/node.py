@@ -17,7 +17,7 @@ class Node:
         self.pods: dict[str, Pod] = {}
         self.services: dict[str, Object] = {}
         self.forwarders: dict[tuple[str, int], Forwarder] = {}
-        self.names = NameServer(self.addresses_of)
+        self.names = NameServer(self.addresses_of, zone="cluster.local")
         in_background(self.follow)
 
     def follow(self) -> None:

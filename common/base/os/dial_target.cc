@@ -1,0 +1,77 @@
+#include "conclave/base/os/dial_target.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <utility>
+
+#include <netdb.h>
+
+#include "conclave/base/os/signal_mask.h"
+
+namespace conclave {
+namespace {
+
+// A lookup of a name that was briefly absent may hang outside, while a new one would succeed.
+constexpr Duration kLookupPatience = std::chrono::seconds(2);
+
+bool has_chosen_resolver() {
+  // The library never changes the environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
+  const char* const choice = std::getenv("GRPC_DNS_RESOLVER");
+  return choice != nullptr && *choice != '\0';
+}
+
+Error lookup_failure(const std::string& host, const std::string& cause) {
+  return {Errc::unavailable, "DNS resolution failed for " + host + ": " + cause};
+}
+
+// A target has one family, so IPv4 addresses beside IPv6 ones are written in their mapped form.
+std::string target_of_addresses(const std::vector<SocketAddress>& addresses) {
+  const bool has_ipv6 = std::ranges::count(addresses, AF_INET6, &SocketAddress::family) > 0;
+  std::string list;
+  for (const SocketAddress& address : addresses) {
+    std::string ip = address.ip();
+    if (const auto zone = ip.find('%'); zone != std::string::npos) ip.insert(zone + 1, "25");
+    if (has_ipv6) ip.insert(0, address.family() == AF_INET ? "%5B::ffff:" : "%5B").append("%5D");
+    list.append(list.empty() ? "" : ",").append(ip + ":" + std::to_string(address.port()));
+  }
+  return (has_ipv6 ? "ipv6:///" : "ipv4:///") + list;
+}
+
+}  // namespace
+
+DialTarget::DialTarget(std::string host, std::uint16_t port)
+    : host_(std::move(host)),
+      is_left_to_grpc_(has_chosen_resolver() || host_.empty() ||
+                       resolve_host(host_, port, AI_NUMERICHOST)),
+      target_(by_name(host_, port)),
+      lookups_(port) {
+  if (!is_left_to_grpc_) target_ = lookup_failure(host_, "the name servers have not answered");
+}
+
+std::string DialTarget::by_name(const std::string& host, std::uint16_t port) {
+  const bool is_ipv6 = host.find(':') != std::string::npos;
+  return "dns:///" + (is_ipv6 ? "%5B" + host + "%5D" : host) + ":" + std::to_string(port);
+}
+
+void DialTarget::refresh(Duration pause) {
+  (void)get();
+  const Instant now = BootClock::now();
+  if (is_left_to_grpc_ || now < asked_at_ + (is_looking_up() ? kLookupPatience : pause)) return;
+  asked_at_ = now;
+  const ScopedSignalMask blocked;  // the lookup's thread inherits the mask
+  lookups_.ask(host_);
+}
+
+const Result<std::string>& DialTarget::get() {
+  for (const HostLookups::Answer& answer : lookups_.take_answers()) {
+    if (answer.addresses) {
+      target_ = target_of_addresses(*answer.addresses);
+    } else if (!target_) {
+      target_ = lookup_failure(host_, answer.addresses.error().message);
+    }
+  }
+  return target_;
+}
+
+}  // namespace conclave
