@@ -118,6 +118,7 @@ struct PlantedBugs {
   bool half_entry_committed = false;        // a batch holds a part of an entry
   bool failed_response_is_refusal = false;  // a write whose response failed seems not to be done
   bool copies_are_free = false;             // the quota ignores what ignore_value copies
+  bool second_history_ignored = false;      // a member that sees two histories does not halt
 };
 
 inline PlantedBugs planted_bugs;

@@ -117,6 +117,8 @@ constexpr Bug kBugs[] = {
     {"half_entry_committed", &PlantedBugs::half_entry_committed, "replica/storage/checkpoints.cc"},
     {"failed_response_is_refusal", &PlantedBugs::failed_response_is_refusal, "replica/core.cc"},
     {"copies_are_free", &PlantedBugs::copies_are_free, "replica/writes/write_costs.cc"},
+    {"second_history_ignored", &PlantedBugs::second_history_ignored,
+     "replica/storage/histories.cc"},
 };
 
 static_assert(std::size(kBugs) == sizeof(PlantedBugs), "each of them, once");
