@@ -16,6 +16,11 @@ WRONG_CLOCK = pathlib.Path(__file__).resolve().parents[1] / "system/failover/wro
 CLOCKS_AHEAD_S = (0, -300, 420)
 
 
+def build_wrong_clock(library: pathlib.Path) -> pathlib.Path:
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, WRONG_CLOCK], check=True)
+    return library
+
+
 class Connection(Protocol):
     """A client's connection. Each method raises one of the database's `errors` if it fails."""
 
@@ -66,7 +71,7 @@ class Database(abc.ABC):
         if self.settings["clocks"] == "equal":
             return []
         library = "/usr/local/wrong_clock.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", host.file(library), WRONG_CLOCK], check=True)
+        build_wrong_clock(host.file(library))
         return [f"LD_PRELOAD='{library}'", f"CLOCK_AHEAD_S='{CLOCKS_AHEAD_S[self.hosts.index(host)]}'"]
 
     def value(self, host: Host) -> str:

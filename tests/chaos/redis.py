@@ -10,8 +10,8 @@ from typing import Any
 
 import redis
 
-from .database import Database
-from .host import Host, Unit
+from .database import CLOCKS_AHEAD_S, Database, build_wrong_clock
+from .host import ROOT, Host, Unit
 
 PASSWORD = "choose-a-password"
 BULK_KEYS = 3000
@@ -55,8 +55,10 @@ class Redis(Database):
 
     def __init__(self, *arguments) -> None:
         super().__init__(*arguments)
+        # The certificate has to be valid already by the slowest clock.
+        slow = {"LD_PRELOAD": build_wrong_clock(ROOT / "wrong_clock.so"), "CLOCK_AHEAD_S": str(min(CLOCKS_AHEAD_S))}
         self.key_and_certificate = subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout -".split(),
-                                                  capture_output=True, text=True, check=True).stdout
+                                                  env=slow, capture_output=True, text=True, check=True).stdout
         self.is_durable = self.settings["persistence"] == "append-only"
         self.page = "redis.md" if "redis.md" in self.manual.pages else "postgresql.md"
         self.variables, self.login = f"REDISCLI_AUTH={PASSWORD}", {"password": PASSWORD}
