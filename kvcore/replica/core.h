@@ -33,6 +33,9 @@ struct Core {
   bool draining = false;      // new requests are refused, while those under way are still answered
   Stall stall;                // as of the last tick
   bool is_disk_slow = false;  // likewise
+  // The entry up to which this run has compacted the log. An append may still follow that entry.
+  raft::Index compacted_index = 0;
+  std::uint32_t compacted_digest = 0;
 
   bool leads() const { return raft.role() == raft::Role::leader; }
   bool has_leader() const { return raft.leader() != 0; }

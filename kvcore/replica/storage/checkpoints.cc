@@ -5,6 +5,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/planted_bugs.h"
+#include "conclave/replica/storage/histories.h"
 
 namespace conclave::replica {
 namespace {
@@ -97,7 +98,7 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
   if (index <= core_.raft.log().compacted().index) return;
   CONCLAVE_CHECK(index <= stored_for_good,
                  "the log keeps what a power cut can take from the store");
-  core_.raft.compact(index);
+  compact_log(core_, index);
   core_.output.release_log = index;
 }
 

@@ -16,33 +16,34 @@ std::uint32_t digest_of_payload(std::string_view payload) {
 }
 
 // All leaders begin with the same empty entry, so the entry before stands for it. 0: unknown.
-std::uint32_t digest_at(const raft::Log& log, raft::LogPosition position) {
+std::uint32_t digest_at(const Core& core, raft::LogPosition position) {
+  const raft::Log& log = core.raft.log();
   if (!log.matches(position)) return 0;
   for (raft::Index index = position.index; index >= log.first_index(); --index) {
     if (const std::uint32_t digest = digest_of_payload(log.at(index).payload)) return digest;
   }
-  return 0;
+  return core.compacted_index == log.compacted().index ? core.compacted_digest : 0;
 }
 
-bool contradicts(const raft::Node& node, raft::LogPosition at, std::uint32_t digest,
-                 bool is_committed) {
+bool contradicts(const Core& core, raft::LogPosition at, std::uint32_t digest, bool is_committed) {
+  const raft::Node& node = core.raft;
   const raft::Log& log = node.log();
   const raft::Index near = std::clamp(at.index, log.compacted().index, log.committed());
   const raft::Term term = log.term_at(near).value_or(0);
   const bool is_crossed = at.term > term ? at.index <= near : at.term < term && at.index >= near;
-  const std::uint32_t own = digest_at(log, at);
+  const std::uint32_t own = digest_at(core, at);
   return (own != 0 && digest != 0 && own != digest) ||
          (node.role() == raft::Role::leader && at.term == node.term() &&
           at.index > log.last_index()) ||
          (is_committed && at.index != 0 && is_crossed);
 }
 
-bool contradicts(const raft::Node& node, const raft::Message& append, std::uint32_t log_digest) {
+bool contradicts(const Core& core, const raft::Message& append, std::uint32_t log_digest) {
   const auto differs = [&](const raft::Entry& entry) {
-    return contradicts(node, {entry.term, entry.index}, digest_of_payload(entry.payload),
+    return contradicts(core, {entry.term, entry.index}, digest_of_payload(entry.payload),
                        entry.index <= append.commit);
   };
-  return contradicts(node, {append.log_term, append.log_index}, log_digest,
+  return contradicts(core, {append.log_term, append.log_index}, log_digest,
                      append.log_index <= append.commit) ||
          std::ranges::any_of(append.entries, differs);
 }
@@ -82,11 +83,17 @@ Landmark landmark_of(const StateMachine& state) {
 
 }  // namespace
 
+void compact_log(Core& core, raft::Index index) {
+  core.compacted_digest = digest_at(core, {core.raft.log().term_at(index).value_or(0), index});
+  core.compacted_index = index;
+  core.raft.compact(index);
+}
+
 void Histories::stamp(raft::Message& message) const {
   if (message.term != 0 && message.term < core_.raft.term()) return;  // it has waited for a sync
   Landmark own = landmark_of(core_.state);
-  own.set_digest(digest_at(core_.raft.log(), {own.term(), own.index()}));
-  own.set_log_digest(digest_at(core_.raft.log(), {message.log_term, message.log_index}));
+  own.set_digest(digest_at(core_, {own.term(), own.index()}));
+  own.set_log_digest(digest_at(core_, {message.log_term, message.log_index}));
   if (const auto kept = kept_.find(message.to); kept != kept_.end()) own.set_kept(kept->second);
   own.set_is_halted(core_.raft.is_halted());
   message.landmark = own.SerializeAsString();
@@ -100,9 +107,9 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
   const bool is_append = message.kind == raft::MessageKind::append;
   const bool acknowledges = message.kind == raft::MessageKind::append_response && core_.is_ready();
   const bool differs =
-      seen.is_halted() || contradicts(node, {seen.term(), seen.index()}, seen.digest(), true) ||
-      (is_append && contradicts(node, message, seen.log_digest())) ||
-      (acknowledges && contradicts(node, {message.term, message.log_index}, 0, false)) ||
+      seen.is_halted() || contradicts(core_, {seen.term(), seen.index()}, seen.digest(), true) ||
+      (is_append && contradicts(core_, message, seen.log_digest())) ||
+      (acknowledges && contradicts(core_, {message.term, message.log_index}, 0, false)) ||
       (arrived != nullptr && lacks_last_changes(core_.state, *arrived));
   // A member that a restore or --force-new-cluster has left behind must not halt this cluster.
   const Member* sender = core_.state.membership().find(message.from);

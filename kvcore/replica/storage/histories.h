@@ -7,6 +7,9 @@
 
 namespace conclave::replica {
 
+// Compacts Raft's log, and keeps the digest of the last entry that it drops.
+void compact_log(Core& core, raft::Index index);
+
 // Finds out whether the members have two histories, as after a disk was reset to an earlier
 // snapshot, and then halts them all. HISTORIES.md says why each rule is a proof.
 class Histories {
