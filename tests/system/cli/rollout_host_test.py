@@ -246,12 +246,11 @@ class OnConclaved(Fleet):
 
     def test_sigusr1_reaches_the_command_and_not_its_children(self) -> None:
         self.order("start", "--version", "v1")
-        host = self.host("a", f"trap 'echo signal >> ran' USR1; ({BLOCK}) & until wait $!; do "
-                              "[ -e go ] && exit 3; touch go; done")
+        host = self.host("a", f"trap 'echo signal >> ran; touch go' USR1; ({BLOCK}; echo child >> ran) & wait; wait")
         self.until("its start", self.lines)
         host.send_signal(signal.SIGUSR1)
         self.ends(host)
-        self.assertEqual(self.lines(), ["a v1", "signal"])
+        self.assertEqual(self.lines(), ["a v1", "signal", "child"])
 
     def test_the_entry_of_an_election_is_not_drained(self) -> None:
         self.conclave("elect", "db", "10.0.0.7:5432", "--register", "db", "--stay")
