@@ -335,8 +335,9 @@ std::string unreplicated_text(const ElectionStatus& status) {
   }
   const std::string text = leader + " has acknowledged writes with fewer copies than --copies " +
                            std::to_string(status.copies);
-  for (const CandidateStatus* one : running_with(status, &CandidateStatus::has_lost_data)) {
-    if (status.leader_acts || one->contender.value != leader) continue;
+  const auto is_leader = [&](const CandidateStatus* one) { return one->contender.value == leader; };
+  if (!status.leader_acts &&
+      std::ranges::any_of(running_with(status, &CandidateStatus::has_lost_data), is_leader)) {
     return text + ", and now reports less data; to go on with what it has, use --hand-over " +
            leader + " --force";
   }

@@ -269,7 +269,7 @@ void CopiedCluster::send_snapshot(raft::NodeId from, replica::Output::Snapshot s
   const bool flows = runs(snapshot.to) && network.flows(from, snapshot.to);
   at(from).snapshot_ended(snapshot.number, flows);
   if (!flows) return;
-  world.after(world.between(1ms, 500ms), [this, store, head = *reader.head()] {
+  world.after(world.between(1ms, 500ms), [this, store, head = reader.head().value()] {
     if (!runs(head.to())) return;
     machines.at(head.to()).arrived = store;
     auto state = std::make_unique<replica::StateMachine>(*store);
