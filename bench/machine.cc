@@ -8,9 +8,13 @@
 #include <sstream>
 #include <thread>
 
+#include <fcntl.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+#include "conclave/base/os/unique_fd.h"
+#include "conclave/bench/report/statistics.h"
 
 namespace conclave::bench {
 namespace {
@@ -76,7 +80,22 @@ Machine describe_machine(const std::filesystem::path& directory) {
   machine.memory_gib = first_number(line_after("/proc/meminfo", "MemTotal")) / (1 << 20);
   machine.load_1m = first_number(line_after("/proc/loadavg", ""));
   machine.filesystem = filesystem_of(directory);
+  machine.sync_us = measure_sync_us(directory);
   return machine;
+}
+
+double measure_sync_us(const std::filesystem::path& directory) {
+  constexpr int kSyncs = 100;
+  const UniqueFd file(::open(directory.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  const std::string record(512, 'x');
+  std::vector<double> times_us;
+  for (int i = 0; i < kSyncs; ++i) {
+    const std::int64_t began_ns = now_ns();
+    if (::pwrite(file.get(), record.data(), record.size(), 0) < 0) return 0;
+    if (::fdatasync(file.get()) != 0) return 0;
+    times_us.push_back(static_cast<double>(now_ns() - began_ns) / 1e3);
+  }
+  return spread_of(std::move(times_us)).median;
 }
 
 void settle_machine() {

@@ -16,10 +16,15 @@ struct Machine {
   double memory_gib = 0;
   double load_1m = 0;  // processes that wanted to run in the last minute, before we began
   std::string filesystem;
+  double sync_us = 0;
 };
 
 // `directory` is where the servers will keep their data.
 Machine describe_machine(const std::filesystem::path& directory);
+
+// The median time of a small write and its fdatasync(), to a file in `directory`; 0 if it
+// cannot be written.
+double measure_sync_us(const std::filesystem::path& directory);
 
 // Returns a sentence on why measurements would be unreliable now; "" if there is no known reason.
 std::string machine_warning(const Machine& machine);

@@ -24,8 +24,7 @@ po::options_description describe() {
   auto text = [](const char* name) { return po::value<std::string>()->value_name(name); };
   general.add_options()("help,h", "this text")("list", "the workloads")(
       "only", text("W1,W2,..."), "these workloads; all if not given")(
-      "rows", text("lock-1,permits,..."),
-      "of W31 and W32, only these rows; lock means each lock-N")(
+      "rows", text("lock-1,permits,..."), "of W31 to W33, only these rows; lock means each lock-N")(
       "release", text("DIR"),
       "has conclaved and lock-load of the last release; W31 and W32 fail on a loss against them")(
       "repetitions", number(5),
@@ -134,7 +133,7 @@ Result<void> read_lock_options(const po::variables_map& given, Options& options)
   std::istringstream names(given.count("rows") != 0 ? given["rows"].as<std::string>() : "");
   for (std::string name; std::getline(names, name, ',');) {
     if (!names_a_lock_row(options.parameters, name)) {
-      return wrong("--rows: W31 and W32 have no row " + name);
+      return wrong("--rows: W31 to W33 have no row " + name);
     }
     options.lock_rows.push_back(name);
   }

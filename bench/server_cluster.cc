@@ -17,12 +17,13 @@ std::uint16_t fresh_port(std::set<std::uint16_t>& drawn) {
 }  // namespace
 
 ServerCluster::ServerCluster(const ServerProgram& program, const std::filesystem::path& parent,
-                             std::size_t members) {
+                             std::size_t members, const Detour& detour) {
   std::set<std::uint16_t> drawn;
   std::vector<MemberAddress> addresses;
   std::string initial_cluster;
   for (std::size_t i = 0; i < members; ++i) {
     addresses.push_back({"bench" + std::to_string(i), fresh_port(drawn), fresh_port(drawn)});
+    if (detour) addresses.back().advertised_peer_port = detour(addresses.back().peer_port);
     if (i > 0) initial_cluster += ',';
     initial_cluster += addresses.back().name + '=' + addresses.back().peer_url();
   }

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -12,12 +14,16 @@
 
 namespace conclave::bench {
 
+// Takes a port on which a member listens for the others, and returns the port that they dial.
+// Without a detour, they dial the member itself.
+using Detour = std::function<std::uint16_t(std::uint16_t)>;
+
 // A cluster of one or more members, all of the same program, on free ports of this machine. The
 // destructor ends the members and removes their directories.
 class ServerCluster {
  public:
   ServerCluster(const ServerProgram& program, const std::filesystem::path& parent,
-                std::size_t members);
+                std::size_t members, const Detour& detour = {});
 
   // Starts all members, and returns at once. Flags of an earlier restart_with() still apply.
   void launch();

@@ -16,7 +16,7 @@ ServerProcess::ServerProcess(ServerProgram program, const std::filesystem::path&
 
 void ServerProcess::launch(const std::vector<std::string>& more_flags) {
   const std::string client_url = "http://127.0.0.1:" + std::to_string(address_.client_port);
-  const std::string peer_url = address_.peer_url();
+  const std::string peer_url = "http://127.0.0.1:" + std::to_string(address_.peer_port);
   const std::filesystem::path directory = directory_.path();
   std::vector<std::string> arguments{program_.path,
                                      "--name=" + address_.name,
@@ -24,7 +24,7 @@ void ServerProcess::launch(const std::vector<std::string>& more_flags) {
                                      "--listen-client-urls=" + client_url,
                                      "--advertise-client-urls=" + client_url,
                                      "--listen-peer-urls=" + peer_url,
-                                     "--initial-advertise-peer-urls=" + peer_url,
+                                     "--initial-advertise-peer-urls=" + address_.peer_url(),
                                      "--initial-cluster=" + initial_cluster_,
                                      "--quota-backend-bytes=8589934592",
                                      "--auto-compaction-retention=0",

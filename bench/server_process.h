@@ -24,8 +24,11 @@ struct MemberAddress {
   std::string name;
   std::uint16_t client_port = 0;
   std::uint16_t peer_port = 0;
+  std::uint16_t advertised_peer_port = peer_port;  // where the other members reach it
 
-  std::string peer_url() const { return "http://127.0.0.1:" + std::to_string(peer_port); }
+  std::string peer_url() const {
+    return "http://127.0.0.1:" + std::to_string(advertised_peer_port);
+  }
 };
 
 // A server that takes etcd's flags, in a directory that the destructor removes. It syncs its
@@ -47,6 +50,7 @@ class ServerProcess {
   void pause();
   void resume() { signal(SIGCONT); }
 
+  const ServerProgram& program() const { return program_; }
   const std::string& name() const { return program_.name; }
   std::uint16_t port() const { return address_.client_port; }
   pid_t pid() const { return process_->pid(); }

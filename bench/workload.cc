@@ -41,6 +41,7 @@ constexpr Workload kWorkloads[] = {
     {"W30", "recipes and bridges at ten times their usual size", "w30-", 1, run_large_sizes},
     {"W31", "locks through the library and the command", "w31-", 1, run_locks, 1, true},
     {"W32", "three members: locks through the library", "w31-", 1, run_locks, 3, true},
+    {"W33", "three zones: locks through the library", "w31-", 1, run_locks_in_zones, 1, true},
     {"W34", "console and status on a large store", "w34-", 1, run_console},
     {"W35", "locks through the Python package", "w31-", 1, run_python_locks, 1, true},
 };

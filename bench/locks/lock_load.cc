@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <iostream>
 #include <latch>
 #include <map>
 #include <memory>
@@ -29,8 +30,11 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using Seconds = std::chrono::duration<double>;
 
-constexpr char kLoadUsage[] = R"(usage: lock-load ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...
+constexpr char kLoadUsage[] = R"(usage: lock-load NAME SECONDS WARM_UP_SECONDS
 
+Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
+
+  put:N          N contenders write the key NAME
   lock:N         N contenders take the lock NAME and release it at once
   semaphore:N:P  the same with a semaphore of P permits
   names:N        N threads share one client and session, and each turn locks a new name
@@ -46,8 +50,9 @@ constexpr char kLoadUsage[] = R"(usage: lock-load ENDPOINTS NAME SECONDS WARM_UP
   tries:N        N threads of one session try once, at the same time, with room for all
   age:N          one contender takes the lock N times; nothing is measured
 
-Contenders are spread over the ENDPOINTS (a,b,c). A round prints `begin` after its warm-up, `end`,
-and its figures. In lock and semaphore, only turns that follow another's turn are counted.
+Clients are spread over the ENDPOINTS (a,b,c); a+b gives one client two members. A round prints
+`begin` after its warm-up, `end`, its figures, and `done`. In lock and semaphore, only turns that
+follow another's turn are counted.
 Latency is that of acquire and release together. Exit status 1: an error, or too many holders.
 )";
 
@@ -86,8 +91,8 @@ struct Settings {
 };
 
 struct Connection {
-  explicit Connection(const std::string& endpoint)
-      : client(checked(conclave::Client::connect({.endpoints = {endpoint}}))),
+  explicit Connection(const std::string& endpoints)
+      : client(checked(conclave::Client::connect({.endpoints = split(endpoints, '+')}))),
         session(checked(conclave::Session::open(client))) {}
 
   conclave::Client client;
@@ -136,6 +141,7 @@ void try_at_once(const Settings& settings, const std::string& round) {
 }
 
 enum class Kind : char {
+  put,
   lock,
   semaphore,
   names,
@@ -168,6 +174,7 @@ Plan plan_of(const std::string& text) {
   };
   const auto at = [&](std::size_t i) { return static_cast<int>(number_of(parts[i], 1)); };
   if (is("lock", 1)) return {.contenders = at(1)};
+  if (is("put", 1)) return {.kind = Kind::put, .contenders = at(1)};
   if (is("age", 1)) return {.kind = Kind::age, .turns_max = at(1)};
   if (is("semaphore", 2)) return {.kind = Kind::semaphore, .contenders = at(1), .permits = at(2)};
   for (const auto& [name, kind] : {std::pair("names", Kind::names), {"busy", Kind::busy}}) {
@@ -304,6 +311,10 @@ class Round {
     conclave::Semaphore semaphore = semaphore_of(session, settings_, plan_);
     const conclave::PermitOptions options = options_of(self);
     const auto take_turn = [&] {
+      if (plan_.kind == Kind::put) {
+        checked(connection->client.put(settings_.name, "value"));
+        return phase_ == Phase::measuring;
+      }
       if (has_new_names()) return hold(self, checked(lock_new_name(session)));
       if (plan_.permits == 0) return hold(self, checked(mutex.acquire()));
       if (plan_.kind == Kind::refusal) return expect_refusal(semaphore.try_acquire(options));
@@ -367,24 +378,25 @@ class Round {
 
 int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
-  if (words.size() < 5 || words[0].empty()) {
+  if (words.size() != 3) {
     std::fputs(kLoadUsage, stderr);
     return 2;
   }
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
-  const Settings settings{.endpoints = split(words[0], ','),
-                          .name = words[1],
-                          .length = Seconds(number_of(words[2], 0.001)),
-                          .warm_up = Seconds(number_of(words[3], 0))};
+  Settings settings{.endpoints = {},
+                    .name = words[0],
+                    .length = Seconds(number_of(words[1], 0.001)),
+                    .warm_up = Seconds(number_of(words[2], 0))};
   // By their number. They stay for later rounds, because a thousand take long to admit.
   std::map<int, IdleHolders> idle_holders;
-  for (std::size_t i = 4; i < words.size(); ++i) {
-    if (words[i].starts_with("tries:")) {
-      try_at_once(settings, words[i]);
+  for (std::string endpoints, round; std::cin >> endpoints >> round; std::puts("done")) {
+    settings.endpoints = split(endpoints, ',');
+    if (round.starts_with("tries:")) {
+      try_at_once(settings, round);
       continue;
     }
-    const Plan plan = plan_of(words[i]);
+    const Plan plan = plan_of(round);
     if (plan.idle_holders > 0) idle_holders.try_emplace(plan.idle_holders, settings, plan);
-    Round(settings, words[i], plan).run();
+    Round(settings, round, plan).run();
   }
 }

@@ -1,6 +1,7 @@
 #include "conclave/bench/locks/lock_rows.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <iterator>
 #include <tuple>
@@ -23,10 +24,24 @@ constexpr const char* kOtherRows[] = {"tries", "command", "idle"};
 constexpr double kSlowerBelow = 0.9;
 // There is no loss if the pairs that are not slower lead by this many.
 constexpr int kAcquittingLead = 2;
-// A row that is still undecided after this many pairs has not lost.
-constexpr int kMostPairs = 25;
 // A turn of a single lock waits for one write to acquire, and for one to release.
 constexpr double kWritesPerTurn = 2;
+
+// "lock-2" becomes "etcd-2", and "names" becomes "etcd-names".
+LockRow on_etcd(LockRow row) {
+  row.name = "etcd-" + row.name.substr(row.name.starts_with("lock-") ? sizeof("lock") : 0);
+  row.title.insert(0, "the library on etcd, ");
+  row.on_etcd = true;
+  row.has_curator = false;
+  return row;
+}
+
+LockRow beside_follower(LockRow row) {
+  row.name += "-follower";
+  row.title += ", beside a follower";
+  row.round += kBesideFollower;
+  return row;
+}
 
 void add_contended_rows(std::vector<LockRow>& rows, int contenders) {
   const std::string count = std::to_string(contenders);
@@ -41,24 +56,17 @@ void add_contended_rows(std::vector<LockRow>& rows, int contenders) {
                   .title = "semaphore of " + permits + what,
                   .round = "semaphore:" + count + ":" + permits,
                   .has_curator = true});
-  rows.push_back({.name = "etcd-" + count,
-                  .title = "the library on etcd" + what,
-                  .round = "lock:" + count,
-                  .on_etcd = true,
-                  .has_go = true});
+  rows.push_back(on_etcd(rows[rows.size() - 2]));
 }
 
 void add_permit_rows(std::vector<LockRow>& rows) {
   const std::string title = "64 threads of one client share 32 permits";
   rows.push_back({.name = "permits", .title = title, .round = kPermitsRound, .has_curator = true});
+  rows.push_back(on_etcd(rows.back()));
   rows.push_back({.name = "clients",
                   .title = "16 clients with 4 threads each share 32 permits",
                   .round = "clients:16:4:32",
                   .has_curator = true});
-  rows.push_back({.name = "etcd-permits",
-                  .title = "the library on etcd: " + title,
-                  .round = kPermitsRound,
-                  .on_etcd = true});
   rows.push_back({"zones", title + ", in 8 zones", "zones:64:32"});
   rows.push_back({"ids", title + ", with ids", "ids:64:32"});
   rows.push_back({"durable", title + ", which are durable", "durable:64:32"});
@@ -107,10 +115,29 @@ double limit_of(const LibraryRuns& runs) {
   return spread_of(runs.puts_per_second).median / kWritesPerTurn;
 }
 
+Ratio ratio_of_rates(const LockRuns& ours, const LockRuns& theirs, const std::string& round) {
+  const auto rates_of = [&](const LockRuns& runs) {
+    std::vector<double> rates;
+    if (const auto found = runs.find(round); found != runs.end()) {
+      std::ranges::transform(found->second, std::back_inserter(rates), &RoundFigures::rate);
+    }
+    return rates;
+  };
+  return ratio_of(rates_of(ours), rates_of(theirs));
+}
+
+// The library on etcd is compared with Go alone. The result has no run if the row has no peer.
+const LockRuns& better_peer(const LockRow& row, const LockFigures& figures) {
+  const RoundFigures* go = median_run(figures.go, row.round);
+  const RoundFigures* curator = median_run(figures.curator, row.round);
+  const bool is_go = row.has_go && (row.on_etcd || curator == nullptr ||
+                                    (go != nullptr && go->rate > curator->rate));
+  return is_go ? figures.go : figures.curator;
+}
+
 void add_release(Row& row, const LibraryRuns& runs, const std::string& round) {
-  const RoundFigures* release = add_peer(row, kLastRelease, runs.release, round);
-  if (release == nullptr) return;
-  row.metrics.push_back({kTimesRelease, "", median_run(runs.ours, round)->rate / release->rate});
+  if (add_peer(row, kLastRelease, runs.release, round) == nullptr) return;
+  add_ratio(row, kTimesRelease, kReleaseSpread, runs.ours, runs.release, round);
   const PairCounts pairs = count_pairs(runs, round);
   row.metrics.push_back({"pairs of runs", "", static_cast<double>(pairs.all), Better::lower,
                          /*is_context=*/true});
@@ -123,16 +150,15 @@ void add_peers(Row& row, const LockRow& plan, const RoundFigures& ours,
   const RoundFigures* go = plan.has_go ? add_peer(row, kGoOnEtcd, figures.go, plan.round) : nullptr;
   const RoundFigures* curator =
       plan.has_curator ? add_peer(row, kCurator, figures.curator, plan.round) : nullptr;
-  if (go != nullptr && curator != nullptr) {
-    row.metrics.push_back({kTimesBetterPeer, "", ours.rate / std::max(go->rate, curator->rate)});
-  }
-  if (curator != nullptr && !plan.has_go) {
-    row.metrics.push_back({kTimesCurator, "", ours.rate / curator->rate});
-  }
+  const auto add = [&](const char* name) {
+    const LibraryRuns& library = plan.on_etcd ? figures.on_etcd : figures.on_conclaved;
+    add_ratio(row, name, kSpread, library.ours, better_peer(plan, figures), plan.round);
+  };
+  if (go != nullptr && curator != nullptr) add(kTimesBetterPeer);
+  if (curator != nullptr && !plan.has_go) add(kTimesCurator);
   if (go == nullptr) return;
-  row.metrics.push_back(plan.on_etcd
-                            ? Metric{kTimesGo, "", ours.rate / go->rate}
-                            : Metric{kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
+  if (plan.on_etcd) return add(kTimesGo);
+  row.metrics.push_back({kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
 }
 
 }  // namespace
@@ -166,6 +192,7 @@ std::vector<LockRow> lock_rows(const Parameters& parameters,
                   .group = Group::new_names,
                   .has_go = true,
                   .has_curator = true});
+  rows.push_back(on_etcd(rows.back()));
   rows.push_back({.name = "busy",
                   .title = "new names, while the process leads and is registered",
                   .round = "busy:64",
@@ -177,16 +204,72 @@ std::vector<LockRow> lock_rows(const Parameters& parameters,
   return rows;
 }
 
+std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen) {
+  std::vector<LockRow> rows{{.name = "put", .title = "puts", .round = "put:1", .has_go = true}};
+  for (const LockRow& row :
+       lock_rows(Parameters(), {"lock-1", "lock-2", "lock-16", "names", "permits"})) {
+    rows.push_back(row);
+  }
+  for (const LockRow& row : std::vector(rows)) {
+    // The contenders of a hand-over are in all zones anyway.
+    if (row.name != "lock-2" && row.name != "lock-16") rows.push_back(beside_follower(row));
+  }
+  for (const LockRow& row : std::vector(rows)) {
+    if (row.has_go) rows.push_back(on_etcd(row));
+  }
+  std::erase_if(rows, [&](const LockRow& row) { return !is_chosen(chosen, row.name); });
+  return rows;
+}
+
 bool names_a_lock_row(const Parameters& parameters, const std::string& name) {
   return std::ranges::find(kOtherRows, name) != std::end(kOtherRows) ||
-         !lock_rows(parameters, {name}).empty();
+         !lock_rows(parameters, {name}).empty() || !zone_rows({name}).empty();
 }
 
 bool needs_another_pair(const LibraryRuns& runs, const std::string& round) {
   const PairCounts pairs = count_pairs(runs, round);
   const int lead = pairs.lead_of_slower();
-  return pairs.slower > 0 && pairs.all < kMostPairs && -kAcquittingLead < lead &&
-         lead < kPairsOfALoss;
+  return pairs.slower > 0 && -kAcquittingLead < lead && lead < kPairsOfALoss;
+}
+
+bool is_unsettled(const LockRuns& ours, const LockRuns& theirs, const std::string& round) {
+  const Ratio ratio = ratio_of_rates(ours, theirs, round);
+  return ratio.value > 0 && ratio.spread >= kSpreadMax;
+}
+
+std::vector<const LockRuns*> next_to_run(const LockRow& row, const LockFigures& figures,
+                                         std::int64_t turn, const Parameters& parameters) {
+  const LibraryRuns& library = row.on_etcd ? figures.on_etcd : figures.on_conclaved;
+  const bool is_required = turn < parameters["w31-runs"];
+  if (!is_required && turn >= parameters["w31-runs-max"]) return {};
+  std::vector<const LockRuns*> systems;
+  if (is_required && row.has_go) systems.push_back(&figures.go);
+  if (is_required && row.has_curator) systems.push_back(&figures.curator);
+  const LockRuns& peer = better_peer(row, figures);
+  if (!is_required && is_unsettled(library.ours, peer, row.round)) systems.push_back(&peer);
+  if (is_required || needs_another_pair(library, row.round) ||
+      is_unsettled(library.ours, library.release, row.round)) {
+    systems.push_back(&library.release);
+  }
+  if (!systems.empty()) systems.push_back(&library.ours);
+  return systems;
+}
+
+double limit_in_zones(const std::string& round, const ZoneDelays& delays) {
+  // The leader syncs while its entry travels, so a commit takes one round trip and one sync.
+  const double commit_us = delays.round_trip_us + delays.sync_us;
+  const double via_follower_us = commit_us + delays.round_trip_us;
+  const double write_us = round.ends_with(kBesideFollower) ? via_follower_us : commit_us;
+  const int threads = std::stoi(round.substr(round.find(':') + 1));
+  if (round.starts_with("put")) return 1e6 * threads / write_us;
+  if (!round.starts_with("lock") || threads == 1)
+    return 1e6 * threads / (kWritesPerTurn * write_us);
+  // A hand-over is one commit. The release travels to the leader first, and the news travels from
+  // there, unless that contender is beside the leader, as every third is.
+  const double beside_followers = 1 - std::ceil(threads / 3.0) / threads;
+  const double handover_us = commit_us + beside_followers * delays.round_trip_us;
+  // A contender must also queue again between its turns, which few cannot do in time.
+  return 1e6 / std::max(handover_us, kWritesPerTurn * via_follower_us / threads);
 }
 
 const RoundFigures* median_run(const LockRuns& runs, const std::string& round) {
@@ -209,6 +292,20 @@ void add_figures(Row& row, const std::string& peer, const RoundFigures& figures)
        {of + kTail, "µs", figures.p99_us, Better::lower, is_context},
        {of + "client CPU", "µs/turn", figures.client_cpu_us, Better::lower, is_context},
        {of + kServerCpu, "µs/turn", figures.server_cpu_us, Better::lower, is_context}});
+  if (figures.traffic.syncs == 0) return;
+  row.metrics.insert(row.metrics.end(), {{of + "syncs", "for each turn", figures.traffic.syncs,
+                                          Better::lower, is_context},
+                                         {of + "delayed messages", "for each turn",
+                                          figures.traffic.messages, Better::lower, is_context}});
+}
+
+void add_ratio(Row& row, const char* name, const char* spread_name, const LockRuns& ours,
+               const LockRuns& theirs, const std::string& round) {
+  const Ratio ratio = ratio_of_rates(ours, theirs, round);
+  row.metrics.push_back({name, "", ratio.value});
+  if (std::isfinite(ratio.spread)) {
+    row.metrics.push_back({spread_name, "of the ratio", ratio.spread, Better::lower});
+  }
 }
 
 const RoundFigures* add_peer(Row& row, const std::string& peer, const LockRuns& runs,
@@ -228,7 +325,9 @@ Row row_of(const LockRow& row, const LockFigures& figures) {
   const RoundFigures* ours = median_run(runs.ours, row.round);
   if (ours == nullptr) return made;
   add_figures(made, "", *ours);
-  made.metrics.push_back({kShareOfLimit, "", ours->rate / limit_of(runs)});
+  const double limit = figures.zones ? limit_in_zones(row.round, *figures.zones) : limit_of(runs);
+  if (figures.zones) made.metrics.push_back({"limit", "1/s", limit, Better::higher, true});
+  made.metrics.push_back({kShareOfLimit, "", ours->rate / limit});
   const RoundFigures* base = median_run(runs.ours, row.base_round);
   if (base != nullptr && row.group == Group::beside_holders) {
     made.metrics.push_back({kTimeGrowth, "", ours->p50_us / base->p50_us, Better::lower});
@@ -238,7 +337,7 @@ Row row_of(const LockRow& row, const LockFigures& figures) {
     made.metrics.push_back({"share of the rate", "", ours->rate / base->rate});
   }
   add_peers(made, row, *ours, figures);
-  if (row.group != Group::aged) add_release(made, runs, row.round);
+  if (row.group != Group::aged && !figures.zones) add_release(made, runs, row.round);
   return made;
 }
 

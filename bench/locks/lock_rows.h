@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,17 +11,16 @@
 #include "conclave/bench/parameters.h"
 #include "conclave/bench/workload.h"
 
-// The rows of W31 and W32, and how they follow from what was measured. Nothing here measures.
+// The rows of W31 to W33, and how they follow from what was measured. Nothing here measures.
 namespace conclave::bench {
 
 inline constexpr char kGoOnEtcd[] = "Go on etcd";
 inline constexpr char kCurator[] = "Curator on ZooKeeper";
-// This is no round of lock-load. It names the runs of "lock:1" after etcd has been aged.
-inline constexpr char kAgedRound[] = "aged";
+inline constexpr char kAgedRound[] = "lock:1@aged";
 
 // A row that shows one round of lock-load.
 struct LockRow {
-  // The rounds of one group share a process, and the groups run in this order.
+  // The rounds of one group take turns, and the groups run in this order.
   enum class Group : std::uint8_t { contended, beside_holders, new_names, aged };
 
   std::string name;  // "lock-16"
@@ -37,6 +37,7 @@ struct LockRow {
 bool is_chosen(const std::vector<std::string>& chosen, std::string_view row);
 std::vector<LockRow> lock_rows(const Parameters& parameters,
                                const std::vector<std::string>& chosen);
+std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen);
 // Whether --rows accepts the name.
 bool names_a_lock_row(const Parameters& parameters, const std::string& name);
 
@@ -50,7 +51,17 @@ struct LibraryRuns {
   std::vector<double> puts_per_second;  // of a single client
 };
 
+// What W33 has measured of its network and its disk.
+struct ZoneDelays {
+  double round_trip_us = 0;
+  double sync_us = 0;
+};
+
+// The most turns a second that Raft allows in this round of zone_rows(), if nothing else takes time.
+double limit_in_zones(const std::string& round, const ZoneDelays& delays);
+
 struct LockFigures {
+  std::optional<ZoneDelays> zones;
   LibraryRuns on_conclaved;
   LibraryRuns on_etcd;
   LockRuns go;
@@ -61,6 +72,15 @@ struct LockFigures {
 // in or out. False if the release was not measured.
 bool needs_another_pair(const LibraryRuns& runs, const std::string& round);
 
+// Whether the spread of the ratio between these two systems is still too wide. False if one of them
+// has no run of this round.
+bool is_unsettled(const LockRuns& ours, const LockRuns& theirs, const std::string& round);
+
+// Who runs the row's round after `turn` turns: first all systems that the row compares, and after
+// w31-runs turns only those whose ratio needs another run. A system may be one that is left out.
+std::vector<const LockRuns*> next_to_run(const LockRow& row, const LockFigures& figures,
+                                         std::int64_t turn, const Parameters& parameters);
+
 // The run with the median rate; null if there is none.
 const RoundFigures* median_run(const LockRuns& runs, const std::string& round);
 // `peer` is empty for our own figures.
@@ -68,6 +88,10 @@ void add_figures(Row& row, const std::string& peer, const RoundFigures& figures)
 // Returns null if the peer is left out, which the row's title then says.
 const RoundFigures* add_peer(Row& row, const std::string& peer, const LockRuns& runs,
                              const std::string& round);
+
+// Adds the ratio of the rates under this name, and its spread under `spread_name` if it is known.
+void add_ratio(Row& row, const char* name, const char* spread_name, const LockRuns& ours,
+               const LockRuns& theirs, const std::string& round);
 
 // The ids of these rows lack the workload. They have no metrics if their server was left out.
 Row row_of(const LockRow& row, const LockFigures& figures);

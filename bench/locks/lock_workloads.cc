@@ -1,9 +1,11 @@
-// W31, W32 and W35: locks and semaphores through the library and the Python package, beside each
-// peer with its usual client.
+// W31 to W33, and W35: locks and semaphores through the library and the Python package, beside each
+// peer with its usual client. All systems run at once, and take turns under load.
 #include "conclave/bench/locks/lock_workloads.h"
 
 #include <algorithm>
 #include <cstdint>
+#include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,28 +16,27 @@
 #include "conclave/bench/locks/load_run.h"
 #include "conclave/bench/locks/lock_rows.h"
 #include "conclave/bench/locks/zookeeper.h"
+#include "conclave/bench/zones/relay.h"
+#include "conclave/bench/zones/slow_disk.h"
 
 #include "tests/support/http_connection.h"
 
 namespace conclave::bench {
 namespace {
 
-using Rounds = std::vector<std::string>;
-
 constexpr char kKazoo[] = "kazoo on ZooKeeper";
 constexpr LockRow::Group kGroupsInOrder[] = {
     LockRow::Group::contended, LockRow::Group::beside_holders, LockRow::Group::new_names};
 
-// Completes `system` with the addresses of the rig's cluster.
-Result<LockSystem> on_cluster_of(Rig& rig, LockSystem system) {
+Result<LockServers> servers_of(Rig& rig) {
   const Result<Leader> leader = wait_for_leader(rig, std::chrono::seconds(60));
   if (!leader) return leader.error();
-  ServerCluster& servers = rig.servers();
-  for (std::size_t i = 0; i < servers.size(); ++i) {
-    system.ports.push_back(servers[(leader->member + i) % servers.size()].port());
+  ServerCluster& members = rig.servers();
+  LockServers servers{.ports = {}, .pids = members.pids()};
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    servers.ports.push_back(members[(leader->member + i) % members.size()].port());
   }
-  system.servers = servers.pids();
-  return system;
+  return servers;
 }
 
 // Adds the rate at which the leader commits the puts of one client, one after the other.
@@ -50,16 +51,25 @@ Result<void> measure_puts(Rig& rig, LibraryRuns& runs) {
   return {};
 }
 
-// A cluster beside the workload's own, with as many members.
-struct OtherCluster {
-  OtherCluster(const ServerProgram& program, Rig& beside)
-      : servers(program, beside.peers().data_dir, beside.servers().size()),
-        rig(servers, beside.parameters()) {}
+// The network and the disks of W33.
+struct Zones {
+  explicit Zones(const Parameters& parameters)
+      : relay(std::chrono::microseconds(parameters["w31-round-trip-us"])),
+        disk(std::chrono::microseconds(parameters["w31-sync-us"])) {}
 
-  Result<void> start() {
-    servers.launch();
-    return rig.wait_until_serving(std::chrono::seconds(60));
-  }
+  // The data is in memory, since three members would otherwise wait for each other's real syncs.
+  static constexpr char kDataDir[] = "/dev/shm";
+  static constexpr std::size_t kMembers = 3;
+
+  Relay relay;
+  SlowDisk disk;
+};
+
+// A cluster beside the workload's own.
+struct OtherCluster {
+  OtherCluster(const ServerProgram& program, const std::filesystem::path& data_dir,
+               std::size_t members, const Detour& detour, const Parameters& parameters)
+      : servers(program, data_dir, members, detour), rig(servers, parameters) {}
 
   ServerCluster servers;
   Rig rig;
@@ -67,290 +77,332 @@ struct OtherCluster {
 
 class LockComparison {
  public:
-  explicit LockComparison(Rig& rig)
+  // Without `zones`, the library uses the rig's cluster, and the peers get as many members.
+  explicit LockComparison(Rig& rig, Zones* zones = nullptr)
       : rig_(rig),
         peers_(rig.peers()),
-        is_single_(rig.servers().size() == 1),
-        runs_(rig.parameter("w31-runs")),
-        plan_(lock_rows(rig.parameters(), peers_.lock_rows)) {
+        zones_(zones),
+        members_(zones != nullptr ? Zones::kMembers : rig.servers().size()),
+        data_dir_(zones != nullptr ? Zones::kDataDir : peers_.data_dir),
+        plan_(zones != nullptr ? zone_rows(peers_.lock_rows)
+                               : lock_rows(rig.parameters(), peers_.lock_rows)) {
     std::erase_if(plan_, [&](const LockRow& row) {
-      return row.group == LockRow::Group::aged && !is_single_;
+      return row.group == LockRow::Group::aged && members_ > 1;
     });
+    if (zones == nullptr) return;
+    detour_ = [zones](std::uint16_t port) { return zones->relay.distant_port(port); };
+    figures_.zones = {zones->relay.measure_round_trip_us(), measure_sync_us(data_dir_)};
   }
 
   Result<void> measure_all() {
-    Result<void> measured = measure_conclaved();
-    if (measured && peers_.etcd) measured = measure_etcd(peers_.etcd.value());
-    if (measured && peers_.etcd) measured = measure_zookeeper();
-    return measured;
+    Result<void> measured = start_conclave();
+    if (measured && peers_.etcd) measured = start_etcd(peers_.etcd.value());
+    if (measured && peers_.etcd) measured = start_curator();
+    for (const LockRow::Group group : kGroupsInOrder) {
+      if (measured) measured = measure_group(group);
+    }
+    if (measured) measured = measure_aged();
+    const bool tries = zones_ == nullptr && is_chosen(peers_.lock_rows, "tries");
+    return measured && tries ? measure_tries() : measured;
   }
 
   std::vector<Row> rows() const {
     std::vector<Row> rows{limit_row("limit", "conclaved", figures_.on_conclaved),
                           limit_row("etcd-limit", "etcd", figures_.on_etcd)};
+    if (const std::optional<ZoneDelays>& delays = figures_.zones) {
+      rows.push_back({"delays",
+                      "as measured",
+                      {{"round trip", "µs", delays->round_trip_us, Better::lower, true},
+                       {"sync", "µs", delays->sync_us, Better::lower, true}}});
+    }
     for (const LockRow& row : plan_) rows.push_back(row_of(row, figures_));
     rows.push_back(
         {"tries", std::to_string(rig_.parameter("w31-tries")) + " simultaneous tries, all admitted",
          tries_});
     std::erase_if(rows, [](const Row& row) { return row.metrics.empty(); });
     for (Row& row : rows) {
-      row.id.insert(0, is_single_ ? "W31/" : "W32/");
-      if (!is_single_) row.title.insert(0, "3 members, ");
+      row.id.insert(0, zones_ != nullptr ? "W33/" : members_ == 1 ? "W31/" : "W32/");
+      if (members_ > 1) row.title.insert(0, zones_ != nullptr ? "3 zones, " : "3 members, ");
     }
     return rows;
   }
 
   Result<std::vector<Row>> compare_python() {
-    const Result<LockSystem> system = on_cluster_of(rig_, python("the package", "conclave"));
-    if (!system) return system.error();
-    const Rounds rounds{"lock:1", "lock:4", "first:1"};
     LockRuns package;
     LockRuns kazoo;
-    Result<void> measured = measure(*system, rounds, runs_, package);
-    if (measured && peers_.etcd) measured = measure_kazoo(rounds, kazoo);
-    if (!measured) return measured.error();
+    const Result<LockServers> servers = servers_of(rig_);
+    if (!servers) return servers.error();
+    add_client(package, python("the package", "conclave", *servers));
+    if (peers_.etcd && std::filesystem::exists(zookeeper_home()) &&
+        std::filesystem::exists(kazoo_home())) {
+      const Result<LockServers> zookeeper = start_zookeeper();
+      if (!zookeeper) return zookeeper.error();
+      add_client(kazoo, python(kKazoo, "kazoo", *zookeeper));
+      if (Result<void> warm = warm_up(kazoo, {"lock:1"}); !warm) return warm.error();
+    }
     std::vector<Row> rows{{"W35/lock-1", "Python: acquire and release", {}},
                           {"W35/lock-4", "Python: turns of 4 threads", {}},
                           {"W35/first", "Python: from connect() to the first lock", {}}};
-    for (std::size_t i = 0; i < rows.size(); ++i) {
-      const RoundFigures& ours = *median_run(package, rounds[i]);
-      add_figures(rows[i], "", ours);
-      const RoundFigures* peer = add_peer(rows[i], kKazoo, kazoo, rounds[i]);
-      if (peer != nullptr && rounds[i].starts_with("lock")) {
-        rows[i].metrics.push_back({kTimesKazoo, "", ours.rate / peer->rate});
+    for (auto row = rows.begin(); const std::string round : {"lock:1", "lock:4", "first:1"}) {
+      const bool is_compared = round.starts_with("lock");
+      for (std::int64_t turn = 0; turn < rig_.parameter("w31-runs") ||
+                                  (turn < rig_.parameter("w31-runs-max") && is_compared &&
+                                   is_unsettled(package, kazoo, round));
+           ++turn) {
+        if (Result<void> ran = run_turn(turn, round, {&package, &kazoo}); !ran) return ran.error();
       }
+      add_figures(*row, "", *median_run(package, round));
+      if (add_peer(*row, kKazoo, kazoo, round) != nullptr && is_compared) {
+        add_ratio(*row, kTimesKazoo, kSpread, package, kazoo, round);
+      }
+      ++row;
     }
     return rows;
   }
 
  private:
-  std::filesystem::path kazoo_home() const { return peers_.peers_dir / "../share/kazoo"; }
+  struct Client {
+    Client(LockRuns& figures, LockSystem system, std::int64_t round_ms)
+        : runs(&figures), process(std::move(system), round_ms) {}
 
-  LockSystem python(const char* name, const char* client) const {
+    LockRuns* runs;
+    LoadRun process;
+  };
+
+  std::filesystem::path kazoo_home() const { return peers_.peers_dir / "../share/kazoo"; }
+  std::filesystem::path zookeeper_home() const { return peers_.peers_dir / "../share/zookeeper"; }
+
+  LockSystem python(const char* name, const char* client, LockServers servers) const {
     return {name,
             {"/usr/bin/env", "PYTHONPATH=" + kazoo_home().string(), "python3", "-B",
              peers_.bin_dir / "lock-load.py", client},
-            {},
-            {}};
+            std::move(servers)};
   }
 
-  Result<void> measure_kazoo(const Rounds& rounds, LockRuns& figures) {
-    const std::filesystem::path home = peers_.peers_dir / "../share/zookeeper";
-    if (!std::filesystem::exists(home) || !std::filesystem::exists(kazoo_home())) return {};
-    const ZooKeeperCluster servers(home, peers_.data_dir, 1);
-    const Result<std::vector<std::uint16_t>> ports = servers.wait_for_ports();
-    if (!ports) return ports.error();
-    LockSystem system = python(kKazoo, "kazoo");
-    system.ports = *ports;
-    system.servers = servers.pids();
-    const auto warm_up = static_cast<std::size_t>(1000 * rig_.parameter("w31-java-seconds") /
-                                                  rig_.parameter("w31-run-ms"));
-    return measure(system, rounds, runs_, figures, Rounds(warm_up, "lock:1"));
+  void add_client(LockRuns& runs, LockSystem system) {
+    if (zones_ != nullptr) {
+      std::ranges::transform(system.servers.ports, std::back_inserter(system.servers.distant_ports),
+                             detour_);
+      system.servers.traffic = [zones = zones_] {
+        return Traffic{static_cast<double>(zones->disk.syncs()),
+                       static_cast<double>(zones->relay.messages())};
+      };
+    }
+    clients_.try_emplace(&runs, runs, std::move(system), rig_.parameter("w31-run-ms"));
   }
 
-  LockSystem library(const char* name) const {
-    return {name, {peers_.bin_dir / "lock-load"}, {}, {}};
+  void add_library(LibraryRuns& runs, const char* name, const LockServers& servers) {
+    add_client(runs.ours, {name, {peers_.bin_dir / "lock-load"}, servers, "load", true});
   }
+
+  bool has_release() const { return zones_ == nullptr && !peers_.release_dir.empty(); }
 
   // The release has locks of its own, so that neither meets the other's deleted keys on etcd.
-  LockSystem release(const char* name) const {
-    return {name, {peers_.release_dir / "lock-load"}, {}, {}, "last"};
+  void add_release(LibraryRuns& runs, const LockServers& servers) {
+    add_client(runs.release,
+               {"the last release", {peers_.release_dir / "lock-load"}, servers, "last"});
   }
 
-  // The rounds that the chosen rows of this group need, if `is_wanted` accepts the row.
-  template <class IsWanted>
-  Rounds rounds_of(LockRow::Group group, IsWanted is_wanted) const {
-    Rounds rounds;
+  Result<LockServers> start_cluster(const ServerProgram& program) {
+    OtherCluster& cluster =
+        clusters_.emplace_back(program, data_dir_, members_, detour_, rig_.parameters());
+    cluster.servers.launch();
+    const Result<void> serving = cluster.rig.wait_until_serving(std::chrono::seconds(60));
+    if (!serving) return serving.error();
+    return servers_of(cluster.rig);
+  }
+
+  Result<LockServers> start_zookeeper() {
+    const ZooKeeperCluster& servers =
+        zookeeper_.emplace(zookeeper_home(), data_dir_, members_, detour_);
+    Result<std::vector<std::uint16_t>> ports = servers.wait_for_ports();
+    if (!ports) return ports.error();
+    return LockServers{*std::move(ports), servers.pids()};
+  }
+
+  Result<void> start_conclave() {
+    const Result<LockServers> servers =
+        zones_ != nullptr ? start_cluster(rig_.server().program()) : servers_of(rig_);
+    if (!servers) return servers.error();
+    add_library(figures_.on_conclaved, "the library", *servers);
+    if (!has_release()) return {};
+    const Result<LockServers> former =
+        start_cluster({"the last release", peers_.release_dir / "conclaved", {}});
+    if (!former) return former.error();
+    add_release(figures_.on_conclaved, *former);
+    return {};
+  }
+
+  Result<void> start_etcd(const ServerProgram& program) {
+    const Result<LockServers> servers = start_cluster(program);
+    if (!servers) return servers.error();
+    etcd_ = &clusters_.back().rig;
+    add_library(figures_.on_etcd, "the library on etcd", *servers);
+    if (has_release()) add_release(figures_.on_etcd, *servers);
+    const std::filesystem::path twin = peers_.peers_dir / "lock-load-go";
+    if (std::filesystem::exists(twin)) add_client(figures_.go, {kGoOnEtcd, {twin}, *servers, "go"});
+    return {};
+  }
+
+  Result<void> start_curator() {
+    if (std::ranges::none_of(plan_, &LockRow::has_curator) ||
+        !std::filesystem::exists(zookeeper_home() / "LockLoad.class")) {
+      return {};
+    }
+    const Result<LockServers> servers = start_zookeeper();
+    if (!servers) return servers.error();
+    add_client(figures_.curator, {kCurator, java_command(zookeeper_home(), "LockLoad"), *servers});
+    return warm_up(figures_.curator, {"names:64", "lock:1", "lock:3", "semaphore:4:2"});
+  }
+
+  // Java is slow until it has compiled the code that it runs.
+  Result<void> warm_up(const LockRuns& system, const std::vector<std::string>& rounds) {
+    const auto runs = static_cast<std::size_t>(1000 * rig_.parameter("w31-java-seconds") /
+                                               rig_.parameter("w31-run-ms"));
+    for (std::size_t i = 0; i < runs; ++i) {
+      const auto ran = clients_.at(&system).process.run(rounds[i % rounds.size()]);
+      if (!ran) return ran.error();
+    }
+    return {};
+  }
+
+  // Each system runs the round once. Every other turn reverses their order, so that none profits if
+  // the machine slowly becomes faster.
+  Result<void> run_turn(std::int64_t turn, const std::string& round,
+                        std::vector<const LockRuns*> systems) {
+    if (turn % 2 == 1) std::ranges::reverse(systems);
+    for (const LockRuns* system : systems) {
+      const auto client = clients_.find(system);
+      if (client == clients_.end()) continue;
+      const Result<RoundFigures> figures = client->second.process.run(round);
+      if (!figures) return figures.error();
+      (*client->second.runs)[round].push_back(*figures);
+    }
+    return {};
+  }
+
+  // By round, the systems that have to run it in this turn.
+  std::map<std::string, std::vector<const LockRuns*>> runs_of_turn(LockRow::Group group,
+                                                                   std::int64_t turn) const {
+    std::map<std::string, std::vector<const LockRuns*>> runs;
+    const auto add = [&](const std::string& round, const LockRuns* system) {
+      if (std::ranges::count(runs[round], system) == 0) runs[round].push_back(system);
+    };
     for (const LockRow& row : plan_) {
-      if (row.group != group || !is_wanted(row)) continue;
-      for (const std::string& round : {row.base_round, row.round}) {
-        if (!round.empty() && std::ranges::count(rounds, round) == 0) rounds.push_back(round);
+      if (row.group != group) continue;
+      for (const LockRuns* system : next_to_run(row, figures_, turn, rig_.parameters())) {
+        add(row.round, system);
+      }
+      if (!row.base_round.empty() && turn < rig_.parameter("w31-runs")) {
+        add(row.base_round, &figures_.on_conclaved.ours);
       }
     }
-    return rounds;
+    return runs;
   }
 
-  // Runs the rounds `runs` times in one process. The `ignored` rounds come first.
-  Result<void> measure(const LockSystem& system, const Rounds& rounds, std::int64_t runs,
-                       LockRuns& figures, Rounds ignored = {}) {
-    if (rounds.empty()) return {};
-    const auto first = std::ssize(ignored);
-    Rounds all = std::move(ignored);
-    for (std::int64_t run = 0; run < runs; ++run) {
-      all.insert(all.end(), rounds.begin(), rounds.end());
-    }
-    const auto made = LoadRun(system, all, rig_.parameter("w31-run-ms")).finish();
-    if (!made) return made.error();
-    if (made->size() != all.size()) return failure(system.name + " has not printed each round");
-    for (auto run = made->begin() + first; run != made->end(); ++run) {
-      figures[run->round].push_back(*run);
-    }
-    return {};
+  Result<void> measure_limits() {
+    if (zones_ != nullptr) return {};
+    const Result<void> measured = measure_puts(rig_, figures_.on_conclaved);
+    return measured && etcd_ != nullptr ? measure_puts(*etcd_, figures_.on_etcd) : measured;
   }
 
-  // Measures our library and the release's in turns, until each round has w31-runs pairs of runs.
-  // A round that seems slower than the release's gets further pairs.
-  Result<void> measure_pairs(Rig& rig, const LockSystem& ours,
-                             const std::optional<LockSystem>& former, LockRow::Group group,
-                             Rounds rounds, LibraryRuns& runs) {
-    // A process takes long to admit its idle holders, so it then makes several runs.
-    const std::int64_t runs_each = group == LockRow::Group::beside_holders ? runs_ : 1;
-    for (std::int64_t turn = 0; !rounds.empty(); ++turn) {
-      const bool is_first = turn % 2 == 0;
-      Result<void> measured = measure_puts(rig, runs);
-      if (measured && is_first) measured = measure(ours, rounds, runs_each, runs.ours);
-      if (measured && former) measured = measure(*former, rounds, runs_each, runs.release);
-      if (measured && !is_first) measured = measure(ours, rounds, runs_each, runs.ours);
-      if (!measured) return measured;
-      if ((turn + 1) * runs_each < runs_) continue;
-      std::erase_if(rounds, [&](const auto& round) { return !needs_another_pair(runs, round); });
-    }
-    return {};
-  }
-
-  // `of_release` has the servers that the release's library talks to, if there is a release.
-  Result<void> measure_library(Rig& rig, Rig* of_release, bool on_etcd) {
-    const Result<LockSystem> ours =
-        on_cluster_of(rig, library(on_etcd ? "the library on etcd" : "the library"));
-    if (!ours) return ours.error();
-    std::optional<LockSystem> former;
-    if (of_release != nullptr) {
-      const Result<LockSystem> system = on_cluster_of(*of_release, release("the last release"));
-      if (!system) return system.error();
-      former = *system;
-    }
-    for (const LockRow::Group group : kGroupsInOrder) {
-      Result<void> measured = measure_pairs(
-          rig, *ours, former, group,
-          rounds_of(group, [&](const LockRow& row) { return row.on_etcd == on_etcd; }),
-          on_etcd ? figures_.on_etcd : figures_.on_conclaved);
+  Result<void> measure_group(LockRow::Group group) {
+    for (std::int64_t turn = 0;; ++turn) {
+      const auto runs = runs_of_turn(group, turn);
+      if (runs.empty()) return {};
+      Result<void> measured = measure_limits();
+      for (const auto& [round, systems] : runs) {
+        if (measured) measured = run_turn(turn, round, systems);
+      }
       if (!measured) return measured;
     }
-    return {};
-  }
-
-  Result<void> measure_conclaved() {
-    std::optional<OtherCluster> former;
-    if (!peers_.release_dir.empty()) {
-      former.emplace(ServerProgram{"the last release", peers_.release_dir / "conclaved", {}}, rig_);
-      if (Result<void> started = former->start(); !started) return started;
-    }
-    Result<void> measured = measure_library(rig_, former ? &former->rig : nullptr, false);
-    return measured && is_chosen(peers_.lock_rows, "tries") ? measure_tries() : measured;
-  }
-
-  Result<void> measure_etcd(const ServerProgram& program) {
-    OtherCluster etcd(program, rig_);
-    Result<void> measured = etcd.start();
-    Rig* const of_release = peers_.release_dir.empty() ? nullptr : &etcd.rig;
-    if (measured) measured = measure_library(etcd.rig, of_release, /*on_etcd=*/true);
-    const std::filesystem::path twin = peers_.peers_dir / "lock-load-go";
-    if (!measured || !std::filesystem::exists(twin)) return measured;
-    const Result<LockSystem> go = on_cluster_of(etcd.rig, {kGoOnEtcd, {twin}, {}, {}, "go"});
-    if (!go) return go.error();
-    const auto has_go = [](const LockRow& row) { return row.has_go; };
-    for (const LockRow::Group group : kGroupsInOrder) {
-      if (measured) measured = measure(*go, rounds_of(group, has_go), runs_, figures_.go);
-    }
-    const bool ages = measured && !rounds_of(LockRow::Group::aged, has_go).empty();
-    return ages ? measure_aged(etcd.rig, *go) : measured;
   }
 
   // The program fails if a try is refused.
   Result<void> measure_tries() {
-    const Result<LockSystem> system = on_cluster_of(rig_, library("the library"));
-    if (!system) return system.error();
+    const Result<LockServers> servers = servers_of(rig_);
+    if (!servers) return servers.error();
     const auto transactions = [&] {
-      return test::metric_at(system->ports.front(),
+      return test::metric_at(servers->ports.front(),
                              R"(grpc_server_handled_total{grpc_code="OK",grpc_method="Txn",)"
                              R"(grpc_service="etcdserverpb.KV",grpc_type="unary"})");
     };
     const double before = transactions();
     if (before < 0) return failure("the server's metrics count no transactions");
     const std::int64_t tries = rig_.parameter("w31-tries");
-    const auto runs = LoadRun(*system, {"tries:" + std::to_string(tries)}, 1).finish();
-    if (!runs) return runs.error();
-    tries_ = {{kRate, "1/s", runs->at(0).rate},
+    const auto run = LoadRun({"the library", {peers_.bin_dir / "lock-load"}, *servers}, 1)
+                         .run("tries:" + std::to_string(tries));
+    if (!run) return run.error();
+    tries_ = {{kRate, "1/s", run->rate},
               {"transactions", "for each", (transactions() - before) / static_cast<double>(tries),
                Better::lower}};
     return {};
   }
 
   // etcd keeps each deleted key in its index until a compaction.
-  Result<void> measure_aged(Rig& etcd, const LockSystem& go) {
-    const Result<LockSystem> ours = on_cluster_of(etcd, library("the library on etcd"));
-    if (!ours) return ours.error();
-    const Rounds age{"age:" + std::to_string(rig_.parameter("w31-aged-by"))};
-    LoadRun both[] = {{*ours, age, 1}, {go, age, 1}};
-    for (LoadRun& run : both) {
-      if (const auto aged = run.finish(); !aged) return aged.error();
+  Result<void> measure_aged() {
+    if (std::ranges::count(plan_, LockRow::Group::aged, &LockRow::group) == 0 ||
+        !clients_.contains(&figures_.go)) {
+      return {};
     }
-    for (const auto& [system, figures] :
-         {std::pair(&*ours, &figures_.on_etcd.ours), std::pair(&go, &figures_.go)}) {
-      LockRuns aged;
-      Result<void> measured = measure(*system, {"lock:1"}, runs_, aged);
-      if (!measured) return measured;
-      (*figures)[kAgedRound] = aged.at("lock:1");
+    clients_.erase(&figures_.on_etcd.release);
+    LoadRun* const both[] = {&clients_.at(&figures_.on_etcd.ours).process,
+                             &clients_.at(&figures_.go).process};
+    for (LoadRun* run : both) run->begin("age:" + std::to_string(rig_.parameter("w31-aged-by")));
+    for (LoadRun* run : both) {
+      if (const auto aged = run->finish(); !aged) return aged.error();
     }
-    return measure_puts(etcd, figures_.on_etcd);
-  }
-
-  Result<void> measure_zookeeper() {
-    const auto has_curator = [](const LockRow& row) { return row.has_curator; };
-    const std::filesystem::path home = peers_.peers_dir / "../share/zookeeper";
-    if (!std::filesystem::exists(home / "LockLoad.class")) return {};
-    const ZooKeeperCluster servers(home, peers_.data_dir, rig_.servers().size());
-    const Result<std::vector<std::uint16_t>> ports = servers.wait_for_ports();
-    if (!ports) return ports.error();
-    Rounds warm_up;
-    const std::int64_t rounds =
-        1000 * rig_.parameter("w31-java-seconds") / rig_.parameter("w31-run-ms");
-    warm_up.reserve(static_cast<std::size_t>(rounds));
-    for (std::int64_t i = 0; i < rounds; ++i) {
-      warm_up.emplace_back(i % 4 == 3 ? "semaphore:4:2" : i % 4 == 0 ? "lock:1" : "lock:3");
-    }
-    const LockSystem curator{kCurator, java_command(home, "LockLoad"), *ports, servers.pids()};
-    Rounds all = rounds_of(LockRow::Group::contended, has_curator);
-    const Rounds beside_holders = rounds_of(LockRow::Group::beside_holders, has_curator);
-    all.insert(all.end(), beside_holders.begin(), beside_holders.end());
-    Result<void> measured = measure(curator, all, runs_, figures_.curator, warm_up);
-    // These come last, because ZooKeeper removes the names' nodes in the background.
-    const Rounds names = rounds_of(LockRow::Group::new_names, has_curator);
-    if (!measured || names.empty()) return measured;
-    return measure(curator, names, runs_, figures_.curator,
-                   Rounds(all.empty() ? warm_up.size() : warm_up.size() / 2, names.front()));
+    return measure_group(LockRow::Group::aged);
   }
 
   Rig& rig_;
   const Peers& peers_;
-  const bool is_single_;
-  const std::int64_t runs_;
+  Zones* const zones_;
+  const std::size_t members_;
+  const std::filesystem::path data_dir_;
   std::vector<LockRow> plan_;
+  Detour detour_;
   LockFigures figures_;
   std::vector<Metric> tries_;
+  std::list<OtherCluster> clusters_;
+  Rig* etcd_ = nullptr;
+  std::optional<ZooKeeperCluster> zookeeper_;
+  std::map<const LockRuns*, Client> clients_;  // by the place of their figures
 };
 
+Result<std::vector<Row>> compare_locks(Rig& rig, Zones* zones) {
+  for (const char* program : {"lock-load", "conclave"}) {
+    const std::filesystem::path path = rig.peers().bin_dir / program;
+    if (!std::filesystem::exists(path)) return failure("there is no " + path.string());
+  }
+  LockComparison comparison(rig, zones);
+  if (Result<void> measured = comparison.measure_all(); !measured) return measured.error();
+  return comparison.rows();
+}
+
 }  // namespace
+
+Result<std::vector<Row>> run_locks_in_zones(Rig& rig) {
+  Zones zones(rig.parameters());
+  Result<std::vector<Row>> rows = std::vector<Row>();
+  const Result<void> ran = zones.disk.run([&] { rows = compare_locks(rig, &zones); });
+  if (!ran) return ran.error();
+  return rows;
+}
 
 Result<std::vector<Row>> run_python_locks(Rig& rig) {
   return LockComparison(rig).compare_python();
 }
 
 Result<std::vector<Row>> run_locks(Rig& rig) {
-  for (const char* program : {"lock-load", "conclave"}) {
-    const std::filesystem::path path = rig.peers().bin_dir / program;
-    if (!std::filesystem::exists(path)) return failure("there is no " + path.string());
-  }
-  LockComparison comparison(rig);
-  if (Result<void> measured = comparison.measure_all(); !measured) return measured.error();
-  std::vector<Row> rows = comparison.rows();
-  if (rig.servers().size() > 1) return rows;
+  Result<std::vector<Row>> rows = compare_locks(rig, nullptr);
+  if (!rows || rig.servers().size() > 1) return rows;
   for (const auto& [name, measure] :
        {std::pair("command", &measure_lock_command), {"idle", &measure_idle_waiters}}) {
     if (!is_chosen(rig.peers().lock_rows, name)) continue;
     Result<Row> row = measure(rig);
     if (!row) return row.error();
-    rows.push_back(*std::move(row));
+    rows->push_back(*std::move(row));
   }
   return rows;
 }

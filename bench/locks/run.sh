@@ -50,10 +50,11 @@ read_ticks() {
     ticks=$((ticks + fields[13] + fields[14]))
   done
 }
-"${load[@]}" "$endpoints" load "$seconds" 0.2 "$@" | while read -r line; do
+for round in "$@"; do echo "$endpoints $round"; done | "${load[@]}" load "$seconds" 0.2 | while read -r line; do
   case $line in
     begin) read_ticks && before=$ticks ;;
     end) read_ticks ;;
+    done) ;;
     *counted=*)
       counted=${line#*counted=}
       echo "$line server_cpu_us=$(((ticks - before) * 10000 / ${counted%% *}))"

@@ -40,22 +40,37 @@ std::vector<std::string> java_command(const std::filesystem::path& home, std::st
 }
 
 ZooKeeperCluster::ZooKeeperCluster(const std::filesystem::path& home,
-                                   const std::filesystem::path& parent, std::size_t members)
+                                   const std::filesystem::path& parent, std::size_t members,
+                                   const Detour& detour)
     : directory_(parent) {
   std::ostringstream common;
   common << "tickTime=2000\ninitLimit=10\nsyncLimit=5\nforceSync=yes\nmaxClientCnxns=0\n"
             "admin.enableServer=false\nclientPortAddress=127.0.0.1\n";
+  // A member listens on the ports of its own line, and dials those of the other lines.
+  std::vector<std::string> own_lines;
+  std::vector<std::string> others_lines;
   for (std::size_t id = 1; members > 1 && id <= members; ++id) {
-    common << "server." << id << "=127.0.0.1:" << test::free_port() << ':' << test::free_port()
-           << '\n';
+    const auto line = [id](std::uint16_t quorum, std::uint16_t election) {
+      return "server." + std::to_string(id) + "=127.0.0.1:" + std::to_string(quorum) + ':' +
+             std::to_string(election) + '\n';
+    };
+    const std::uint16_t quorum = test::free_port();
+    const std::uint16_t election = test::free_port();
+    own_lines.push_back(line(quorum, election));
+    others_lines.push_back(line(detour ? detour(quorum) : quorum, election));
   }
   for (std::size_t id = 1; id <= members; ++id) {
     const auto data = std::filesystem::absolute(directory_.path()) / std::to_string(id);
     std::filesystem::create_directory(data);
     ports_.push_back(test::free_port());
     std::ofstream(data / "myid") << id << '\n';
-    std::ofstream(data / "zoo.cfg")
-        << common.str() << "dataDir=" << data.string() << "\nclientPort=" << ports_.back() << '\n';
+    std::ofstream settings(data / "zoo.cfg");
+    settings << common.str() << "dataDir=" << data.string() << "\nclientPort=" << ports_.back()
+             << '\n';
+    for (std::size_t i = 0; i < own_lines.size(); ++i) {
+      settings << (i + 1 == id ? own_lines : others_lines)[i];
+    }
+    settings.close();
     auto command = java_command(home, "org.apache.zookeeper.server.quorum.QuorumPeerMain");
     command.push_back(data / "zoo.cfg");
     members_.push_back(std::make_unique<test::Process>(std::move(command), data / "output"));

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/bench/server_cluster.h"
 
 #include "tests/support/fresh_directory.h"
 #include "tests/support/process.h"
@@ -24,7 +25,7 @@ class ZooKeeperCluster {
  public:
   // Returns at once.
   ZooKeeperCluster(const std::filesystem::path& home, const std::filesystem::path& parent,
-                   std::size_t members);
+                   std::size_t members, const Detour& detour);
 
   // Waits until all serve, and returns their clients' ports, the leader's first.
   Result<std::vector<std::uint16_t>> wait_for_ports() const;

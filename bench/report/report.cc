@@ -79,15 +79,16 @@ std::vector<std::string> preface_lines(const Preface& preface) {
   std::vector<std::string> lines{
       "machine: " + std::to_string(machine.cores) + " cores (" + machine.processor + "), " +
           fixed(machine.memory_gib, 0) + " GiB, Linux " + machine.kernel + ", data on " +
-          machine.filesystem + ", load before " + fixed(machine.load_1m, 2),
+          machine.filesystem + " with a sync of " + fixed(machine.sync_us, 0) +
+          " µs, load before " + fixed(machine.load_1m, 2),
       "started: " + preface.started + " UTC, " + std::to_string(preface.repetitions) +
           " repetitions (fewer of the long ones), median [min..max]"};
   for (std::size_t i = 0; i < preface.servers.size(); ++i) {
     lines.push_back(preface.servers[i] + ": " + preface.programs[i]);
   }
   lines.emplace_back(
-      "all sync every write before they acknowledge it (their own setting; the syncs were not "
-      "counted). \"others' CPU\" is what neither server nor generator used.");
+      "all sync every write before they acknowledge it (their own setting; only W33 counts the "
+      "syncs). \"others' CPU\" is what neither server nor generator used.");
   lines.push_back("parameters: " + preface.parameters.text("value-"));
   for (const Workload& workload : all_workloads()) {
     lines.push_back("  " + preface.parameters.text(workload.parameters));

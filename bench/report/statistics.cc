@@ -75,6 +75,25 @@ double percentile_of(std::vector<double> values, double share) {
   return values[std::clamp<std::size_t>(rank, 1, values.size()) - 1];
 }
 
+Ratio ratio_of(const std::vector<double>& ours, const std::vector<double>& theirs) {
+  const std::size_t pairs = std::min(ours.size(), theirs.size());
+  double sum = 0;
+  double squares = 0;
+  for (std::size_t i = 0; i < pairs; ++i) {
+    const double logarithm = std::log(ours[i] / theirs[i]);
+    sum += logarithm;
+    squares += logarithm * logarithm;
+  }
+  const auto count = static_cast<double>(pairs);
+  const double value = pairs == 0 ? 0 : std::exp(sum / count);
+  if (pairs < 3) return {value, HUGE_VAL};
+  const double freedom = count - 1;
+  const double variance = std::max(0.0, squares - sum * sum / count) / freedom;
+  // Student's t for 95 %, as a series in the degrees of freedom. It is off by less than 1 %.
+  const double t = 1.96 + (2.37 + (2.82 + 3.6 / freedom) / freedom) / freedom;
+  return {value, 2 * std::sinh(t * std::sqrt(variance / count))};
+}
+
 double times_better(double ours, double theirs, Better better) {
   if (ours <= 0 || theirs <= 0) return 0;
   return better == Better::higher ? ours / theirs : theirs / ours;

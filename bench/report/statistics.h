@@ -39,6 +39,17 @@ Spread spread_of(std::vector<double> values);
 // The smallest value that `share` of all (0.9) did not exceed; 0 if there are no values.
 double percentile_of(std::vector<double> values, double share);
 
+// How two systems compare, from runs in which they took turns.
+struct Ratio {
+  double value = 0;  // the geometric mean of the pairs' ratios; 0 if there is no pair
+  // The width of the mean's 95 % confidence interval, as a share of the mean. It is infinite with
+  // fewer than three pairs.
+  double spread = 0;
+};
+
+// Pairs the results by their index, and ignores those without a partner. All must be positive.
+Ratio ratio_of(const std::vector<double>& ours, const std::vector<double>& theirs);
+
 enum class Better { higher, lower };
 
 // How many times better `ours` is than `theirs`; 0 if either is not positive.

@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Scanner;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -168,13 +169,15 @@ public final class LockLoad {
   }
 
   public static void main(String[] words) throws Exception {
-    if (words.length < 5) {
-      System.err.println("usage: LockLoad ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...; see lock-load");
+    if (words.length != 3) {
+      System.err.println("usage: LockLoad NAME SECONDS WARM_UP_SECONDS; see lock-load");
       System.exit(2);
     }
-    Settings settings = new Settings(words[0].split(","), words[1],
-        Math.round(1000 * Double.parseDouble(words[2])), Math.round(1000 * Double.parseDouble(words[3])));
-    for (int i = 4; i < words.length; ++i) new LockLoad(settings, words[i]).run();
+    for (Scanner input = new Scanner(System.in); input.hasNext(); System.out.println("done")) {
+      Settings settings = new Settings(input.next().split(","), words[0],
+          Math.round(1000 * Double.parseDouble(words[1])), Math.round(1000 * Double.parseDouble(words[2])));
+      new LockLoad(settings, input.next()).run();
+    }
     IDLE_HOLDERS.values().forEach(CuratorFramework::close);
   }
 }

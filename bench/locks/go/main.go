@@ -2,6 +2,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -50,6 +51,7 @@ type settings struct {
 type round struct {
 	settings
 	contenders int
+	puts       bool                 // each turn is a put
 	turnsMax   int64                // 0: the time ends the round
 	shared     *concurrency.Session // if there is one, each turn locks a new name with it
 
@@ -82,6 +84,14 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 	connected.Wait()
 	for r.phase.Load() != over && (r.turnsMax == 0 || r.turns.Load() < r.turnsMax) {
 		began := time.Now()
+		if r.puts {
+			checked(session.Client().Put(context.Background(), r.name, "value"))
+			if r.phase.Load() == measuring {
+				r.hasCounted.Store(true)
+				latencies = append(latencies, time.Since(began))
+			}
+			continue
+		}
 		if r.shared != nil {
 			mutex = concurrency.NewMutex(session, fmt.Sprint(r.name, "-order-", names.Add(1)))
 		}
@@ -143,23 +153,24 @@ func (r *round) run(text string) {
 }
 
 func main() {
-	if len(os.Args) < 6 {
-		fmt.Fprintln(os.Stderr, "usage: lock-load-go ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...; see lock-load")
+	if len(os.Args) != 4 {
+		fmt.Fprintln(os.Stderr, "usage: lock-load-go NAME SECONDS WARM_UP_SECONDS; see lock-load")
 		os.Exit(2)
 	}
 	given := settings{
-		endpoints: strings.Split(os.Args[1], ","),
-		name:      os.Args[2],
-		length:    checked(time.ParseDuration(os.Args[3] + "s")),
-		warmUp:    checked(time.ParseDuration(os.Args[4] + "s")),
+		name:   os.Args[1],
+		length: checked(time.ParseDuration(os.Args[2] + "s")),
+		warmUp: checked(time.ParseDuration(os.Args[3] + "s")),
 	}
-	for _, text := range os.Args[5:] {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("done") {
+		endpoints, text, _ := strings.Cut(lines.Text(), " ")
+		given.endpoints = strings.Split(endpoints, ",")
 		kind, number, _ := strings.Cut(text, ":")
 		count, err := strconv.Atoi(number)
-		if err != nil || count < 1 || (kind != "lock" && kind != "age" && kind != "names") {
-			check(fmt.Errorf("'%s' is none of lock:N, names:N and age:N", text))
+		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "names", "age"}, kind) {
+			check(fmt.Errorf("'%s' is none of put:N, lock:N, names:N and age:N", text))
 		}
-		r := round{settings: given, contenders: count}
+		r := round{settings: given, contenders: count, puts: kind == "put"}
 		if kind == "age" {
 			r.contenders, r.turnsMax = 1, int64(count)
 		}

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """The twin of lock-load in Python, for this project's package and for kazoo.
 
-    lock_load.py conclave|kazoo ENDPOINTS NAME SECONDS WARM_UP_SECONDS ROUND...
+    lock_load.py conclave|kazoo NAME SECONDS WARM_UP_SECONDS
 
-In a round `lock:N`, N threads with a connection each take turns. In a round `first:1`, each turn
-is the first lock of a new connection. Client CPU includes the package's child processes.
+Each line of the input is `ENDPOINTS ROUND`. In a round `lock:N`, N threads with a connection each
+take turns. In a round `first:1`, each turn is the first lock of a new connection. Client CPU
+includes the package's child processes.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
 Lock = AbstractContextManager[object]
@@ -112,13 +114,15 @@ class Round:
 
 
 def main() -> None:
-    if len(sys.argv) < 7:
+    if len(sys.argv) != 5:
         sys.exit(__doc__)
-    client, endpoints, name, seconds, warm_up_seconds, *rounds = sys.argv[1:]
+    client, name, seconds, warm_up_seconds = sys.argv[1:]
     sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "python"))
     open_lock = {"conclave": open_conclave, "kazoo": open_kazoo}[client]
-    for text in rounds:
-        Round(text, lambda: open_lock(endpoints, name)).run(float(seconds), float(warm_up_seconds))
+    for line in sys.stdin:
+        endpoints, text = line.split()
+        Round(text, partial(open_lock, endpoints, name)).run(float(seconds), float(warm_up_seconds))
+        print("done", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 conclave_test(bench_test
   SOURCES event_loop_test.cc grpc_frame_test.cc leadership_test.cc lock_rows_test.cc options_test.cc results_test.cc
-          retrying_puts_test.cc server_cluster_test.cc statistics_test.cc
+          retrying_puts_test.cc server_cluster_test.cc statistics_test.cc zones_test.cc
   LINKS conclave_bench)
 
 # On our own server, each a moment long: a workload of one member, and those of three.
@@ -19,5 +19,6 @@ bench_smoke(bench_smoke_rollout W27)
 bench_smoke(bench_smoke_xds W29)
 bench_smoke(bench_smoke_large W30)
 bench_smoke(bench_smoke_locks W31,W32,W35)
+bench_smoke(bench_smoke_zones W33)
 bench_smoke(bench_smoke_console W34)
 add_dependencies(bench_test conclave-bench conclaved conclave)

@@ -34,9 +34,11 @@ LockFigures pairs_of_runs(const std::function<double()>& our_rate) {
   LockFigures figures;
   LibraryRuns& runs = figures.on_conclaved;
   runs.puts_per_second = {4'000};
-  for (int pair = 0; pair < 3 || needs_another_pair(runs, "lock:1"); ++pair) {
-    runs.ours["lock:1"].push_back({.round = "lock:1", .rate = our_rate()});
-    runs.release["lock:1"].push_back({.round = "lock:1", .rate = 1'000});
+  const LockRow row = lock_row_named("lock-1");
+  const Parameters parameters;
+  for (int turn = 0; !next_to_run(row, figures, turn, parameters).empty(); ++turn) {
+    runs.ours["lock:1"].push_back({.rate = our_rate()});
+    runs.release["lock:1"].push_back({.rate = 1'000});
   }
   return figures;
 }
@@ -56,7 +58,7 @@ TEST(LockRows, OneLuckyRunDoesNotHideALoss) {
 
 TEST(LockRows, ASmallDifferenceNeedsNoFurtherRuns) {
   const LockFigures figures = pairs_of_runs([] { return 950; });
-  EXPECT_EQ(figures.on_conclaved.ours.at("lock:1").size(), 3U);
+  EXPECT_EQ(figures.on_conclaved.ours.at("lock:1").size(), 5U);
   EXPECT_TRUE(failures_of("lock-1", figures).empty());
 }
 
@@ -81,11 +83,11 @@ TEST(LockRows, ALossOfAFifthIsMostlyFoundDespiteThatNoise) {
 TEST(LockRows, AMissedTargetIsShownAndFailsNothing) {
   LockFigures figures;
   figures.on_conclaved.puts_per_second = {3'000, 4'000, 9'000};
-  figures.on_conclaved.ours["permits:64:32"] = {{.round = {}, .rate = 1'000}};
-  figures.curator["permits:64:32"] = {{.round = {}, .rate = 500}};
+  figures.on_conclaved.ours["permits:64:32"] = {{.rate = 1'000}};
+  figures.curator["permits:64:32"] = {{.rate = 500}};
   const Row row = row_of(lock_row_named("permits"), figures);
   EXPECT_EQ(metric_of(row, kShareOfLimit), 0.5);
-  EXPECT_EQ(metric_of(row, kTimesCurator), 2);
+  EXPECT_DOUBLE_EQ(metric_of(row, kTimesCurator), 2);
   EXPECT_EQ(judge(*find_floor("W31/permits", kTimesCurator), 2, 0), Verdict::missed);
   EXPECT_TRUE(row.title.ends_with("(left out: the last release)")) << row.title;
   EXPECT_TRUE(failures_of("permits", figures).empty());
@@ -94,11 +96,52 @@ TEST(LockRows, AMissedTargetIsShownAndFailsNothing) {
 TEST(LockRows, ATurnBesideManyHoldersIsComparedWithOneBesideFew) {
   LockFigures figures;
   figures.on_conclaved.puts_per_second = {4'000};
-  figures.on_conclaved.ours["try:10"] = {{.round = {}, .p50_us = 500, .client_cpu_us = 200}};
-  figures.on_conclaved.ours["try:1000"] = {{.round = {}, .p50_us = 1'000, .client_cpu_us = 800}};
+  figures.on_conclaved.ours["try:10"] = {{.p50_us = 500, .client_cpu_us = 200}};
+  figures.on_conclaved.ours["try:1000"] = {{.p50_us = 1'000, .client_cpu_us = 800}};
   const Row row = row_of(lock_row_named("try-many"), figures);
   EXPECT_EQ(metric_of(row, kTimeGrowth), 2);
   EXPECT_EQ(metric_of(row, kCpuGrowth), 4);
+}
+
+TEST(LockRows, OnlyTheBetterPeerRunsOnUntilTheSpreadIsUnderAFifth) {
+  const LockRow row = lock_row_named("lock-1");
+  LockFigures figures;
+  figures.on_conclaved.puts_per_second = {4'000};
+  const auto add_turn = [&](double our_rate) {
+    figures.on_conclaved.ours[row.round].push_back({.rate = our_rate, .client_cpu_us = 1});
+    figures.curator[row.round].push_back({.rate = 500});
+  };
+  figures.go[row.round].assign(5, {.rate = 400});
+  for (const double rate : {800, 1'250, 800, 1'250, 1'000}) add_turn(rate);
+  const std::vector<const LockRuns*> both{&figures.curator, &figures.on_conclaved.ours};
+  int turn = 5;
+  for (; !next_to_run(row, figures, turn, Parameters()).empty(); ++turn) {
+    EXPECT_EQ(next_to_run(row, figures, turn, Parameters()), both);
+    add_turn(1'000);
+  }
+  EXPECT_EQ(turn, 11);
+  EXPECT_NEAR(metric_of(row_of(row, figures), kTimesBetterPeer), 2, 1e-9);
+  EXPECT_NEAR(metric_of(row_of(row, figures), kSpread), 0.19, 0.005);
+}
+
+TEST(LockRows, TheLimitInZonesFollowsFromTheDelays) {
+  const auto ms_per_turn = [](const char* round) {
+    return 1'000 / limit_in_zones(round, {.round_trip_us = 2'000, .sync_us = 1'000});
+  };
+  EXPECT_DOUBLE_EQ(ms_per_turn("put:1"), 3);
+  EXPECT_DOUBLE_EQ(ms_per_turn("put:1@follower"), 5);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:1"), 6);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:1@follower"), 10);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:2"), 5);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:16"), 3 + 2 * 10 / 16.0);
+  EXPECT_DOUBLE_EQ(ms_per_turn("names:64"), 6 / 64.0);
+}
+
+TEST(LockRows, InZonesTheLibraryGetsItsNearestMemberLast) {
+  LockSystem system{"", {}, {.ports = {1, 2, 3}, .pids = {}, .distant_ports = {7, 8, 9}}};
+  EXPECT_EQ(endpoints_for(system, "lock:1@follower"), "127.0.0.1:2,127.0.0.1:3,127.0.0.1:1");
+  system.gets_all_members = true;
+  EXPECT_TRUE(endpoints_for(system, "lock:1").starts_with("127.0.0.1:8+127.0.0.1:9+127.0.0.1:1,"));
 }
 
 TEST(LockRows, ANameChoosesItsRowOrItsFamily) {
