@@ -51,7 +51,7 @@ void call(StoreCore& core, std::string_view method, std::string request, CallKin
                        google::protobuf::Arena arena(first_block, sizeof(first_block));
                        Reply& reply = *Reply::default_instance().New(&arena);
                        if (reply.ParseFromString(*bytes)) {
-                         core.note_answer(reply.header().cluster_id());
+                         core.note_answer(reply.header().cluster_id(), kind);
                          return done(convert(reply));
                        }
                        done(malformed_reply(kind));
@@ -84,14 +84,20 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, C
       renewer_(std::make_unique<Renewer>(executor, *endpoints_, *dialer_, *caller_, random_,
                                          options.dial_timeout)),
       watches_(std::make_unique<WatchHub>(executor, *endpoints_, *dialer_, *caller_, random_,
-                                          options.dial_timeout)) {}
+                                          options.dial_timeout)),
+      probe_(std::make_unique<EndpointProbe>(executor, *endpoints_, *caller_, [this] {
+        renewer_->move_to_current_endpoint();
+        watches_->move_to_current_endpoint();
+      })) {}
 
-void StoreCore::note_answer(std::uint64_t cluster_id) {
+void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
   endpoints_->answered_by(cluster_id);
+  if (kind == CallKind::write) probe_->note_write();
   if (on_answer_) on_answer_();
 }
 
 void StoreCore::close() {
+  probe_.reset();
   watches_.reset();
   renewer_.reset();
   caller_.reset();

@@ -10,6 +10,7 @@
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/client_monitor.h"
 #include "conclave/client/core/dialer.h"
+#include "conclave/client/core/endpoint_probe.h"
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/renewer.h"
 #include "conclave/client/core/watch_hub.h"
@@ -65,7 +66,7 @@ class StoreCore final : public Store {
   // counters() may be called later.
   void close();
 
-  void note_answer(std::uint64_t cluster_id);
+  void note_answer(std::uint64_t cluster_id, CallKind kind = CallKind::read);
 
   // For RawClient, which sends whole wire messages.
   Caller& caller() { return *caller_; }
@@ -85,6 +86,7 @@ class StoreCore final : public Store {
   std::unique_ptr<Caller> caller_;
   std::unique_ptr<Renewer> renewer_;
   std::unique_ptr<WatchHub> watches_;
+  std::unique_ptr<EndpointProbe> probe_;
 };
 
 }  // namespace conclave::client

@@ -13,7 +13,7 @@
 namespace conclave::client {
 
 // The endpoints of a client. One is in use until it fails; then the next in the list is. The Dialer
-// finds out which of them can be reached.
+// finds out which of them can be reached, and the EndpointProbe which is quickest.
 //
 // Threads: the executor's tasks.
 class Endpoints {

@@ -110,6 +110,12 @@ void ReconnectingStream::succeeded() {
   backoff_.reset();
 }
 
+void ReconnectingStream::move_to_current_endpoint() {
+  if (!stream_ || endpoint() == endpoints_->current()) return;
+  drop();
+  open();
+}
+
 void ReconnectingStream::leave_silent_endpoint() {
   const Endpoints::Index silent = endpoint();
   dialer_->connections().note_silence(connection_);

@@ -65,6 +65,9 @@ class ReconnectingStream {
   // The endpoint has given a good answer, so the pauses begin anew.
   void succeeded();
 
+  // Opens the stream anew if it is at another endpoint. This counts as no failure.
+  void move_to_current_endpoint();
+
   // These three end the stream and open another.
   void leave_endpoint() { leave_endpoint("the member's answer is unusable"); }
   void leave_silent_endpoint();  // the client's other streams leave it, too

@@ -41,6 +41,7 @@ class Renewer {
   Renewer& operator=(const Renewer&) = delete;
 
   void renew(LeaseId id, Instant deadline, Done done);
+  void move_to_current_endpoint() { stream_.move_to_current_endpoint(); }
 
  private:
   struct Request {

@@ -95,6 +95,11 @@ std::unique_ptr<WatchHandle> WatchHub::watch(Watch watch, Sink sink) {
   return std::make_unique<Handle>(*this, id);
 }
 
+void WatchHub::move_to_current_endpoint() {
+  constexpr Duration kYoung = std::chrono::seconds(10);
+  if (stream_.opened_at() > executor_->now() - kYoung) stream_.move_to_current_endpoint();
+}
+
 void WatchHub::end(WatchId id) {
   const auto found = entries_.find(id);
   if (found == entries_.end()) return;

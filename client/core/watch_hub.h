@@ -49,6 +49,8 @@ class WatchHub {
 
   using Sink = std::function<void(const WatchNotice& notice)>;
   std::unique_ptr<WatchHandle> watch(Watch watch, Sink sink);
+  // Only young watches move. An old one might find its revision compacted, and then would fail.
+  void move_to_current_endpoint();
 
  private:
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "conclave/client/core/caller.h"
+#include "conclave/client/core/endpoints.h"
+#include "conclave/store/executor.h"
+
+namespace conclave::client {
+
+// Finds the endpoint that would answer a busy writer soonest. A write through the wrong member
+// costs up to two more round trips: to that member, and from there to the Raft leader.
+//
+// A probe is two reads, so no write of the user's is risked on a member that may be frozen. One
+// takes the same way as a write. The member answers the other alone, which favours a near follower
+// over a distant Raft leader: both take writes equally fast, but a lock's waiter also reads.
+// A client that seldom writes sends no probe, and stays where it is.
+//
+// Threads: the executor's tasks.
+class EndpointProbe {
+ public:
+  // A client is busy if it makes this many writes within this time.
+  static constexpr int kBusyWrites = 8;
+  static constexpr Duration kBusyTime = std::chrono::seconds(2);
+  // The least time between two rounds. The Raft leader may have changed by then.
+  static constexpr Duration kPause = std::chrono::seconds(30);
+  // For each endpoint in a round. The quickest counts, since the first has to connect.
+  static constexpr int kProbes = 5;
+
+  // `on_moved` is called after another endpoint has become the current one.
+  EndpointProbe(Executor& executor, Endpoints& endpoints, const Caller& caller,
+                std::function<void()> on_moved);
+
+  void note_write();
+
+ private:
+  void ask(Endpoints::Index endpoint, std::string_view method, Channel::UnaryDone done);
+  void probe(Endpoints::Index endpoint, int remaining);
+  void conclude();
+
+  Executor* executor_;
+  Endpoints* endpoints_;
+  const Caller* caller_;
+  std::function<void()> on_moved_;
+  int writes_ = 0;  // since counting_since_
+  Instant counting_since_ = Instant::min();
+  Instant next_round_ = Instant::min();
+  std::vector<Duration> quickest_;  // by endpoint; Duration::max(): a probe has failed
+  std::size_t unfinished_ = 0;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+}  // namespace conclave::client

@@ -1,0 +1,142 @@
+#include "conclave/client/core/endpoint_probe.h"
+
+#include <map>
+
+#include <gtest/gtest.h>
+
+#include "conclave/api/rpc.pb.h"
+
+#include "tests/unit/client/core_fixture.h"
+
+namespace conclave::client {
+namespace {
+
+class EndpointProbeTest : public CoreFixture {
+ protected:
+  static constexpr std::uint64_t kOurCluster = 7;
+
+  struct Member {
+    int answer_ms = 0;
+    CallStatus status{};
+    std::uint64_t cluster_id = kOurCluster;
+    int alone_ms = 0;  // for what it answers without the Raft leader
+  };
+
+  // Returns the endpoint that got the write.
+  std::string write_once() {
+    core_->put({.key = "k"}, in(5 * kSecond),
+               [](const Result<PutResult>& put) { EXPECT_TRUE(put); });
+    executor_.run();
+    auto call = network_.take_call();
+    etcdserverpb::PutResponse reply;
+    reply.mutable_header()->set_cluster_id(kOurCluster);
+    call.answer(reply);
+    executor_.run();
+    return call.endpoint;
+  }
+
+  // Makes the client busy, and answers its probes as these members.
+  void probe_round(const std::map<std::string, Member>& members) {
+    for (int i = 0; i < EndpointProbe::kBusyWrites; ++i) write_once();
+    ASSERT_EQ(network_.calls(), members.size());
+    for (int ms = 0; ms < 200; ++ms) {
+      while (network_.has_call()) {
+        auto call = network_.take_call();
+        const Member& member = members.at(call.endpoint);
+        const int took_ms =
+            call.method.ends_with("MemberList") ? member.alone_ms : member.answer_ms;
+        executor_.run_at(in(std::chrono::milliseconds(took_ms)), [call, member]() mutable {
+          etcdserverpb::LeaseTimeToLiveResponse reply;
+          reply.mutable_header()->set_cluster_id(member.cluster_id);
+          call.answer(member.status, reply.SerializeAsString());
+        });
+      }
+      executor_.advance(std::chrono::milliseconds(1));
+    }
+  }
+
+  std::unique_ptr<WatchHandle> watch_key() {
+    auto watch = core_->watch({.key = "k"}, [](const WatchNotice&) {});
+    executor_.run();
+    etcdserverpb::WatchResponse created;
+    created.set_created(true);
+    created.set_watch_id(
+        network_.stream().take<etcdserverpb::WatchRequest>().create_request().watch_id());
+    created.mutable_header()->set_revision(40);
+    network_.stream().reply(created);
+    executor_.run();
+    return watch;
+  }
+};
+
+TEST_F(EndpointProbeTest, ABusyWriterMovesToTheQuickestMemberWithoutARetry) {
+  open({"a:1", "b:1", "c:1"});
+  probe_round({{"a:1", {6}}, {"b:1", {4}}, {"c:1", {2}}});
+  EXPECT_EQ(write_once(), "c:1");
+  EXPECT_EQ(core_->counters().retries, 0U);
+}
+
+TEST_F(EndpointProbeTest, ANearFollowerBeatsADistantLeader) {
+  open({"leader:1", "follower:1"});
+  probe_round({{"leader:1", {.answer_ms = 8, .alone_ms = 5}}, {"follower:1", {8}}});
+  EXPECT_EQ(write_once(), "follower:1");
+}
+
+TEST_F(EndpointProbeTest, ASmallGainMovesNobody) {
+  open({"a:1", "b:1"});
+  probe_round({{"a:1", {10}}, {"b:1", {9}}});
+  EXPECT_EQ(write_once(), "a:1");
+}
+
+TEST_F(EndpointProbeTest, AQuickRefusalOrAnotherClusterDoesNotCount) {
+  open({"a:1", "b:1", "c:1"});
+  probe_round({{"a:1", {6}}, {"b:1", {1, no_leader()}}, {"c:1", {1, {}, kOurCluster + 1}}});
+  EXPECT_EQ(write_once(), "a:1");
+}
+
+TEST_F(EndpointProbeTest, AProxyThatRefusesTheProbeIsNotLeft) {
+  open({"a:1", "b:1"});
+  probe_round({{"a:1", {1, {12, "not implemented"}}}, {"b:1", {2}}});
+  EXPECT_EQ(write_once(), "a:1");
+}
+
+TEST_F(EndpointProbeTest, ItFollowsAChangeOfTheLeaderAfterAPause) {
+  open({"a:1", "b:1"});
+  probe_round({{"a:1", {4}}, {"b:1", {2}}});
+  for (int i = 0; i < 100; ++i) write_once();
+  EXPECT_FALSE(network_.has_call());
+  executor_.advance(EndpointProbe::kPause);
+  probe_round({{"a:1", {2}}, {"b:1", {4}}});
+  EXPECT_EQ(write_once(), "a:1");
+}
+
+TEST_F(EndpointProbeTest, AQuietClientSendsNoProbe) {
+  open({"a:1", "b:1"});
+  for (int i = 0; i < 100; ++i) {
+    EXPECT_EQ(write_once(), "a:1");
+    ASSERT_FALSE(network_.has_call());
+    executor_.advance(kSecond);
+  }
+}
+
+TEST_F(EndpointProbeTest, AYoungWatchMovesAlongAndMissesNoRevision) {
+  open({"a:1", "b:1"});
+  const auto watch = watch_key();
+  probe_round({{"a:1", {4}}, {"b:1", {2}}});
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+  EXPECT_EQ(network_.stream().take<etcdserverpb::WatchRequest>().create_request().start_revision(),
+            41);
+}
+
+TEST_F(EndpointProbeTest, AnOldWatchStaysBecauseItsRevisionMayBeCompacted) {
+  open({"a:1", "b:1"});
+  const auto watch = watch_key();
+  executor_.advance(60 * kSecond);
+  while (network_.has_call()) network_.take_call();
+  probe_round({{"a:1", {4}}, {"b:1", {2}}});
+  EXPECT_EQ(write_once(), "b:1");
+  EXPECT_EQ(network_.stream().endpoint, "a:1");
+}
+
+}  // namespace
+}  // namespace conclave::client
