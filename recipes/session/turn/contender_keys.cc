@@ -99,13 +99,14 @@ bool ContenderKeys::remove_restored(const TxnResult& answer) {
   return found;
 }
 
-Txn ContenderKeys::read_txn() {
+Txn ContenderKeys::read_txn(bool serializable) {
   Txn txn;
   txn.success.reserve(2 * size());
   for (const OwnKey& own : keys_) txn.success.emplace_back(Get{.key = own.key});
   for (const OwnKey& own : keys_) {
     txn.success.emplace_back(read_older_keys(own, create_revision_ - 1));
   }
+  for (Op& read : txn.success) std::get<Get>(read).serializable = serializable;
   if (debris_.empty()) return txn;
   // Delete the leftover key only if it still has no lease.
   txn.compares.push_back({.key = debris_, .target = Compare::Target::lease});

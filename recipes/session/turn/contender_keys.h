@@ -70,7 +70,7 @@ class ContenderKeys {
   std::int64_t create_revision() const { return create_revision_; }  // 0: unknown
 
   // Builds a read of our own keys and of the older keys in each queue. split_read() separates them.
-  Txn read_txn();
+  Txn read_txn(bool serializable = false);
   std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
   // Returns one result per queue, starting at index `first`, or an empty span if any is missing.
   Reads reads_at(const TxnResult& answer, std::size_t first) const;

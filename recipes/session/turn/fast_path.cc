@@ -57,7 +57,14 @@ FastPath::Outcome FastPath::on_notice(Instant now, const WatchNotice& notice) {
     const bool has_gap = notice.revision > read_revision_;
     return has_gap && !CONCLAVE_PLANTED(follower_overlooks_gap) ? NeedsRead() : Outcome();
   }
-  return state_ == State::following_queue ? apply_queue_events(notice.events) : NeedsRead();
+  if (state_ == State::following_queue) return apply_queue_events(notice.events);
+  read_revision_ = std::max(read_revision_, notice.revision);
+  unfollow(State::reading_serializably);
+  return NeedsSerializableRead();
+}
+
+bool FastPath::is_stale(Instant now, std::int64_t revision) const {
+  return reads_serializably() && (now >= ends_at_ || revision < read_revision_);
 }
 
 // All events are applied before the contender may take the lock, because one revision can delete
@@ -84,8 +91,8 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // Every read ends the subscription. So if it is still active, events alone led to the grant.
-  if (is_following()) unfollow(State::granted_without_read);
+  // Every linearizable read ends both of these states.
+  if (is_following() || reads_serializably()) unfollow(State::granted_without_quorum);
 }
 
 void FastPath::unfollow(State next) {

@@ -11,13 +11,15 @@ namespace conclave::session {
 // Saves requests when a lock is awaited or held only briefly. Instead of starting its own watches,
 // the contender subscribes to ("follows") a watch that its session keeps open (kept_watches.h). The
 // first few waiters subscribe to the whole queue, so they can take the lock without another read.
-// The others subscribe to their predecessor's key. ../README.md explains why late events are safe.
+// The others subscribe to their predecessor's key, and then read the queue from their member's own
+// copy, which saves the round trips to a quorum. ../README.md explains why late news is safe.
 class FastPath {
  public:
   struct NeedsRead {};
-  // The result of on_notice(): nothing to do, the queue must be read again (NeedsRead), the updated
-  // list of keys ahead of ours (Reads), or our own key is lost (KeyLoss).
-  using Outcome = std::variant<std::monostate, NeedsRead, Reads, KeyLoss>;
+  struct NeedsSerializableRead {};
+  // The result of on_notice(): nothing to do, the queue must be read again, the updated list of keys
+  // ahead of ours (Reads), or our own key is lost (KeyLoss).
+  using Outcome = std::variant<std::monostate, NeedsRead, NeedsSerializableRead, Reads, KeyLoss>;
 
   FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)
       : config_(config), keys_(keys), actions_(actions) {}
@@ -26,12 +28,16 @@ class FastPath {
   // Subscribes to events after `revision`. Returns false instead if the queue is too long.
   bool follow(const Predecessor& predecessor, std::int64_t revision);
   Outcome on_notice(Instant now, const WatchNotice& notice);
+  // Whether the answer to a serializable read has come too late, or from a member that lags behind
+  // the event that led to the read. False for any other read.
+  bool is_stale(Instant now, std::int64_t revision) const;
   void on_granted(Instant now);
   void stop_following() { unfollow(State::not_following); }
   void turn_off() { unfollow(State::off); }
 
   bool is_on() const { return state_ != State::off; }
-  bool was_granted_without_read() const { return state_ == State::granted_without_read; }
+  bool was_granted_without_quorum() const { return state_ == State::granted_without_quorum; }
+  bool reads_serializably() const { return state_ == State::reading_serializably; }
   Instant ends_at() const { return is_on() ? ends_at_ : Instant::max(); }
 
  private:
@@ -40,7 +46,8 @@ class FastPath {
     not_following,
     following_predecessor,
     following_queue,
-    granted_without_read,
+    reading_serializably,
+    granted_without_quorum,
   };
 
   bool is_following() const {

@@ -114,6 +114,7 @@ void TurnMachine::reread_queue(Instant now) {
 }
 
 void TurnMachine::on_queue_read(Moment moment, const TxnResult& answer) {
+  if (fast_path_.is_stale(moment.now, answer.revision)) return reread_queue(moment.now);
   const auto [own_keys, queues] = keys_.split_read(answer);
   if (own_keys.empty() || queues.empty()) return retry(moment.now, malformed_answer());
   check_own_keys(moment, own_keys, answer.revision);
@@ -272,14 +273,19 @@ void TurnMachine::on_timer(Moment moment) {
 void TurnMachine::on_fast_path_notice(Moment moment, const WatchNotice& notice) {
   const FastPath::Outcome outcome = fast_path_.on_notice(moment.now, notice);
   if (std::holds_alternative<FastPath::NeedsRead>(outcome)) reread_queue(moment.now);
+  if (std::holds_alternative<FastPath::NeedsSerializableRead>(outcome)) {
+    send(moment.now, keys_.read_txn(/*serializable=*/true));
+  }
   if (const auto* queue = std::get_if<Reads>(&outcome)) find_predecessor(moment, *queue);
   if (const auto* loss = std::get_if<KeyLoss>(&outcome)) on_key_lost(moment, keys_[0], *loss);
 }
 
 // Ends the fast path, and starts the normal watches on our own key and on the predecessor.
 void TurnMachine::leave_fast_path(Instant now) {
-  const bool needs_read = fast_path_.was_granted_without_read();
+  const bool needs_read = fast_path_.was_granted_without_quorum();
+  const bool replaces_read = fast_path_.reads_serializably();
   fast_path_.turn_off();
+  if (replaces_read) return reread_queue(now);
   // If a request is in flight or about to be retried, its response will start the watches.
   if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
   if (phase_ == Phase::holding && CONCLAVE_PLANTED(holder_never_watches)) return;

@@ -184,12 +184,31 @@ void ModelClient::get(Get get, Instant deadline, Done<GetResult> done) {
       deadline, [this, get = std::move(get)] { return server_.store().get(get); }, std::move(done));
 }
 
+static bool is_serializable(const Txn& txn) {
+  return txn.compares.empty() && !txn.success.empty() &&
+         std::ranges::all_of(txn.success, [](const Op& op) {
+           return std::holds_alternative<Get>(op) && std::get<Get>(op).serializable;
+         });
+}
+
+// Answers as a member that has yet to apply the last `lag` revisions.
+static Result<TxnResult> read_with_lag(ModelStore& store, Txn txn, std::int64_t lag) {
+  const std::int64_t revision =
+      std::max({store.revision() - lag, store.compact_revision(), std::int64_t{1}});
+  for (Op& op : txn.success) std::get<Get>(op).revision = revision;
+  Result<TxnResult> result = store.txn(txn);
+  if (result) result->revision = revision;
+  return result;
+}
+
 void ModelClient::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const bool mutation = !is_read_only(txn);
   ++(mutation ? server_.traffic.writes : server_.traffic.reads);
   const auto at_server = [this, mutation, txn = std::move(txn)]() -> Result<TxnResult> {
     if (mutation && server_.refusal) return *server_.refusal;
-    return server_.store().txn(txn);
+    if (weather_.slow == 0 || !is_serializable(txn)) return server_.store().txn(txn);
+    const auto lag = static_cast<std::int64_t>(server_.world().random().below(4));
+    return read_with_lag(server_.store(), txn, lag);
   };
   if (mutation) {
     mutate<TxnResult>(deadline, at_server, std::move(done));

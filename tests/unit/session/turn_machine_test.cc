@@ -79,6 +79,21 @@ class TurnMachineTest : public ::testing::Test {
     ASSERT_EQ(machine_->phase(), Phase::waiting);
   }
 
+  // Waits far back in a lock's queue, and sees the key ahead go at this revision.
+  void see_predecessor_go(std::int64_t revision) {
+    start({}, TurnKind::lock);
+    answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}, /*more=*/true));
+    reset();
+    machine_->on_watch(
+        now(), kFollowed,
+        {.revision = revision, .events = {{Event::Type::erase, {.key = "n/9"}, {}}}});
+    collect();
+    ASSERT_TRUE(last_read_is_serializable());
+  }
+  bool last_read_is_serializable() {
+    return std::get<Get>(last<SendTxn>().value().txn.success.back()).serializable;
+  }
+
   Instant now_ = kStart;
   Instant valid_until_ = kStart + 10s;
   std::optional<TurnMachine> machine_;
@@ -134,6 +149,39 @@ TEST_F(TurnMachineTest, AHolderThatEventsHaveGrantedReadsWhenItLeavesTheFastPath
   collect();
   answer(both({own()}, {}));
   EXPECT_EQ(last<StartWatch>().value().watch.key, machine_->key());
+}
+
+TEST_F(TurnMachineTest, AWaiterFarBackAsksAQuorumOnlyIfItHoldsForLong) {
+  see_predecessor_go(30);
+  answer(both({own()}, {}));
+  EXPECT_TRUE(last<Granted>());
+  now_ = machine_->timer();
+  EXPECT_EQ(now_, kStart + kFastPathHold);
+  machine_->on_timer(now());
+  collect();
+  EXPECT_FALSE(last_read_is_serializable());
+}
+
+TEST_F(TurnMachineTest, AMemberThatLagsNeitherGrantsNorEndsAWait) {
+  for (const bool shows_own_key : {true, false}) {
+    see_predecessor_go(31);
+    answer(both(shows_own_key ? std::vector{own()} : std::vector<KeyValue>(), {}));
+    EXPECT_EQ(machine_->phase(), Phase::waiting);
+    EXPECT_FALSE(last_read_is_serializable());
+  }
+}
+
+TEST_F(TurnMachineTest, ASerializableReadGrantsNothingAfterTheFastPath) {
+  for (const bool timer_comes_first : {true, false}) {
+    see_predecessor_go(30);
+    const std::uint64_t request = last<SendTxn>().value().request;
+    now_ += kFastPathWait;
+    if (timer_comes_first) machine_->on_timer(now());
+    machine_->on_txn(now(), request, both({own()}, {}));
+    collect();
+    EXPECT_EQ(machine_->phase(), Phase::waiting);
+    EXPECT_FALSE(last_read_is_serializable());
+  }
 }
 
 TEST_F(TurnMachineTest, KeysOfDeeperNamesAreNotAhead) {
