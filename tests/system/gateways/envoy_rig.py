@@ -5,8 +5,8 @@ from manual_gateways import HERE, ManualGateways
 from rig import PEERS, Process
 
 
-def manual_file(name: str, page: str = "docs/xds.md") -> str:
-    [text] = re.findall(rf"<!-- file: {name} -->\n```yaml\n(.*?)```", (HERE / "../../.." / page).read_text(), re.S)
+def manual_file(name: str) -> str:
+    [text] = re.findall(rf"<!-- file: {name} -->\n```yaml\n(.*?)```", (HERE / "../../../docs/xds.md").read_text(), re.S)
     return str(text)
 
 

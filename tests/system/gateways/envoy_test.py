@@ -115,9 +115,8 @@ class Envoy(EnvoyRig, Promise):
         self.start_store(BIN / "conclaved")
         self.instance("web", "a", "--version", 1, "--meta", "team=shop")
         self.instance("web", "b", "--version", 2, "--tag", "new", "--tag", "canary")
-        page = "tools/bridges/README.md"
-        text = re.sub(r" +- match: .*\n.*\n", manual_file("routes.yaml", page), manual_file("envoy.yaml"))
-        own_cluster = text + manual_file("subsets.yaml", page)
+        text = re.sub(r" +- match: .*\n.*\n", manual_file("routes.yaml"), manual_file("envoy.yaml"))
+        own_cluster = text + manual_file("subsets.yaml")
         generated_cluster = (text.split("  - name: web\n")[0]
                              .replace("dynamic_resources:\n", "dynamic_resources:\n  cds_config: {ads: {}}\n")
                              .replace("route_config:\n", "route_config:\n            validate_clusters: false\n"))
