@@ -5,13 +5,14 @@ separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
 add_test(NAME manual_links COMMAND ${python} ${here}/check_links.py ${PROJECT_SOURCE_DIR})
 add_test(NAME manual_cpp
   COMMAND ${python} ${here}/compile_cpp.py ${PROJECT_SOURCE_DIR}
-          ${CMAKE_CXX_COMPILER} ${CMAKE_CXX20_STANDARD_COMPILE_OPTION} ${flags} ${CONCLAVE_WARNINGS} -I${CONCLAVE_INCLUDE_DIR}
-          -DCONCLAVE_NO_GCC12_WARNING)
+          ${CMAKE_CXX_COMPILER} ${CMAKE_CXX20_STANDARD_COMPILE_OPTION} ${flags} ${CONCLAVE_WARNINGS} -I${CONCLAVE_INCLUDE_DIR})
+set_tests_properties(manual_cpp PROPERTIES TIMEOUT 900)
 add_test(NAME manual_examples
   COMMAND ${python} ${here}/run_examples.py ${PROJECT_SOURCE_DIR}
           $<TARGET_FILE_DIR:conclave>:${CONCLAVE_PEERS_DIR}:${CONCLAVE_PEERS_DIR}/../sbin)
 set_tests_properties(manual_examples PROPERTIES LABELS processes TIMEOUT 900)
 add_test(NAME manual_checks COMMAND ${python} ${here}/checks_test.py)
+set_tests_properties(manual_checks PROPERTIES ENVIRONMENT CXX=${CMAKE_CXX_COMPILER})
 add_test(NAME manual_production COMMAND ${python} ${here}/production_test.py ${PROJECT_SOURCE_DIR} $<TARGET_FILE_DIR:conclave>)
 set_tests_properties(manual_production PROPERTIES LABELS processes TIMEOUT 900 SKIP_RETURN_CODE 77)
 conclave_python_test(manual_quick_start processes quick_start_test)

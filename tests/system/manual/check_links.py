@@ -71,6 +71,19 @@ def check_named_paths(pages: list[Page], paths: set[str]) -> list[str]:
     return findings
 
 
+def check_saved_files(pages: list[Page]) -> list[str]:
+    """A reader does not see the marks, so a page that uses a saved file must say what to call it."""
+    findings = []
+    for page in pages:
+        commands = [line for block in page.blocks if block.language == "console" for line in block.lines]
+        for block in page.blocks:
+            told = block.lines + [line for _, line in page.prose]
+            findings += [f"{page.name}:{block.line}: only the mark says that this block is {name}"
+                         for name in map(posixpath.basename, block.marked("file"))
+                         if any(name in line for line in commands) and not any(name in line for line in told)]
+    return findings
+
+
 def check_reach(pages: list[Page]) -> list[str]:
     """Each page of the manual is at most two links from the README."""
     linked = {page.name: {target for _, target, _ in links_of(page)} for page in pages}
@@ -83,7 +96,7 @@ def check_reach(pages: list[Page]) -> list[str]:
 def check_pages(pages: list[Page], files: list[str]) -> list[str]:
     paths = set(files) | {str(folder) for name in files for folder in pathlib.PurePosixPath(name).parents}
     faults = [fault for page in pages for fault in page.faults]
-    return faults + check_links(pages, paths) + check_named_paths(pages, paths) + check_reach(pages)
+    return faults + check_links(pages, paths) + check_named_paths(pages, paths) + check_saved_files(pages) + check_reach(pages)
 
 
 def main() -> int:

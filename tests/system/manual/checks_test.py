@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """The manual's checks find what is wrong with a page, and pass what is right."""
+import os
 import pathlib
 import tempfile
 import unittest
 
 from check_links import check_pages
+from compile_cpp import findings_in, page_examples
 from pages import files_of, parse_page
 from run_examples import run_page
+
+COMPILER = os.environ.get("CXX", "c++")
 
 
 def failures_of(*lines: str, patience_s: float = 60.0) -> str:
@@ -32,11 +36,26 @@ class Examples(unittest.TestCase):
         self.assertIn("not the one that is shown", failures_of("$ echo a; echo b", "b", "a"))
         self.assertIn("not the one that is shown", failures_of("$ echo 10.0.0.1:80", "10.0.0.2:80"))
 
+    def test_a_saved_file_is_executable_only_if_the_page_says_so(self) -> None:
+        text = "<!-- own server -->\n<!-- file: a.sh -->\n```sh\ntrue\n```\n```console\n$ ./a.sh\n```"
+        self.assertIn("exit status 126", "".join(run_page(parse_page("page.md", text), [])))
+        self.assertEqual(run_page(parse_page("page.md", "Make it executable.\n" + text), []), [])
+
     def test_a_failure_in_the_background_fails(self) -> None:
         self.assertIn("page.md:3: exit status 1", failures_of("$ false &", "$ sleep 600"))
 
     def test_a_command_that_hangs_fails(self) -> None:
         self.assertIn("does not end", failures_of("$ sleep 600", patience_s=0.1))
+
+
+class CppExamples(unittest.TestCase):
+    def test_one_does_not_get_the_includes_of_another(self) -> None:
+        page = parse_page("page.md", "```cpp\n#include <cstddef>\nstd::size_t a;\n```\n```cpp\nstd::size_t b;\n```")
+        self.assertEqual([len(findings_in(example, set(), [COMPILER])) for example in page_examples([page])], [0, 1])
+
+    def test_a_header_that_is_not_installed_fails(self) -> None:
+        [example] = page_examples([parse_page("page.md", "```cpp\n#include <conclave/a.h>\n```")])
+        self.assertEqual(findings_in(example, set(), [COMPILER]), ["page.md:1: conclave/a.h is not installed"])
 
 
 class Pages(unittest.TestCase):
@@ -46,7 +65,8 @@ class Pages(unittest.TestCase):
     def test_each_fault_is_found(self) -> None:
         for text in ["[a](gone.md)", "[a](README.md#gone)", "`gone.h`", "`cli/gone/`", "```sh\ntrue\n```",
                      "<!-- not run -->\n```sh\ntrue\n```", "<!-- terminal -->\n\ntext", "```text",
-                     '[a](gone.md "title")', "[a]: gone.md", '<img src="gone.png">', "~~~sh", "> ```sh"]:
+                     '[a](gone.md "title")', "[a]: gone.md", '<img src="gone.png">', "~~~sh", "> ```sh",
+                     "<!-- file: a.sh -->\n```sh\ntrue\n```\n```console\n$ sh a.sh\n```"]:
             with self.subTest(text):
                 self.assertEqual(len(findings_of(text)), 1)
 

@@ -62,11 +62,12 @@ def crontab_steps(block: Block) -> list[Step]:
 
 def steps_of(page: Page) -> list[Step]:
     steps = []
+    mode = "755" if any(re.search(r"\b[Mm]ake [^.]*executable", line) for _, line in page.prose) else "644"
     for block in page.blocks_to_run():
         steps += [command_step(block.line, text) for text in block.marked("before")]
         for name in block.marked("file"):
             text = quoted("\n".join(block.lines) + "\n")
-            steps.append(Step(block.line, f"printf %s {text} | install -D /dev/stdin {name}"))
+            steps.append(Step(block.line, f"printf %s {text} | install -D -m {mode} /dev/stdin {name}"))
         if block.language == "console":
             steps += console_steps(block)
         elif block.language == "crontab":

@@ -1,31 +1,31 @@
 #pragma once
 
 // What the examples in the public headers take for granted: the reader's own variables and
-// functions.
+// functions. Conclave's types are only declared here, so that an example lacks what its own
+// includes lack.
 
 #include <cstdint>
 #include <stop_token>
 #include <string>
-#include <utility>
 
-#include <boost/asio/awaitable.hpp>
+#include "conclave/base/result.h"
 
-#include "conclave/cache/key_view.h"
-#include "conclave/client/client.h"
-#include "conclave/lock/mutex.h"
-#include "conclave/registry/directory.h"
-#include "conclave/session/session.h"
-#include "conclave/shards/shard_member.h"
+namespace conclave {
+
+class Lock;
+struct Event;
+struct Fence;
+struct Instance;
+struct KeyChange;
+struct OwnedShard;
+struct Put;
+
+}  // namespace conclave
 
 namespace header_examples {
 
 using namespace conclave;
 
-extern Client& client;
-extern Session& session;
-extern Mutex& mutex;
-extern Result<Lock>& lock;
-extern Directory& directory;
 extern std::stop_token stop;
 extern std::string machine_id;
 extern Put debit;
@@ -54,7 +54,6 @@ void migrate(Fence fence);
 Result<void> read_again(std::int64_t revision);
 void reboot();
 Result<void> report(const std::string& text);
-boost::asio::awaitable<void> roll_out(Fence fence);
 void run_report();
 void save(const std::string& token);
 void serve();
@@ -68,5 +67,9 @@ void work();
 void work_on(const OwnedShard& shard);
 void write_configuration(const auto& /*instances*/) {}
 bool write_report(const std::stop_token& lost);
+
+#ifdef BOOST_ASIO_AWAITABLE_HPP
+boost::asio::awaitable<void> roll_out(Fence fence);
+#endif
 
 }  // namespace header_examples

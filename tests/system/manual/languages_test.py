@@ -1,6 +1,8 @@
 """The examples in Go and Java and `conclave lock` exclude each other, and some clients' locks do not."""
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -8,8 +10,15 @@ import time
 
 from rig import BIN, PEERS, Process, Rig
 
-EXAMPLES = pathlib.Path(__file__).resolve().parents[3] / "demos/examples"
+TREE = pathlib.Path(__file__).resolve().parents[3]
+EXAMPLES = TREE / "demos/examples"
 TTL_S = 10
+
+
+def commands_for(language: str) -> list[str]:
+    """The manual's commands behind the prompt `language$`."""
+    lines = re.findall(rf"^{language}\$ (.*)", (TREE / "docs/other-languages.md").read_text(), re.M)
+    return " && ".join(lines).split(" && ")
 
 
 class Examples(Rig):
@@ -104,7 +113,10 @@ class Go(Examples):
             self.skipTest("there is no Go")
         [store] = self.start_store(BIN / "conclaved").values()
         shutil.copytree(EXAMPLES / "go", self.folder, dirs_exist_ok=True)
-        subprocess.run("go build -mod=mod -trimpath && go vet -trimpath",
+        *preparation, start = commands_for("go")
+        # `go run` passes no signal on, so the test starts the program itself.
+        self.assertEqual(start, "go run . 127.0.0.1:2379")
+        subprocess.run(" && ".join([*preparation, "go build -trimpath", "go vet -trimpath"]),
                        shell=True, check=True, cwd=self.folder, env={**os.environ, "CGO_ENABLED": "0"})
         self.assert_has_no_gap(store, self.folder / "example", self.endpoints)
 
@@ -115,6 +127,7 @@ class Java(Examples):
             self.skipTest("there is no Maven or no JDK")
         [store] = self.start_store(BIN / "conclaved").values()
         shutil.copytree(EXAMPLES / "java", self.folder, dirs_exist_ok=True)
-        subprocess.run("mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies "
-                       "-DoutputDirectory=jars && javac -Werror -cp 'jars/*' *.java", shell=True, check=True, cwd=self.folder)
-        self.assert_has_no_gap(store, shutil.which("java"), "-cp", ".:jars/*", "Deploy", f"http://{self.endpoints}")
+        *preparation, start = commands_for("java")
+        subprocess.run(" && ".join(preparation).replace("javac", "javac -Werror"), shell=True, check=True, cwd=self.folder)
+        program, *arguments = shlex.split(start.replace("127.0.0.1:2379", self.endpoints))
+        self.assert_has_no_gap(store, shutil.which(program), *arguments)
