@@ -25,7 +25,8 @@ struct ClientOptions {
   // "host:port", "http://host:port", "https://host:port", or "unix:path" and "unix://path" for a
   // local socket ("unixs" with TLS). The client tries the first one first, and each next one when
   // the one before has failed or has not answered within 50 ms. One endpoint may stand for several
-  // members, as a load balancer or a DNS name does.
+  // members, as a load balancer or a DNS name does. A client that writes several times a second
+  // moves to the endpoint that answers soonest, if that is clearly quicker.
   std::vector<std::string> endpoints{"127.0.0.1:2379"};
   // The time that one address of an endpoint has to accept a connection. The other endpoints are
   // tried meanwhile.

@@ -26,7 +26,7 @@ namespace conclave {
 // this call fails if the named file does not exist, or if the process may not search the file's
 // directory.
 //
-// The file has shell variables, NAME=VALUE. The manual's page on the command line has the format.
+// The file has shell variables, NAME=VALUE. The manual's page on installing has the format.
 //
 // This call ignores CONCLAVE_PASSWORD_COPY. So if `conclave` got its password through a pipe and
 // runs your program, and your program runs as another user, the password file cannot be read. Give

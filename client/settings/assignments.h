@@ -14,7 +14,7 @@ struct Assignment {
   int line_number = 0;
 };
 
-// Reads a file of shell variables, without running anything; docs/command-line.md has the format.
+// Reads a file of shell variables, without running anything; docs/install.md has the format.
 // $NAME is taken from the lines above, or else from `environment`. What cannot be resolved stays in
 // the value as it was written, so that the error about that value shows it. Pure.
 std::vector<Assignment> assignments_in(

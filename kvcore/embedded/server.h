@@ -38,6 +38,8 @@ struct EmbeddedOptions {
 // Thread-safe. Destroy the clients that use it first, or their calls will wait until their
 // deadlines. The server's threads block all signals.
 //
+//   #include <conclave/client/client.h>
+//
 //   Result<EmbeddedServer> server = EmbeddedServer::start({.data_dir = "/var/lib/app/locks"});
 //   if (!server) return server.error();
 //   Result<Client> client = Client::connect({.endpoints = server->endpoints()});

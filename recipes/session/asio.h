@@ -55,6 +55,7 @@
 // executor runs on the client's loop thread, under the rules of handler.h. The stop token in the
 // options cancels the wait. From Boost 1.77 on, any signal on the cancellation slot does so too.
 //
+//   #include <conclave/lock/mutex.h>
 //   #include <boost/asio/use_awaitable.hpp>
 //
 //   boost::asio::awaitable<void> deploy(conclave::Mutex& mutex) {

@@ -88,6 +88,8 @@ struct SessionOptions {
 // lease is not revoked: others then wait for its locks until the TTL has passed. A Store that you
 // have written must outlive everything that was made on it.
 //
+//   #include <conclave/lock/mutex.h>
+//
 //   Result<Session> session = Session::open(client, {.ttl = std::chrono::seconds(10)});
 //   if (!session) return session.error();
 //   Mutex deploy(*session, "deploy");

@@ -27,12 +27,6 @@ READERS_OBJECTS = {
     "lock": ("Result<Lock>", "conclave/lock/mutex.h"),
     "directory": ("Directory", "conclave/registry/directory.h"),
 }
-# The examples of these headers use a type without saying where it is declared.
-LENT_INCLUDES = {
-    "conclave/embedded/server.h": ["conclave/client/client.h"],
-    "conclave/session/asio.h": ["conclave/lock/mutex.h"],
-    "conclave/session/session.h": ["conclave/lock/mutex.h"],
-}
 INCLUDE = re.compile(r"#include <(.*)>")
 
 
@@ -78,7 +72,6 @@ def header_examples(name: str, text: str) -> Iterator[Example]:
         opening, closing = ("", "") if is_function else ("Result<void> example() {", "return {}; }")
         yield Example(f"{name}:{first}", "\n".join([
             f"#include <{name}>",
-            *(f"#include <{each}>" for each in LENT_INCLUDES.get(name, [])),
             *filter(INCLUDE.match, lines),
             *(f"#include <{READERS_OBJECTS[each][1]}>" for each in objects),
             f'#include "{pathlib.Path(__file__).resolve().with_name("header_examples.h")}"',
