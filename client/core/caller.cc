@@ -66,11 +66,14 @@ Caller::Caller(Executor& executor, Endpoints& endpoints, Dialer& dialer, Random&
   if (!has_credentials()) return;
   // A restored etcd neither accepts nor refuses a token from before: it lets every request wait. As
   // the silence may have another cause, the old token serves until there is a new one.
-  endpoints.on_stalled(alive_, [this, next = Instant::min()](Endpoints::Index) mutable {
-    if (token_.empty() || authenticating_ || executor_->now() < next) return;
-    next = executor_->now() + kSpareLoginPause;
-    authenticate();
-  });
+  endpoints.on_stalled(alive_, [this](Endpoints::Index) { log_in_spare(); });
+}
+
+void Caller::log_in_spare() {
+  const Instant now = executor_->now();
+  if (!has_credentials() || token_.empty() || authenticating_ || now < next_spare_login_) return;
+  next_spare_login_ = now + kSpareLoginPause;
+  authenticate();
 }
 
 Caller::~Caller() {

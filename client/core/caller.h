@@ -85,6 +85,9 @@ class Caller {
   void with_token(TokenDone done);
   // To be called when a server has rejected this token: the next with_token() gets a new one.
   void forget_token(std::string_view token);
+  // Gets a new token, while the old one goes on serving. Does nothing without a user or a token,
+  // or if it was called lately.
+  void log_in_spare();
   const std::string& token() const { return token_; }  // empty: there is none now
   bool has_credentials() const { return !credentials_.user.empty(); }
 
@@ -155,6 +158,7 @@ class Caller {
   bool tells_refusal_ = false;
   bool authentication_off_ = false;  // the cluster has authentication switched off
   bool authenticating_ = false;
+  Instant next_spare_login_ = Instant::min();
   std::vector<TokenDone> token_waiters_;
   // Guards the callbacks: the endpoints may outlive the Caller and deliver late responses.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -28,28 +29,37 @@ class EndpointProbe {
   static constexpr Duration kBusyTime = std::chrono::seconds(2);
   // The least time between two rounds. The Raft leader may have changed by then.
   static constexpr Duration kPause = std::chrono::seconds(30);
+  // For so long, a client does not return to an endpoint that has failed it.
+  static constexpr Duration kAvoidTime = std::chrono::minutes(10);
   // For each endpoint in a round. The quickest counts, since the first has to connect.
   static constexpr int kProbes = 5;
 
   // `on_moved` is called after another endpoint has become the current one.
-  EndpointProbe(Executor& executor, Endpoints& endpoints, const Caller& caller,
+  EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller,
                 std::function<void()> on_moved);
 
   void note_write();
 
  private:
-  void ask(Endpoints::Index endpoint, std::string_view method, Channel::UnaryDone done);
-  void probe(Endpoints::Index endpoint, int remaining);
+  struct Candidate {
+    std::unique_ptr<Channel> channel;  // only during a round, and not for the current endpoint
+    Duration quickest{};               // Duration::max(): a probe has failed
+    Instant avoid_until = Instant::min();
+  };
+
+  void ask(Endpoints::Index index, std::string_view method, std::string request,
+           Channel::UnaryDone done);
+  void probe(Endpoints::Index index, int number);
   void conclude();
 
   Executor* executor_;
   Endpoints* endpoints_;
-  const Caller* caller_;
+  Caller* caller_;
   std::function<void()> on_moved_;
   int writes_ = 0;  // since counting_since_
   Instant counting_since_ = Instant::min();
   Instant next_round_ = Instant::min();
-  std::vector<Duration> quickest_;  // by endpoint; Duration::max(): a probe has failed
+  std::vector<Candidate> candidates_;  // by endpoint
   std::size_t unfinished_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

@@ -18,7 +18,13 @@ Result<std::unique_ptr<Endpoints>> Endpoints::open(ChannelFactory& factory,
   return endpoints;
 }
 
+std::unique_ptr<Channel> Endpoints::open_spare(Index index) {
+  Result<std::unique_ptr<Channel>> channel = factory_->open(name(index));
+  return channel ? *std::move(channel) : nullptr;
+}
+
 void Endpoints::failed(Index index) {
+  entries_[index].has_failed = true;
   if (index == current_) current_ = (current_ + 1) % rotation_;
 }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/result.h"
@@ -30,10 +31,15 @@ class Endpoints {
   Channel& channel(Index index) { return *entries_[index].channel; }
   const std::string& name(Index index) const { return entries_[index].name; }
 
+  // Returns a channel with a connection of its own; null if the endpoint cannot be opened again.
+  std::unique_ptr<Channel> open_spare(Index index);
+
   void use(Index index) { current_ = index; }
 
   // Goes on to the next endpoint if `index` is still the one in use.
   void failed(Index index);
+  // Whether failed() was called for this endpoint since the last call of this function.
+  bool take_failure(Index index) { return std::exchange(entries_[index].has_failed, false); }
   // Like failed(), for an endpoint that has taken a request and not answered it. It also makes the
   // streams leave that endpoint: a frozen process keeps its connections open, so they would notice
   // nothing.
@@ -55,6 +61,7 @@ class Endpoints {
   struct Entry {
     std::string name;
     std::unique_ptr<Channel> channel;
+    bool has_failed = false;
   };
 
   explicit Endpoints(ChannelFactory& factory) : factory_(&factory) {}

@@ -17,8 +17,8 @@ class FastPath {
  public:
   struct NeedsRead {};
   struct NeedsSerializableRead {};
-  // The result of on_notice(): nothing to do, the queue must be read again, the updated list of keys
-  // ahead of ours (Reads), or our own key is lost (KeyLoss).
+  // The result of on_notice(): nothing to do, the queue must be read again, the updated list of
+  // keys ahead of ours (Reads), or our own key is lost (KeyLoss).
   using Outcome = std::variant<std::monostate, NeedsRead, NeedsSerializableRead, Reads, KeyLoss>;
 
   FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)

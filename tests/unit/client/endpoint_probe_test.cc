@@ -110,6 +110,32 @@ TEST_F(EndpointProbeTest, ItFollowsAChangeOfTheLeaderAfterAPause) {
   EXPECT_EQ(write_once(), "a:1");
 }
 
+TEST_F(EndpointProbeTest, ItAvoidsAMemberThatHasFailedItsWrites) {
+  open({"a:1", "b:1"});
+  core_->put({.key = "k"}, in(kSecond), [](const Result<PutResult>& put) { EXPECT_FALSE(put); });
+  executor_.run();
+  network_.take_call().answer(lost());
+  executor_.run();
+  for (const Duration pause : {EndpointProbe::kPause, EndpointProbe::kAvoidTime}) {
+    probe_round({{"a:1", {2}}, {"b:1", {4}}});
+    EXPECT_EQ(write_once(), "b:1");
+    executor_.advance(pause);
+  }
+  probe_round({{"a:1", {2}}, {"b:1", {4}}});
+  EXPECT_EQ(write_once(), "a:1");
+  EXPECT_EQ(network_.abandoned("b:1"), 1);
+}
+
+TEST_F(EndpointProbeTest, ATokenThatHasExpiredOnAnotherMemberIsReplaced) {
+  open({"a:1", "b:1"}, {.user = "me", .password = "secret", .token = "old"});
+  for (int i = 0; i < EndpointProbe::kBusyWrites; ++i) write_once();
+  network_.take_call();
+  network_.take_call().answer(CallStatus{16, "etcdserver: invalid auth token"});
+  executor_.run();
+  EXPECT_TRUE(network_.take_call().method.ends_with("/Authenticate"));
+  EXPECT_EQ(core_->caller().token(), "old") << "it serves until there is a new one";
+}
+
 TEST_F(EndpointProbeTest, AQuietClientSendsNoProbe) {
   open({"a:1", "b:1"});
   for (int i = 0; i < 100; ++i) {
