@@ -211,8 +211,8 @@ std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen) {
     rows.push_back(row);
   }
   for (const LockRow& row : std::vector(rows)) {
-    // The contenders of a hand-over are in all zones anyway.
-    if (row.name != "lock-2" && row.name != "lock-16") rows.push_back(beside_follower(row));
+    // So many contenders are in all zones anyway.
+    if (row.name != "lock-16") rows.push_back(beside_follower(row));
   }
   for (const LockRow& row : std::vector(rows)) {
     if (row.has_go) rows.push_back(on_etcd(row));

@@ -73,6 +73,7 @@ struct OtherCluster {
 
   ServerCluster servers;
   Rig rig;
+  std::uint16_t leader_port = 0;  // at the start
 };
 
 class LockComparison {
@@ -209,7 +210,21 @@ class LockComparison {
     cluster.servers.launch();
     const Result<void> serving = cluster.rig.wait_until_serving(std::chrono::seconds(60));
     if (!serving) return serving.error();
-    return servers_of(cluster.rig);
+    Result<LockServers> servers = servers_of(cluster.rig);
+    if (servers) cluster.leader_port = servers->ports.front();
+    return servers;
+  }
+
+  // In zones, a row's name and its limit say where the Raft leader is.
+  Result<void> check_leaders() {
+    for (OtherCluster& cluster : clusters_) {
+      const Result<LockServers> servers = servers_of(cluster.rig);
+      if (!servers) return servers.error();
+      if (servers->ports.front() != cluster.leader_port) {
+        return failure(cluster.rig.server().name() + " has changed its Raft leader");
+      }
+    }
+    return {};
   }
 
   Result<LockServers> start_zookeeper() {
@@ -300,8 +315,8 @@ class LockComparison {
     return runs;
   }
 
-  Result<void> measure_limits() {
-    if (zones_ != nullptr) return {};
+  Result<void> prepare_turn() {
+    if (zones_ != nullptr) return check_leaders();
     const Result<void> measured = measure_puts(rig_, figures_.on_conclaved);
     return measured && etcd_ != nullptr ? measure_puts(*etcd_, figures_.on_etcd) : measured;
   }
@@ -310,7 +325,7 @@ class LockComparison {
     for (std::int64_t turn = 0;; ++turn) {
       const auto runs = runs_of_turn(group, turn);
       if (runs.empty()) return {};
-      Result<void> measured = measure_limits();
+      Result<void> measured = prepare_turn();
       for (const auto& [round, systems] : runs) {
         if (measured) measured = run_turn(turn, round, systems);
       }

@@ -72,6 +72,8 @@ ZooKeeperCluster::ZooKeeperCluster(const std::filesystem::path& home,
     }
     settings.close();
     auto command = java_command(home, "org.apache.zookeeper.server.quorum.QuorumPeerMain");
+    // Otherwise it would remove the nodes of old locks in the background, during others' runs.
+    command.insert(command.end() - 1, "-Dznode.container.checkIntervalMs=86400000");
     command.push_back(data / "zoo.cfg");
     members_.push_back(std::make_unique<test::Process>(std::move(command), data / "output"));
   }

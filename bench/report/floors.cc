@@ -101,6 +101,7 @@ constexpr Floor kFloors[] = {
     {"W33/lock-1", kShareOfLimit, ours_at_least, 0.85},
     {"W33/lock-1-follower", kShareOfLimit, ours_at_least, 0.85},
     {"W33/lock-2", kShareOfLimit, ours_at_least, 0.85},
+    {"W33/lock-2-follower", kShareOfLimit, ours_at_least, 0.85},
     {"W33/lock-16", kShareOfLimit, ours_at_least, 0.85},
     {"W33/names", kTimesBetterPeer, ours_at_least, 3},
     {"W33/names-follower", kTimesBetterPeer, ours_at_least, 3},

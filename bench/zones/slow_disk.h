@@ -11,8 +11,8 @@
 
 namespace conclave::bench {
 
-// Delays each fsync() and fdatasync(). The kernel holds the calls back (seccomp_unotify(2)), so this
-// reaches programs in any language, also those that bypass the C library. It needs Linux 5.5.
+// Delays each fsync() and fdatasync(). The kernel holds the calls back (seccomp_unotify(2)), so
+// this reaches programs in any language, also those that bypass the C library. It needs Linux 5.5.
 class SlowDisk {
  public:
   explicit SlowDisk(std::chrono::microseconds delay) : thread_(delay) {}
