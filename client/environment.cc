@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/path_as_meant.h"
+#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/split.h"
@@ -39,7 +40,8 @@ Result<void> check_no_file_is_meant(const std::optional<std::string>& named) {
   const std::filesystem::file_type type = std::filesystem::symlink_status(path, failure).type();
   if (!named && type == std::filesystem::file_type::not_found) return {};
   const std::string origin = named ? std::string(client::kSettingsFileVariable) + ": " : "";
-  const std::string reason = failure ? failure.message() : "it is not a regular file";
+  const std::string reason =
+      failure ? read_failure_text(path, failure.value()) : "it is not a regular file";
   return Error{Errc::io, printable(origin + "cannot read " + path + ": " + reason)};
 }
 
@@ -98,7 +100,7 @@ class OptionsReader {
     path = path_as_meant(variables_.value(name));
     if (path == "-" && std::string_view(name) == kPasswordFileVariable) path = "/dev/stdin";
     if (path.empty() || ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) == 0) return {};
-    const std::string reason = std::generic_category().message(errno);
+    const std::string reason = read_failure_text(path, errno);
     return wrong(name, ": cannot read " + path + ": " + reason, Errc::io);
   }
 

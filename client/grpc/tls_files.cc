@@ -88,6 +88,7 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
     std::error_code unknown;
     if (path->empty() || (!text->empty() && std::filesystem::is_other(*path, unknown))) continue;
     const Result<std::string> bytes = read_file(*path);
+    if (!bytes && bytes.error().code == Errc::io) return bytes.error();
     *text = bytes ? saved_text(*bytes) : "";
     if (text->empty()) return Error{Errc::io, *path + ": cannot be read, or is empty"};
   }

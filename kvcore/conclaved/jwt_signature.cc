@@ -163,6 +163,7 @@ Result<std::string> read_key_file(const std::string& path) {
   if (path.empty()) return std::string();
   Result<std::string> bytes = read_file(path);
   if (bytes && !bytes->empty()) return bytes;
+  if (!bytes && bytes.error().code == Errc::io) return invalid_flag(bytes.error().message);
   return invalid_flag("the file " + path + " cannot be read, or is empty");
 }
 

@@ -13,6 +13,7 @@ namespace {
 Result<std::string> read_tls_file(const std::string& path) {
   if (path.empty()) return std::string();
   Result<std::string> content = conclave::read_file(path);
+  if (!content && content.error().code == Errc::io) return content.error();
   // An empty text would stand for a file that is not named.
   if (!content || content->empty()) return Error{Errc::io, "cannot read the TLS file " + path};
   return content;

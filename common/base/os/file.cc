@@ -7,11 +7,13 @@
 #include <system_error>
 
 #include <fcntl.h>
+#include <grp.h>
 #include <linux/limits.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "conclave/base/os/read_failure.h"
 #include "conclave/base/os/write_all.h"
 
 namespace conclave {
@@ -101,10 +103,39 @@ Result<void> take_after(int file, const fs::path& path, const struct stat& old) 
 
 }  // namespace
 
+std::string read_failure_text(const fs::path& path, int error_number) {
+  std::string text = std::generic_category().message(error_number);
+  if (error_number != EACCES) return text;
+  // The obstacle is the last part of the path that this process can see.
+  std::error_code failure;
+  fs::path obstacle = fs::absolute(path, failure);
+  struct stat status {};
+  while (::stat(obstacle.c_str(), &status) != 0) {
+    if (errno != EACCES || !obstacle.has_relative_path()) return text;
+    const fs::path target = fs::read_symlink(obstacle, failure);
+    obstacle = failure ? obstacle.parent_path() : obstacle.parent_path() / target;
+  }
+  const bool is_folder = S_ISDIR(status.st_mode);
+  const mode_t rights = status.st_mode & (is_folder ? S_IXGRP | S_IXOTH : S_IRGRP | S_IROTH);
+  // With an access list, the group's bits of the mode are only an upper limit.
+  if ((rights != S_IXGRP && rights != S_IRGRP) || status.st_uid == ::geteuid() ||
+      status.st_gid == ::getegid() || ::group_member(status.st_gid) != 0 ||
+      ::getxattr(obstacle.c_str(), kPosixList, nullptr, 0) > 0) {
+    return text;
+  }
+  std::string buffer(1 << 20, '\0');  // for the names of all the group's members
+  group entry{};
+  group* found = nullptr;
+  ::getgrgid_r(status.st_gid, &entry, buffer.data(), buffer.size(), &found);
+  return text + "; this process is not in the group " +
+         (found != nullptr ? found->gr_name : std::to_string(status.st_gid)) + ", which may " +
+         (is_folder ? "enter " + obstacle.string() : "read the file");
+}
+
 Result<std::string> read_file(const fs::path& path) {
   const auto failed = [&path](int error) {
     return Error{error == ENOENT ? Errc::not_found : Errc::io,
-                 "cannot read " + path.string() + ": " + std::generic_category().message(error)};
+                 "cannot read " + path.string() + ": " + read_failure_text(path, error)};
   };
   const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (file < 0) return failed(errno);

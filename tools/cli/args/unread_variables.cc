@@ -5,6 +5,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/text.h"
 #include "conclave/client/settings/variables.h"
@@ -76,8 +77,9 @@ std::vector<std::string> default_address_warnings(const Arguments& arguments,
   const std::string file =
       named ? std::string(client::kSettingsFileVariable) + " names " + printable(path) + ", which"
             : path;
-  const std::string why =
-      failure ? " cannot be read (" + failure.message() + ")" : " is not a regular file";
+  const std::string why = failure
+                              ? " cannot be read (" + read_failure_text(path, failure.value()) + ")"
+                              : " is not a regular file";
   warnings.push_back(file + why + consequence);
   return warnings;
 }
