@@ -41,6 +41,11 @@ ClassifiedEnd classify(const RunEnding& ending) {
   if (is_cut_off(end) && !CONCLAVE_PLANTED(free_after_outage)) {
     return {EndKind::interrupted, "ended because the store was out of reach"};
   }
+  if (end.error_number == ENOENT) {
+    return {EndKind::broken,
+            "could not be started: the file or its #! interpreter is missing, or it has Windows "
+            "line ends"};
+  }
   if (!end.started) {
     return {EndKind::broken,
             "could not be started: " + std::generic_category().message(end.error_number)};

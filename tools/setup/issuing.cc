@@ -201,9 +201,9 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
   if (!rights) return rights.error();
   if (!roles && has_unrevoked_login(name, issuer->record, issuer->revocations)) {
     remark("warning: the earlier certificates of " + name +
-           " are still valid, and have these rights too. If that was another machine, run "
-           "conclave setup revoke " +
-           name + ", and repeat this command");
+           " are still valid, and have these rights too. If that was another machine, repeat this "
+           "command after: conclave setup revoke " +
+           name);
   }
   return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights)),
                         kInstallHint);

@@ -229,8 +229,8 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
                         std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
   if (spares && (!is_known || (address == listed_host && !has_host(address)))) {
     return refusal("nothing is revoked, because " + name +
-                   " is a running member; stop it, or run conclave setup remove " + name +
-                   ". For a former member of release 0.5, write " + name + "=ADDRESS");
+                   " is a running member. For a former member of release 0.5, write " + name +
+                   "=ADDRESS. Otherwise stop it, or run conclave setup remove " + name);
   }
   if (!is_known && !is_forced && !revokes_name(issuer.revocations, name)) {
     return refusal("no certificate, user or member with the name " + name +

@@ -187,7 +187,7 @@ class OnConclaved(Folders):
     def test_a_bare_command_with_the_value_of_a_replica_gets_a_hint(self) -> None:
         self.two(self.monitored())
         self.conclave("elect", "db", B)
-        self.logs(f"did you mean conclave elect db --hand-over {B}?")
+        self.logs(f"you may mean: conclave elect db --hand-over {B}\n")
 
     def test_a_position_that_was_not_asked_for_is_not_used(self) -> None:
         self.campaign(A, "--hooks", self.monitored("while echo ok 4711; do sleep 0.01; done"))

@@ -72,7 +72,7 @@ class Reasons(Candidates):
         for remedy in (*check_in, "1h"), ("retire", "a"):
             self.ends(self.host("a", NOTE, "--every", "100ms"))
             self.until("the problem", lambda: self.ask("status").returncode == 2)
-            self.assertRegex(self.ask("status").stdout, "a has stopped asking; .* conclave rollout retire up a")
+            self.assertRegex(self.ask("status").stdout, r"a has stopped asking, \d.*; .* conclave rollout retire up a\n")
             self.order(*remedy)
             self.assertEqual((self.ask("status").returncode, self.hosts()), (0, {}))
 

@@ -103,19 +103,23 @@ TEST_F(InputRulesTest, ANameThatWouldBeASecondLockIsRefused) {
 TEST_F(InputRulesTest, AnOperandThatLooksLikeAnActionGetsAHint) {
   const auto hints = [this](const Line& words) { return likely_mistakes(parse(words).value()); };
   EXPECT_THAT(hints({"lock", "list"}),
-              ElementsAre("\"list\" is taken as NAME, so this command joins a queue; did you mean "
-                          "conclave lock --list?"));
-  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(HasSubstr("elect db --list?")));
-  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(HasSubstr("elect db --pause?")));
-  EXPECT_THAT(hints({"elect", "db", "Step_Down"}), ElementsAre(HasSubstr("elect db --step-down?")));
-  EXPECT_THAT(hints({"elect", "db", "failover"}), ElementsAre(HasSubstr("elect db --step-down?")));
-  EXPECT_THAT(hints({"elect", "db", "forget"}), ElementsAre(HasSubstr("db --forget VALUE?")));
+              ElementsAre("\"list\" is taken as NAME, so this command joins a queue; you may mean: "
+                          "conclave lock --list"));
+  EXPECT_THAT(hints({"elect", "db", "status"}), ElementsAre(testing::EndsWith("elect db --list")));
+  EXPECT_THAT(hints({"elect", "pause", "db"}), ElementsAre(testing::EndsWith("elect db --pause")));
+  EXPECT_THAT(hints({"elect", "db", "Step_Down"}),
+              ElementsAre(testing::EndsWith("elect db --step-down")));
+  EXPECT_THAT(hints({"elect", "db", "failover"}),
+              ElementsAre(testing::EndsWith("elect db --step-down")));
+  EXPECT_THAT(hints({"elect", "db", "forget"}),
+              ElementsAre(testing::EndsWith("db --forget VALUE")));
   EXPECT_THAT(hints({"elect", "db", "handover", "h:1"}),
-              ElementsAre(HasSubstr("elect db --hand-over h:1?")));
+              ElementsAre(testing::EndsWith("elect db --hand-over h:1")));
   EXPECT_THAT(hints({"lock", "job", "status"}),
-              ElementsAre("\"status\" is taken as COMMAND, so this command joins a queue; did you "
-                          "mean conclave lock job --list?"));
-  EXPECT_THAT(hints({"semaphore", "list"}), ElementsAre(HasSubstr("semaphore NAME --status?")));
+              ElementsAre("\"status\" is taken as COMMAND, so this command joins a queue; you may "
+                          "mean: conclave lock job --list"));
+  EXPECT_THAT(hints({"semaphore", "list"}),
+              ElementsAre(testing::EndsWith("semaphore NAME --status")));
   for (const Line& meant : {Line{"lock", "list", "--", "true"},
                             {"lock", "--list", "list"},
                             {"lock", "list", "-q"},

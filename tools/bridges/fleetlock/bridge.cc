@@ -58,8 +58,8 @@ http::Response error_response(int status, std::string_view kind, std::string_vie
 
 http::Response unknown_group(const Call& call) {
   return error_response(400, "unknown_group",
-                        "the group " + call.group + " has no plan: conclave rollout start " +
-                            call.group + " makes one");
+                        "the group " + call.group +
+                            " has no plan; to make one, run conclave rollout start " + call.group);
 }
 
 // The error is the answer to a malformed request.

@@ -8,8 +8,10 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/split.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/runner/hooks/hook_file.h"
 
 namespace conclave::cli {
 namespace {
@@ -100,10 +102,58 @@ std::optional<std::string> operand_for_action(const Arguments& arguments) {
     std::vector<std::string> others = words;
     others.erase(others.begin() + static_cast<std::ptrdiff_t>(i));
     return go_quoted(words[i]) + " is taken as " + role +
-           ", so this command joins a queue; did you mean " +
-           printable(line_meant(verb, *action, others)) + "?";
+           ", so this command joins a queue; you may mean: " +
+           printable(line_meant(verb, *action, others));
   }
   return std::nullopt;
+}
+
+// `conclave lock ./deploy.sh` runs nothing, and holds the lock "./deploy.sh" until a signal comes.
+std::optional<std::string> program_as_operand(const Arguments& arguments) {
+  const Verb& verb = *arguments.verb;
+  const auto runs_nothing = [&arguments](const Flag& flag) {
+    return arguments.is_in_effect(flag) && !flag.runs_command &&
+           (flag.acts_on_existing || flag.excludes.find("COMMAND") != flag.excludes.npos);
+  };
+  if (!verb.takes_command || std::ranges::any_of(verb.flags, runs_nothing)) return std::nullopt;
+  // A lock may be named after the script that it guards, as with flock(1).
+  if (!arguments.command.empty() && runner::why_cannot_start(arguments.command.front()).empty())
+    return std::nullopt;
+  std::string_view roles = verb.operands;
+  for (const std::string& word : arguments.operands) {
+    std::string role(take_until(roles, ' '));
+    std::erase_if(role, [](char letter) { return letter == '[' || letter == ']'; });
+    // A plain word, such as "sync", is a usual name even if PATH has such a program.
+    const bool is_program =
+        word.starts_with("./") || word.starts_with("../") ||
+        (word.find_first_of("./") != word.npos &&
+         runner::why_cannot_start(word.starts_with('/') ? word : "./" + word).empty());
+    if (!is_program) continue;
+    return go_quoted(word) + " is taken as " + role +
+           ", and does not run; to run it, write: conclave " + std::string(verb.name) + " " +
+           std::string(verb.operands) + " -- " + printable(shell_word(word));
+  }
+  return std::nullopt;
+}
+
+// The shell would report such a script as "not found", and perhaps only hours later.
+void add_script_flaws(const Arguments& arguments, std::vector<std::string>& hints) {
+  const Verb& verb = *arguments.verb;
+  std::vector<std::string> programs;
+  // The other verbs diagnose their COMMAND when it fails.
+  if (verb.name == "watch" && !arguments.command.empty()) programs = {arguments.command.front()};
+  for (const Flag& flag : verb.flags) {
+    // A candidate examines its hooks by itself, and tells the cluster.
+    if (flag.kind != ValueKind::line || (verb.name == "elect" && flag.name != "check")) continue;
+    const std::string lines = arguments.raw_text(flag);
+    for (const std::string_view line : split_at(lines, '\0')) {
+      if (const auto program = runner::program_of(std::string(line))) programs.push_back(*program);
+    }
+  }
+  for (const std::string& program : programs) {
+    const std::string flaw = runner::flaw_of_script(program);
+    if (!flaw.empty()) hints.push_back(printable(program) + " " + flaw);
+  }
 }
 
 // Seconds that people really use, such as 3600 or 86400, are no multiples of 500.
@@ -121,9 +171,11 @@ std::optional<std::string> ttl_in_milliseconds(const Arguments& arguments) {
 
 std::vector<std::string> likely_mistakes(const Arguments& arguments) {
   std::vector<std::string> hints;
-  for (const auto& hint : {operand_for_action(arguments), ttl_in_milliseconds(arguments)}) {
+  for (const auto& hint : {operand_for_action(arguments), program_as_operand(arguments),
+                           ttl_in_milliseconds(arguments)}) {
     if (hint) hints.push_back(*hint);
   }
+  add_script_flaws(arguments, hints);
   return hints;
 }
 

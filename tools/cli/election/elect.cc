@@ -293,8 +293,8 @@ int list_elections(Client& client, const ElectFlags& flags) {
   return print(text);
 }
 
-int fail_in_election(const ElectFlags& flags, const Error& cause) {
-  Error error = runner::with_election_rights(flags.name, of_store(cause));
+int fail_in_election(const Error& cause) {
+  Error error = of_store(cause);
   if (error.code == Errc::would_block) error.code = Errc::refused;
   error.message = printable(error.message);
   return fail(error);
@@ -302,7 +302,7 @@ int fail_in_election(const ElectFlags& flags, const Error& cause) {
 
 int show_history(Client& client, const ElectFlags& flags) {
   const auto terms = Election::history(client, flags.name);
-  if (!terms) return fail_in_election(flags, terms.error());
+  if (!terms) return fail_in_election(terms.error());
   if (flags.json) return print(history_json(flags.name, *terms).line());
   if (!terms->empty()) return print(history_text(*terms));
   say(name_text(flags.name) +
@@ -315,7 +315,7 @@ int pause_or_resume(Client& client, const ElectFlags& flags) {
   const PauseOptions options{.force = flags.force, .deadline = flags.deadline};
   const auto done = pauses ? Election::pause(client, flags.name, options)
                            : Election::resume(client, flags.name, options);
-  if (!done) return fail_in_election(flags, done.error());
+  if (!done) return fail_in_election(done.error());
   if (flags.json) {
     Json out = Json::object().add("name", flags.name).add("paused", pauses);
     out.add("changed", done->changed);
@@ -331,7 +331,7 @@ int pause_or_resume(Client& client, const ElectFlags& flags) {
 int let_leader_go_alone(Client& client, const ElectFlags& flags) {
   const auto done =
       Election::go_alone(client, flags.name, {.force = flags.force, .deadline = flags.deadline});
-  if (!done) return fail_in_election(flags, done.error());
+  if (!done) return fail_in_election(done.error());
   if (flags.json) {
     Json out = Json::object().add("name", flags.name).add("alone", done->is_alone);
     return print(out.add("leader", done->leader.value).line());
@@ -345,7 +345,7 @@ int forget_candidate(Client& client, const ElectFlags& flags) {
   const Result<int> count = flags.force
                                 ? Election::force_forget(client, flags.name, flags.candidate)
                                 : Election::forget(client, flags.name, flags.candidate);
-  if (!count) return fail_in_election(flags, count.error());
+  if (!count) return fail_in_election(count.error());
   if (flags.json) {
     return print(Json::object().add("name", flags.name).add("forgotten", *count).line());
   }
@@ -364,7 +364,7 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
   const auto done = flags.action == ElectFlags::Action::step_down
                         ? Election::step_down(client, flags.name, options)
                         : Election::hand_over(options, client, flags.name, flags.candidate);
-  if (!done) return fail_in_election(flags, done.error());
+  if (!done) return fail_in_election(done.error());
   if (flags.json) return print(leader_json(flags.name, done->leader));
   const std::string who = name_text(done->leader.value);
   if (done->former.key == done->leader.key) {

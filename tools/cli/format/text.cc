@@ -61,4 +61,10 @@ std::string human_size(std::uint64_t bytes) {
   return text.data();
 }
 
+std::string with_detail(std::string line, const std::string& detail) {
+  const std::size_t command = line.find(" conclave ", line.find("; "));
+  line.insert(command == line.npos ? line.size() : line.rfind("; ", command), detail);
+  return line;
+}
+
 }  // namespace conclave::cli

@@ -20,4 +20,8 @@ std::string lease_text(std::int64_t lease);
 // "20 kB", "1.5 MB": thousands, one decimal below ten.
 std::string human_size(std::uint64_t bytes);
 
+// Adds a detail, such as an age, to a line of status. If the line goes on to advise a command, the
+// detail stands before that clause, so that the user can copy the command up to the line's end.
+std::string with_detail(std::string line, const std::string& detail);
+
 }  // namespace conclave::cli

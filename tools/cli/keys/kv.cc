@@ -7,6 +7,7 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/txn_script.h"
 #include "conclave/cli/verbs/api_calls.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 
 namespace conclave::cli {
 namespace {
@@ -28,7 +29,12 @@ int run_del(const Arguments& arguments) {
 
 int run_txn(const Arguments& arguments) {
   std::ostream* const prompts = arguments.get(kTxnInteractiveFlag) ? &std::cout : nullptr;
-  return call_and_print<api::TxnCall>(arguments, read_txn(std::cin, prompts));
+  const auto request = read_txn(std::cin, prompts);
+  if (!request) return fail(request.error());
+  return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
+    const auto reply = call<api::TxnCall>(client, *request);
+    return reply ? formatted(options, *reply) : with_needed_rights(*request, reply.error());
+  });
 }
 
 int run_compaction(const Arguments& arguments) {

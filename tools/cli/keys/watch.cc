@@ -9,7 +9,6 @@
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/until_signal.h"
 #include "conclave/runner/guardian/guarded_command.h"
 
@@ -116,36 +115,33 @@ std::optional<int> take(const WatchNotice& notice, const PrintOptions& printing,
 }
 
 // Returns the exit status, which means nothing if `stop` was requested.
-int watch(Client& client, const Arguments& arguments, const PrintOptions& printing,
+int watch(Client& client, const WatchFlags& flags, const PrintOptions& printing,
           WatchHandler* handler, const std::stop_token& stop) {
-  const WatchFlags flags = watch_flags(arguments);
-  const auto fail_with = [&](const Error& error) {
-    return fail(with_needed_rights(arguments, of_store(error)));
-  };
   Watcher watcher = client.watch(flags.request);
   const auto confirmed = wait_until_confirmed(client, watcher, flags, stop);
-  if (!confirmed) return stop.stop_requested() ? 0 : fail_with(confirmed.error());
+  if (!confirmed) return stop.stop_requested() ? 0 : fail(of_store(confirmed.error()));
   for (;;) {
     const auto notice = watcher.next(stop);
     if (stop.stop_requested()) return 0;
-    if (!notice) return fail_with(notice.error());
+    if (!notice) return fail(of_store(notice.error()));
     if (const auto ended = take(*notice, printing, handler, stop)) return *ended;
   }
 }
 
 int run_watch(const Arguments& arguments) {
+  const WatchFlags flags = watch_flags(arguments);
   const auto printing = print_options(arguments);
   if (!printing) return fail(printing.error());
   if (arguments.command.empty()) {
     auto client = connect(arguments);
     if (!client) return fail(client.error());
-    return watch(*client, arguments, *printing, nullptr, {});
+    return watch(*client, flags, *printing, nullptr, {});
   }
   auto command = prepare_repeated(arguments.command, arguments.command_line);
   if (!command) return fail(command.error());
   WatchHandler handler{std::move(*command), arguments.command.front()};
   return run_until_signal(arguments, [&](Client& client, const std::stop_token& stop) {
-    return watch(client, arguments, *printing, &handler, stop);
+    return watch(client, flags, *printing, &handler, stop);
   });
 }
 

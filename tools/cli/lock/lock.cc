@@ -13,7 +13,6 @@
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/lock_token.h"
@@ -117,13 +116,7 @@ int list_queue(Client& client, const LockFlags& flags) {
 
 int list_all_locks(Client& client, bool in_json) {
   auto list = list_locks(client);
-  if (!list) {
-    Error error = of_store(list.error());
-    if (error.reason == ErrorReason::missing_right) {
-      error.message += "; without a NAME, --list needs the right to read all keys";
-    }
-    return fail(error);
-  }
+  if (!list) return fail(of_store(list.error()));
   std::erase_if(list->queues, [](const ListedQueue& one) { return one.kind != QueueKind::lock; });
   if (in_json) {
     const auto json = [](const ListedQueue& one) { return queue_object(one.name, one.queue); };
@@ -135,7 +128,7 @@ int list_all_locks(Client& client, bool in_json) {
   return print(text.empty() ? "no lock is held\n" : text);
 }
 
-int use_token(Client& client, const Arguments& arguments, const LockFlags& flags) {
+int use_token(Client& client, const LockFlags& flags) {
   Result<void> done;
   if (flags.action == LockFlags::Action::renew) {
     const auto renewed =
@@ -147,9 +140,9 @@ int use_token(Client& client, const Arguments& arguments, const LockFlags& flags
     done = DetachedLock::release(client, flags.name, flags.token, flags.request_timeout);
   }
   if (done) return 0;
-  Error error = with_needed_rights(arguments, of_store(done.error()));
+  Error error = of_store(done.error());
   if (error.reason == ErrorReason::missing_right) {
-    error.message += ", also for the token's other locks";
+    error.message += " for this lock or another of the token";
   }
   return fail(error);
 }
@@ -168,7 +161,7 @@ int run_lock(const Arguments& arguments) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   if (flags->action == break_lock) return break_holder(*client, flags->name, flags->fence);
-  if (flags->action != list) return use_token(*client, arguments, *flags);
+  if (flags->action != list) return use_token(*client, *flags);
   return flags->name.empty() ? list_all_locks(*client, flags->json) : list_queue(*client, *flags);
 }
 

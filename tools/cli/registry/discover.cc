@@ -9,7 +9,6 @@
 #include "conclave/cli/registry/registry_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/directory_flags.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/cli/verbs/selector_flags.h"
 #include "conclave/registry/following/missing_report.h"
 #include "conclave/registry/following/outage_report.h"
@@ -80,7 +79,7 @@ int run_discover(const Arguments& arguments) {
   if (!client) return fail(client.error());
   const auto directory =
       query->watches ? open_with_retries(*client, options, say) : Directory::open(*client, options);
-  if (!directory) return fail(with_needed_rights(arguments, directory.error()));
+  if (!directory) return fail(directory.error());
   const View view = directory->view();
   const DirectoryStatus status = directory->status();
   for (const std::string& problem : view->unreadable()) say(problem);

@@ -13,13 +13,11 @@
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/console/reading/status.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/runner/policies/rollout_watch.h"
 #include "conclave/runner/supervisor/retry.h"
-#include "conclave/session/key_roots.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
@@ -57,8 +55,7 @@ std::string shown_state(const RolloutState& state, bool json) {
 
 // Gives `show` the state about once a second, until it returns an exit status. With `has_bar`, a
 // terminal shows the progress between those calls.
-int follow_rollout(const Arguments& arguments, const Rollout& rollout,
-                   const runner::PollOptions& options, bool has_bar,
+int follow_rollout(const Rollout& rollout, const runner::PollOptions& options, bool has_bar,
                    const std::function<std::optional<int>(const RolloutState&)>& show) {
   std::string due_hosts;
   TerminalLine bar;
@@ -72,7 +69,7 @@ int follow_rollout(const Arguments& arguments, const Rollout& rollout,
     return status;
   });
   bar.clear();
-  if (!ended) return fail(with_needed_rights(arguments, ended.error()));
+  if (!ended) return fail(ended.error());
   if (!ended->has_value()) say("timed out: " + rollout.name() + " is still under way" + due_hosts);
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
@@ -92,13 +89,10 @@ std::string as_screen(std::string text) {
 int list_rollouts(Client& client, bool json) {
   Result<std::vector<std::string>> names = Rollout::names(client);
   if (!names && names.error().reason == ErrorReason::missing_right) {
-    const std::string need = "the user needs: conclave role grant-permission ROLE read '" +
-                             std::string(roots::kRollouts) + "' --prefix";
-    Error refusal = names.error();
-    refusal.message += "; " + need;
+    const Error refusal = names.error();
     names = console::read_visible_names(client, kRolloutRecipe);
     if (names && names->empty()) return fail(refusal);
-    if (names) say("further rollouts are unknown; to list all, " + need);
+    if (names) say("further rollouts are unknown: " + refusal.message);
   }
   if (!names) return fail(names.error());
   std::string text;
@@ -159,8 +153,8 @@ int run_rollout_status(const Arguments& arguments) {
     const int status = print(query->watches && !query->json ? as_screen(text) : text);
     return query->watches && status == 0 ? std::nullopt : std::optional(status);
   };
-  return follow_rollout(arguments, {*client, query->name.value()},
-                        {.subject = "the rollout", .say = say}, /*has_bar=*/false, show);
+  return follow_rollout({*client, query->name.value()}, {.subject = "the rollout", .say = say},
+                        /*has_bar=*/false, show);
 }
 
 // Says each new finding of `conclave status` that keeps the rollout waiting.
@@ -213,7 +207,7 @@ int run_rollout_wait(const Arguments& arguments) {
     return state.outcome == RolloutState::Outcome::succeeded ? status
                                                              : static_cast<int>(ExitStatus::failed);
   };
-  return follow_rollout(arguments, rollout, {.deadline = deadline, .say = say},
+  return follow_rollout(rollout, {.deadline = deadline, .say = say},
                         /*has_bar=*/terminal_rows().has_value(), judge);
 }
 

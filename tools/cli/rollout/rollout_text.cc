@@ -31,9 +31,10 @@ std::vector<std::string> wave_texts(const RolloutPlan& plan) {
   return texts;
 }
 
+constexpr std::size_t kMostNamedHosts = 10;
+
 std::string some_host_names(std::vector<std::string> ids) {
-  constexpr std::size_t kMostNamed = 10;
-  const std::size_t more = ids.size() - std::min(ids.size(), kMostNamed);
+  const std::size_t more = ids.size() - std::min(ids.size(), kMostNamedHosts);
   ids.resize(ids.size() - more);
   return joined(ids, ", ") + (more > 0 ? " and " + std::to_string(more) + " more" : "");
 }
@@ -92,10 +93,11 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   if (host.never_asked && !plan.is_standing()) text += " for " + plan.version;
   if (!host.note.empty()) text += ": " + host.note;
   if (host.holds_permit && host.state != RolloutHost::State::failed && !host.activity.empty()) {
-    text += " (since " + clock.text(host.activity_since_ms) + ")";
+    text = with_detail(text, " (since " + clock.text(host.activity_since_ms) + ")");
   }
   if (host.postponed_since_ms != 0 && host.activity != "postponed") {
-    text += "; it has put its turn off since " + clock.text(host.postponed_since_ms);
+    text =
+        with_detail(text, "; it has put its turn off since " + clock.text(host.postponed_since_ms));
   }
   return text;
 }
@@ -278,18 +280,19 @@ std::string due_hosts_text(const RolloutState& state) {
     text.append(never_asked ? "; never asked: " : "; due, but not asking: ")
         .append(some_host_names(std::move(ids)));
   }
-  std::vector<std::string> kept_back;
+  text = printable(text);
+  // Each of these hosts has a line of its own, because its reason may end with a command.
+  std::size_t kept_back = 0;
   for (const RolloutHost& host : state.hosts) {
-    if (host.state != RolloutHost::State::due) continue;
-    if (host.held) {
-      kept_back.push_back(host.id + " is held (to end that, run conclave rollout unhold " +
-                          shell_word(state.name) + " " + shell_word(host.id) + ")");
-    } else if (!host.activity.empty()) {
-      kept_back.push_back(host.id + " (" + host.note + ")");
-    }
+    if (host.state != RolloutHost::State::due || (!host.held && host.activity.empty())) continue;
+    if (++kept_back > kMostNamedHosts) continue;
+    const std::string why = host.held ? " is held; to end that, run conclave rollout unhold " +
+                                            shell_word(state.name) + " " + shell_word(host.id)
+                                      : ": " + host.note;
+    text += "\n  " + printable(host.id + why);
   }
-  if (!kept_back.empty()) text += "; " + some_host_names(std::move(kept_back));
-  return printable(text);
+  if (kept_back <= kMostNamedHosts) return text;
+  return text + "\n  and " + std::to_string(kept_back - kMostNamedHosts) + " more";
 }
 
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state) {

@@ -20,7 +20,7 @@ std::string rollout_text(const RolloutState& state);
 // The line has no text that a user has chosen. The plan must have a fleet size.
 std::string rollout_progress_line(const RolloutState& state, std::size_t columns);
 Json rollout_json(const RolloutState& state);
-// "; never asked: db-1, db-2; due, but not asking: web-3", or nothing.
+// "; never asked: db-1, db-2; due, but not asking: web-3", and a line for each blocked host.
 std::string due_hosts_text(const RolloutState& state);
 // A sentence for each service of --keep-up that the user may not read.
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state);

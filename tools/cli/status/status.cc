@@ -153,7 +153,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
       name.append(" ").append(finding.name);
     }
     part.rows.emplace_back((finding.is_problem ? "! " : "  ") + name,
-                           finding.text + for_how_long(finding.since_ms, now_ms));
+                           with_detail(finding.text, for_how_long(finding.since_ms, now_ms)));
   }
   return part;
 }

@@ -70,7 +70,7 @@ Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOpti
 }
 
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome) {
-  if (!outcome) return fail(with_needed_rights(arguments, outcome.error()));
+  if (!outcome) return fail(outcome.error());
   if (outcome->failed_wait) say(with_needed_rights(arguments, *outcome->failed_wait).message);
   return outcome->status;
 }

@@ -6,7 +6,6 @@
 #include "conclave/cli/format/account_text.h"
 #include "conclave/cli/format/cluster_text.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/client/api_call.h"
 
 namespace conclave::cli {
@@ -39,8 +38,7 @@ int call_and_print(const Arguments& arguments, const Result<typename Call::Reque
   if (!request) return fail(request.error());
   return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
     const auto reply = call<Call>(client, *request);
-    return reply ? formatted(options, *reply, more...)
-                 : with_needed_rights(arguments, reply.error());
+    return reply ? formatted(options, *reply, more...) : reply.error();
   });
 }
 

@@ -18,12 +18,14 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/read_failure.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/secrets.h"
 #include "conclave/cli/exit_status.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/client/core/failure_text.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/client/settings/variables.h"
@@ -40,6 +42,7 @@ constexpr const char* kNoServerAdvice =
 // Recipes and bridges report their trouble as lines for people, which have no reason any more. So
 // the client tells us why its requests fail, and the next line gets the advice.
 struct Advice {
+  const Arguments* command = nullptr;  // whose rights a refusal names
   std::string unread_variables;
   std::vector<std::string> connection_warnings;                   // not printed yet
   std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
@@ -47,6 +50,7 @@ struct Advice {
   std::atomic<bool> has_said_line = false;  // since the client was set up
   std::mutex mutex;
   std::string login_demand;  // under the mutex; the text of the last error login_required
+  Error refusal{};           // under the mutex; the last error missing_right
 };
 Advice& advice() {
   static Advice all;
@@ -64,15 +68,24 @@ void note_failed_request(const Error& error) {
   // A recipe may have given up on the request sooner, and have reported that in its only line.
   const std::string more = advice().has_said_line ? take_explanation("") : "";
   if (!more.empty()) remark(more);
-  if (error.reason != ErrorReason::login_required) return;
   const std::lock_guard lock(advice().mutex);
-  advice().login_demand = error.message;
+  if (error.reason == ErrorReason::login_required) advice().login_demand = error.message;
+  if (error.reason == ErrorReason::missing_right) advice().refusal = error;
 }
 
 // The next line after such an error may be about something else, such as the end of the trouble.
 bool quotes_login_demand(const std::string& line) {
   const std::lock_guard lock(advice().mutex);
   return !advice().login_demand.empty() && line.ends_with(advice().login_demand);
+}
+
+// A command that keeps trying, such as `register`, only quotes the refusal in a line.
+std::string rights_to_explain(const std::string& line) {
+  const std::lock_guard lock(advice().mutex);
+  const Error& refusal = advice().refusal;
+  if (advice().command == nullptr || line.find(refusal.message) == line.npos) return "";
+  const std::string text = with_needed_rights(*advice().command, refusal).message;
+  return text == refusal.message || line.find(" needs: ") != line.npos ? "" : text;
 }
 
 bool can_be_read_again(const std::string& path) {
@@ -100,7 +113,7 @@ Result<void> check_settings_of_file(const Arguments& arguments) {
     if (!arguments.is_from_settings_file(flag)) continue;
     const std::string path = arguments.get(flag);
     if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
-      const std::string reason = std::generic_category().message(errno);
+      const std::string reason = read_failure_text(path, errno);
       return wrong(flag, ": " + path + ": cannot be read: " + reason);
     }
     const TextFlag partner = flag == kCertFlag ? kKeyFlag : kCertFlag;
@@ -118,6 +131,8 @@ void explain_failures_with(std::string unread_variables) {
 
 void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings) {
   advice().connection_warnings = std::move(warnings);
+  // A refusal that `mirror` meets may come from the other cluster.
+  if (arguments.verb->name != "mirror") advice().command = &arguments;
   // Under cron every line becomes a mail, even if the cluster is back in time for the run.
   if (::isatty(STDERR_FILENO) != 1) return;
   if (arguments.takes(kQuietFlag) && arguments.get(kQuietFlag)) return;
@@ -129,7 +144,9 @@ void comment_on_connecting(const Arguments& arguments, std::vector<std::string> 
 }
 
 int fail(const Error& error) {
-  std::string text = error.message;
+  const Arguments* const command = advice().command;
+  std::string text =
+      command != nullptr ? with_needed_rights(*command, error).message : error.message;
   if (error.reason == ErrorReason::login_required) text += kLoginAdvice;
   const bool may_explain = points_to_wrong_store(error) || advice().may_be_wrong_store;
   if (may_explain && error.code != Errc::invalid_argument && !advice().unread_variables.empty()) {
@@ -152,6 +169,7 @@ std::string take_explanation(const std::string& line) {
   std::string text = advice().may_be_wrong_store ? advice().unread_variables : "";
   const bool lacks_server = is_first_line && client::tells_of_no_server(line);
   if (lacks_server && advice().unread_variables.empty()) text = kNoServerAdvice;
+  if (text.empty()) text = rights_to_explain(line);
   return !text.empty() && !is_taken.exchange(true) ? text : "";
 }
 

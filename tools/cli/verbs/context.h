@@ -18,6 +18,7 @@ namespace conclave::cli {
 void explain_failures_with(std::string unread_variables);
 // Makes the first client_options() print `warnings`, so that a verb which connects nowhere prints
 // none. If stderr is a terminal and --quiet is not given, it also enables the UnreachableNotice.
+// fail() then names the rights that `arguments` need, so these must live until the process ends.
 // To be called before any thread starts.
 void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings);
 // Prints the error on one line of stderr, and returns the corresponding exit status.

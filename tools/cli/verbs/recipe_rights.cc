@@ -136,6 +136,7 @@ struct RightsRow {
 };
 constexpr RightsRow kRightsTable[] = {
     {"lock", needs_of_lock},
+    {"unlock", needs_of_item},
     {"elect", needs_of_election},
     {"semaphore", needs_of_item},
     {"once", needs_of_item},
@@ -212,11 +213,24 @@ Result<std::vector<Right>> rights_of_line(const std::string& line) {
   }
   // The keys of the lock "+elect" would be those of all elections.
   const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
-  if ((row->verb == "lock" && std::ranges::any_of(needs.rights, is_foreign)) ||
+  if (((row->verb == "lock" || row->verb == "unlock") &&
+       std::ranges::any_of(needs.rights, is_foreign)) ||
       (row->verb == "elect" && is_foreign(needs.rights.front()))) {
     return usage_error("a name that begins with + would give access to other recipes");
   }
   return needs.rights;
+}
+
+Error with_grants(Error error, const char* who, const std::vector<Right>& rights) {
+  if (error.reason != ErrorReason::missing_right) return error;
+  std::string lead = std::string("; ") + who + " needs: ";
+  for (const Right& right : rights) {
+    error.message.append(std::exchange(lead, " && "))
+        .append("conclave role grant-permission ROLE ")
+        .append(right.text());
+  }
+  // The reason is left out, so that nobody adds more advice.
+  return {error.code, error.message};
 }
 
 }  // namespace
@@ -237,16 +251,29 @@ Error with_needed_rights(const Arguments& arguments, Error error) {
   if (error.reason != ErrorReason::missing_right || row == nullptr) return error;
   Needs needs{arguments};
   row->collect(needs);
-  if (needs.lacks_name) return error;
-  std::string lead = std::string("; ") + row->who + " needs: ";
-  for (const Right& right : needs.rights) {
-    error.message.append(std::exchange(lead, " && "))
-        .append("conclave role grant-permission ROLE ")
-        .append(right.text());
+  if (!needs.lacks_name) return with_grants(std::move(error), row->who, needs.rights);
+  if (!needs.only_looks()) return error;
+  // This command lists all items. The queues of locks and elections can be anywhere.
+  Needs listing{arguments};
+  listing.read(row->verb == "elect" ? "" : std::string(arguments.verb->recipe->root));
+  return with_grants(std::move(error), row->who, listing.rights);
+}
+
+Error with_needed_rights(const etcdserverpb::TxnRequest& txn, Error error) {
+  std::vector<Right> rights;
+  const auto add = [&rights](const auto& range, bool writes) {
+    add_right(rights, {true, writes, range.key(), range.range_end()});
+  };
+  for (const auto& compare : txn.compare()) add(compare, false);
+  // The store checks both branches before it knows which one runs.
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const auto& step : *branch) {
+      if (step.has_request_put()) add_right(rights, {true, true, step.request_put().key()});
+      if (step.has_request_range()) add(step.request_range(), false);
+      if (step.has_request_delete_range()) add(step.request_delete_range(), true);
+    }
   }
-  if (needs.rights.size() > 1)
-    error.message += "; or give this command line to grant-permission ROLE --for";
-  return error;
+  return with_grants(std::move(error), "the user", rights);
 }
 
 Error with_needed_rights(const std::vector<std::string>& words, Error error) {

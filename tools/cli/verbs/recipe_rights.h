@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/api/rpc.pb.h"
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/setup/rights.h"
@@ -20,9 +21,11 @@ inline constexpr Flag kForRow{
 Result<std::vector<setup::Right>> rights_for(const std::vector<std::string>& lines);
 
 // To the error "permission denied", adds the commands that grant the rights that the user needs for
-// this verb. Returns other errors unchanged.
+// this verb, and clears the reason. Returns other errors unchanged. fail() calls it by itself.
 Error with_needed_rights(const Arguments& arguments, Error error);
 // The same for the command line that would do what has failed.
 Error with_needed_rights(const std::vector<std::string>& words, Error error);
+// The same for a transaction, whose keys are not on the command line.
+Error with_needed_rights(const etcdserverpb::TxnRequest& txn, Error error);
 
 }  // namespace conclave::cli

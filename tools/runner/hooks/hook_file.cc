@@ -105,4 +105,11 @@ std::string why_may_misbehave(const std::string& path) {
              : "";
 }
 
+std::string flaw_of_script(const std::string& program) {
+  const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
+  if (!is_executable_file(path)) return {};
+  const std::string why = why_cannot_start(path);
+  return why.empty() ? why_may_misbehave(path) : why;
+}
+
 }  // namespace conclave::runner

@@ -18,5 +18,8 @@ std::optional<std::string> program_of(const std::string& line);
 std::string why_cannot_start(const std::string& program);
 // What a Windows editor has done to a script that starts all the same. Empty: nothing.
 std::string why_may_misbehave(const std::string& path);
+// Either of the two, but only for a file that exists and is executable. The system reports these
+// flaws as "No such file or directory".
+std::string flaw_of_script(const std::string& program);
 
 }  // namespace conclave::runner

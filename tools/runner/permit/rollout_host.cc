@@ -186,7 +186,7 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
     host_.tell(
         "that run had another state directory or host name; if this machine was re-imaged, "
         "run: conclave rollout retry " +
-        options_.rollout + " " + options_.request.id);
+        shell_word(options_.rollout) + " " + shell_word(options_.request.id));
   }
   return exit(Outcome{});
 }

@@ -309,8 +309,8 @@ EndStep SemaphoreHostMachine::on_given_up(const Result<void>& given_up, bool is_
     reason = options_.permit.durable && is_held ? stays_held() : given_up.error().message;
   }
   if (ending_.settled == Settled::lost) {
-    host_.warn("lost " + what() + " before it had settled" + (given_up ? "" : " (" + reason + ")") +
-               "; " + command_ + " had succeeded");
+    host_.warn("lost " + what() + " before it had settled; " + command_ + " had succeeded" +
+               (given_up ? "" : "; " + reason));
   } else if (was_lost_ && !given_up) {
     host_.warn(reason);
   }

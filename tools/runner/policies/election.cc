@@ -25,7 +25,6 @@
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/failover/stored/entries.h"
-#include "conclave/registry/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
 #include "conclave/runner/hooks/demotion_socket.h"
@@ -83,9 +82,9 @@ void hint_at_hand_over(Client& client, const std::string& name, const std::strin
   });
   if (!has_namesake) return;
   remark(printable("hint: " + name_text(value) +
-                   " is a candidate with hooks, and this command adds another one without; did you "
-                   "mean conclave elect " +
-                   shell_word(name) + " --hand-over " + shell_word(value) + "?"));
+                   " is a candidate with hooks, and this command adds another one without; you may "
+                   "mean: conclave elect " +
+                   shell_word(name) + " --hand-over " + shell_word(value)));
 }
 
 // Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
@@ -296,8 +295,8 @@ class ElectionPolicy final : CandidacyPort {
   void on_trouble(const Error& error) {
     // These end the candidacy, and are told then.
     if (error.code == Errc::timed_out || error.code == Errc::would_block) return;
-    if (!wait_) return tell(printable(with_rights(error).message) + "; trying again");
-    if (!wait_->on_trouble(with_rights(error))) quit();
+    if (!wait_) return tell(printable(error.message) + "; trying again");
+    if (!wait_->on_trouble(error)) quit();
   }
   void on_finished(const election::Finished& finished) { finished_ = finished; }
   void on_read_position(std::uint64_t serial) {
@@ -470,15 +469,6 @@ class ElectionPolicy final : CandidacyPort {
     }
   }
 
-  Error with_rights(const Error& error) const {
-    Error explained = with_election_rights(name_, error);
-    if (error.reason != ErrorReason::missing_right || !request_.service) return explained;
-    explained.message += ", and for --register the same on '" +
-                         registry::service_prefix(*request_.service) + "' and '" +
-                         registry::service_prefix(*request_.service + "-replica") + "'";
-    return explained;
-  }
-
   Result<Outcome> outcome(const election::Finished& finished) {
     using Kind = CandidacyEnd::Kind;
     const bool has_led = finished.last_term && (hooks_ || term_outcome_);
@@ -496,8 +486,7 @@ class ElectionPolicy final : CandidacyPort {
     if (wait_) error = wait_->cause_of(error);
     // The command line has been checked, so the store's "invalid argument" is no wrong usage.
     if (error.code == Errc::invalid_argument) error.code = Errc::refused;
-    if (hooks_ && error.code == Errc::permission_denied) return with_rights(error);
-    if (request_.candidate.rank != 0 || request_.candidate.preempts) error = with_rights(error);
+    if (hooks_ && error.code == Errc::permission_denied) return error;
     return supervisor_.wait_failed(
         what_, error, [this] { return obstacle_in_queue(supervisor_.client(), name_, what_); });
   }
@@ -537,15 +526,6 @@ class ElectionPolicy final : CandidacyPort {
 };
 
 }  // namespace
-
-Error with_election_rights(const std::string& name, Error error) {
-  if (error.reason != ErrorReason::missing_right) return error;
-  const election::Keys keys(name);
-  // The reason is left out, so that nobody adds more advice.
-  return {error.code, error.message + "; beside '" + keys.queue +
-                          "' the user needs: conclave role grant-permission ROLE readwrite '" +
-                          keys.root + "' --prefix"};
-}
 
 Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
                               const PrintLeader& print) {

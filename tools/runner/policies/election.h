@@ -53,7 +53,4 @@ using PrintLeader = std::function<int(Client&, const Leader&)>;
 Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
                               const PrintLeader& print);
 
-// If a right is missing, adds to the error which rights priorities and hand-overs need.
-Error with_election_rights(const std::string& name, Error error);
-
 }  // namespace conclave::runner

@@ -42,12 +42,6 @@ std::string obstacle_of_locks(Store& store, const LockRequest& request) {
   return {};
 }
 
-// The store does not say which of several names the user has no right to.
-Error with_lock_rights(const Error& error, const LockRequest& request) {
-  if (request.names.size() == 1 || error.reason != ErrorReason::missing_right) return error;
-  return {error.code, error.message + "; the user needs readwrite on NAME/ for each of the names"};
-}
-
 // Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.
 Result<Outcome> hold_and_release(Supervisor& supervisor, MultiLock& lock, const HeldTurn& turn,
                                  const PrintLock& print) {
@@ -95,7 +89,7 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
       MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
       Result<MultiLock> acquired =
           waiting.only_if_free ? mutex.try_acquire() : mutex.acquire(waiting.queue_options(name));
-      if (!acquired) return with_lock_rights(acquired.error(), request);
+      if (!acquired) return acquired.error();
       const MultiLock& own = lock.emplace(*std::move(acquired));
       Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
       variables.emplace_back("CONCLAVE_LOCK_TOKEN", locks::token_of({own.key(), own.fence()}));
@@ -127,7 +121,7 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
           waiting.only_if_free
               ? DetachedLock::try_acquire(session, name, detach)
               : DetachedLock::acquire(session, name, detach, waiting.queue_options(name));
-      if (!acquired) return with_lock_rights(acquired.error(), request);
+      if (!acquired) return acquired.error();
       lock.emplace(*std::move(acquired));
       return HeldTurn{};
     };

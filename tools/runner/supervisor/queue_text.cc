@@ -19,7 +19,7 @@ std::string stray_text(const std::string& key) {
   }
   return "  " + name +
          " is not a holder or waiter: it has no lease. etcdctl and Go wait for it for ever; " +
-         "free them with: conclave del " + name;
+         "free them with: conclave del " + shell_word(name);
 }
 
 std::string ordinal(int number) {

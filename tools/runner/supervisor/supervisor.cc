@@ -1,6 +1,7 @@
 #include "conclave/runner/supervisor/supervisor.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 #include <memory>
 
@@ -10,6 +11,7 @@
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/hooks/hook_file.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/runner/supervisor/retry.h"
 #include "conclave/session/session_core.h"
@@ -232,9 +234,16 @@ CommandEnd Supervisor::run_command(const HeldTurn& turn) {
 }
 
 Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) const {
-  const Report report =
-      report_of(end, options_.command.front(), turn.lost.stop_requested() ? turn.what : "",
-                turn.asked_back.stop_requested() ? turn.what : "");
+  const std::string& program = options_.command.front();
+  Report report = report_of(end, program, turn.lost.stop_requested() ? turn.what : "",
+                            turn.asked_back.stop_requested() ? turn.what : "");
+  // With `#!/usr/bin/env bash`, env starts, and it is env that fails.
+  if (end.error_number == ENOENT ||
+      (report.line.empty() && report.outcome.status != 0 && report.outcome.signal == 0)) {
+    const std::string flaw = flaw_of_script(program);
+    if (!flaw.empty())
+      report.line = (end.started ? program : "cannot run " + program + ": it") + " " + flaw;
+  }
   if (!report.line.empty()) remark(report.line);
   return report.outcome;
 }

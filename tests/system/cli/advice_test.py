@@ -1,0 +1,133 @@
+"""A message names the real cause of a mistake, and a command that it advises works as it is copied."""
+import grp
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+
+from rig import BIN, Rig
+
+CRLF = "has Windows line ends (CRLF)"
+
+
+class Advice(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(BIN / "conclaved")
+
+    def said(self, line: str, status: int | None, text: str = "") -> str:
+        done = subprocess.run([BIN / "conclave", "--endpoints", self.endpoints, *shlex.split(line)], cwd=self.folder, input=text,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60, check=False)
+        self.assertIn(status, (None, done.returncode), f"{line}\n{done.stdout}")
+        return done.stdout
+
+    def says(self, line: str, text: str) -> None:
+        """For a command that goes on running."""
+        self.log.truncate(0)
+        process = self.conclave(*shlex.split(line))
+        self.until(text, lambda: text in self.recent())
+        process.terminate()
+        process.wait()
+
+    def script(self, name: str, text: str) -> None:
+        (self.folder / name).write_bytes(text.encode())
+        (self.folder / name).chmod(0o755)
+
+    def test_a_command_ends_its_line(self) -> None:
+        self.said("rollout start up --version 1 --fleet 3 --failure-budget 3", 0)
+        self.said("rollout run up --id a --state-dir a -- false", 1)
+        self.said("rollout hold up b", 0)
+        failed = re.search(r"a has failed, \d[^;]*; after its repair, run conclave (.*)", self.said("status", 2))
+        held = re.search("b is held; to end that, run conclave (.*)", self.said("rollout wait up --timeout 0", 120))
+        assert failed and held, self.recent()
+        self.assertEqual((failed[1], held[1]), ("rollout retry up a", "rollout unhold up b"))
+        self.assertIn('"a has failed; after its repair, run conclave rollout retry up a"', self.said("status -w json", 2))
+        for key in "job/a b", "job/aa":
+            self.do("put", key, "x")
+        for line in re.findall("with: conclave (del .*a b.*)", self.said("lock --list job", 0)):
+            self.said(line, 0)
+        self.assertEqual(self.said("get job/ --prefix --keys-only", 0).split(), ["job/aa"])
+
+    def test_a_program_in_the_place_of_a_name(self) -> None:
+        self.script("deploy.sh", "#!/bin/sh\n")
+        for line, role in (("lock ./deploy.sh", "NAME"), ("lock deploy.sh --ttl 30", "NAME"), (f"lock {self.folder}/deploy.sh", "NAME"),
+                           ("lock ./deploy.sh production", "NAME"), ("semaphore ./deploy.sh --limit 2", "NAME"),
+                           ("once ./deploy.sh --every 1h", "NAME"), ("rollout run ./deploy.sh", "NAME"),
+                           ("elect db ./deploy.sh", "VALUE"), ("watch ./deploy.sh", "KEY")):
+            self.says(line, f'deploy.sh" is taken as {role}, and does not run')
+        self.says("lock ./deploy.sh", "write: conclave lock NAME -- ./deploy.sh\n./deploy.sh/")
+        for line in ("lock ./deploy.sh -- ./deploy.sh", "lock ./deploy.sh --list", "lock ./deploy.sh --detach --ttl 1m",
+                     "elect ./deploy.sh --list", "put ./deploy.sh x"):
+            self.assertNotIn("hint", self.said(line, 0), line)
+        for name in "true", "/locks/deploy", "/tmp":
+            self.says(f"lock {name}", f"{name}/")
+            self.assertNotIn("hint", self.recent())
+
+    def test_a_script_that_cannot_start(self) -> None:
+        for text, flaw in (("#!/bin/sh\r\ntrue\r\n", CRLF), ("#!/usr/bin/env sh\r\ntrue\r\n", CRLF),
+                           ("#!/no/bash\n", "needs the interpreter /no/bash")):
+            self.script("bad.sh", text)
+            for line in "lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --drain 0":
+                said = self.said(line + " -- ./bad.sh", 127)
+                self.assertEqual(said.count(flaw), 1, said)
+                self.assertNotIn("bad.sh: No such file", said)
+            for line in ("watch a -- ./bad.sh", "register web 127.0.0.1:80 --drain 0 --check true --check './bad.sh now'",
+                         "elect db a --stay --check ./bad.sh", "semaphore b --limit 1 --until ./bad.sh -- true",
+                         "rollout run up --state-dir up --only-if ./bad.sh -- true", "render nginx-upstreams out --exec ./bad.sh"):
+                self.says(line, f"./bad.sh {flaw}")
+        self.assertEqual(self.said("lock a -- ./absent.sh", 127), "conclave: cannot run ./absent.sh: No such file or directory\n")
+        self.script("good.sh", "#!/bin/sh\nexit 127\n")
+        self.assertEqual(self.said("lock a -- ./good.sh", 127), "")
+
+    def test_a_file_that_only_a_group_may_read(self) -> None:
+        if os.geteuid() != 0:
+            self.skipTest("this needs root")
+        group = grp.getgrgid(1)
+        # The build's folder may be closed to other users.
+        program = shutil.copy(BIN / "conclave", self.enterContext(tempfile.TemporaryDirectory()))
+        for folder in os.path.dirname(program), self.folder:
+            os.chmod(folder, 0o755)
+        (self.folder / "keys").mkdir()
+        for name, mode in ("key", 0o640), ("private", 0o600), ("keys/key", 0o644), ("keys", 0o750):
+            (self.folder / name).touch()
+            os.chown(self.folder / name, 0, group.gr_gid)
+            os.chmod(self.folder / name, mode)
+        (self.folder / "link").symlink_to("keys/key")
+        outside = f"; this process is not in the group {group.gr_name}, which may "
+        for name, advice in (("key", outside + "read the file"), ("private", ""), ("keys/key", f"{outside}enter {self.folder}/keys"),
+                             ("link", f"{outside}enter {self.folder}/keys")):
+            tls = f"CONCLAVE_ENDPOINTS=https://{self.endpoints} CONCLAVE_CERT={name} CONCLAVE_KEY={name}"
+            (self.folder / "settings").write_text(tls.replace(" ", "\n"))
+            (self.folder / "settings").chmod(0o644)
+            for variables in (tls, "CONCLAVE_SETTINGS_FILE=settings",
+                              f"CONCLAVE_ENDPOINTS={self.endpoints} CONCLAVE_USER=ann CONCLAVE_PASSWORD_FILE={name}"):
+                done = subprocess.run([program, "get", "x"], cwd=self.folder, env=dict(one.split("=") for one in variables.split()),
+                                      user=65534, group=65534, extra_groups=[], capture_output=True, text=True, timeout=60, check=False)
+                self.assertTrue(done.stderr.endswith(f"Permission denied{advice}\n"), f"{variables}: {done.stderr}")
+
+    def test_the_command_of_a_refusal_grants_what_is_missing(self) -> None:
+        self.said("semaphore pool --limit 1 -- true", 0)
+        self.said("once job --every 1h -- true", 0)
+        token = self.said("lock held --detach --ttl 10m", 0).strip()
+        for line in "user add root:secret", "user add bob:secret", "role add ROLE", "user grant-role bob ROLE", "auth enable":
+            self.said(line, 0)
+        self.conclave("--user=root:secret", "elect", "db", "a")
+        self.until("a leader", lambda: self.said("--user root:secret elect db --leader", None) == "a\n")
+        # These keep trying.
+        for line, right in ("register web 127.0.0.1:80", "readwrite '+svc/web/'"), ("render nginx-upstreams out", "read '+svc/'"):
+            self.says(f"--user bob:secret {line}", f"the user needs: conclave role grant-permission ROLE {right} --prefix")
+        txn = 'version("c") = "0"\n\nput p 1\nget g --prefix\n\ndel d e\n\n'
+        for line in ("txn", "elect db --leader", "elect db --list", "elect db --history",
+                     "elect other 127.0.0.1:80 --register other --on-leader true -- true",
+                     "elect other a --priority 2 -- true", "elect --list",
+                     "lock a --also b -- true", "lock a --list", "lock --list", f"unlock held {token}", "semaphore pool --status",
+                     "semaphore pool --freeze", "semaphore --status", "once job --list", "once --list", "rollout status", "services"):
+            refusal = self.said(f"--user bob:secret {line}", 1, txn)
+            self.assertEqual(refusal.count(" needs: "), 1, f"{line}: {refusal}")
+            for grant in refusal.partition(" needs: ")[2].split(" && "):
+                self.said(grant.replace("conclave", "--user root:secret", 1), 0)
+            self.said(f"--user bob:secret {line}", 0, txn)
+            for reset in "role delete ROLE", "role add ROLE", "user grant-role bob ROLE":
+                self.said(f"--user root:secret {reset}", 0)
