@@ -8,7 +8,6 @@
 #include "conclave/cli/rollout/group_survey.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/rollout/summary.h"
@@ -94,7 +93,7 @@ int check_in(const Arguments& arguments, const runner::RolloutRunOptions& option
   const Result<void> done = reporter.check_in(options.every, options.supervisor.request_timeout);
   const Result<std::string> boot_id = read_file(options.boot_id_file);
   if (done && boot_id) reporter.withdraw_before_boot(std::string(trimmed(*boot_id)));
-  return done ? 0 : fail(with_needed_rights(arguments, done.error()));
+  return done ? 0 : fail(done.error());
 }
 
 int run_rollout_run(const Arguments& arguments) {
@@ -217,7 +216,8 @@ constexpr Verb kRolloutRunVerbs[] = {
      .summary = "upgrade this host when the plan admits it",
      .details = kRolloutRunDetails,
      .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh\n"
-                "  conclave rollout run upgrades --drain --reboot-if-needed -- ./upgrade.sh",
+                "  conclave rollout run upgrades --drain --reboot-if-needed \\\n"
+                "    --until ./healthy.sh -- ./upgrade.sh",
      .flags = kRolloutRunFlags,
      .recipe = &kRolloutRecipe,
      .run = run_rollout_run},

@@ -154,7 +154,7 @@ constexpr Flag kSemaphoreFlags[] = {
     {kLimitFlag,
      {.help = "how many permits there are: a number such as 6, or a share of --fleet such as 10%"}},
     {kInitialLimitFlag,
-     {.help = "like --limit, but if the semaphore has a limit already, that one applies",
+     {.help = "how many permits there are, unless the semaphore has a limit already",
       .excludes = "limit set-limit"}},
     {kTransientFlag,
      {.help = "do not store the limit, so that the semaphore is gone when nobody uses it",

@@ -24,7 +24,7 @@ function candidateRow(election, one) {
   const head = election.candidates[0];
   const leads = one === head && election.has_leader;
   const role = leads ? badge("leader") : one === head ? badge("starting", "Promoting")
-    : one.position > 0 ? badge("waiting", "Standby")
+    : one.position > 0 ? badge("waiting", "Follower")
       : badge("skipped", election.absent.includes(one) ? "Absent" : "Not campaigning");
   return [
     role,

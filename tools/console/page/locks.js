@@ -21,7 +21,7 @@ const waitingBadge = (position) => badge("waiting", `Waits, no. ${position}`);
 function contenderRow(lock, one) {
   const holder = one.host ? `${one.host}:${one.pid}` : `lease ${one.lease}`;
   return [
-    one.holds ? badge("holds", one.shared ? "Reads" : "Holds") : waitingBadge(one.position - lock.holding),
+    one.holds ? badge("holds", one.shared ? "Reads" : "Holds") : waitingBadge(one.position),
     stacked(who(one, holder), one.detached ? "detached" : one.shared && !one.holds && "to read"),
     one.label,
     h("", null, since(one.since_ms), one.expires_ms > 0 && h(".remark", null, "expires ", time(one.expires_ms))),
