@@ -182,8 +182,8 @@ std::string render_details() {
   }
   return text +
          "\nFor --exec, use 'nginx -s reload' or 'systemctl reload caddy'. HAProxy ignores\n"
-         "'systemctl reload' while it is still reloading, so the manual's page on render\n"
-         "has a line that reloads HAProxy through its master socket.";
+         "'systemctl reload' while it is still reloading, so the manual's page on\n"
+         "gateways has a line that reloads HAProxy through its master socket.";
 }
 
 }  // namespace

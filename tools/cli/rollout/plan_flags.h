@@ -51,7 +51,7 @@ inline constexpr Flag kRolloutPlanFlags[] = {
               "repeated"}},
     {kRecheckFlag, {.help = "after the soak, the hosts of a wave must pass --until again"}},
     {kIgnoreGroupsFlag,
-     {.help = "admit a host even if the cluster or one of its elections cannot spare it"}},
+     {.help = "admit a host even if the cluster, an election or a service cannot spare it"}},
     {kHostsFlag,
      {.help = "file that lists the hosts; it replaces --fleet, and other hosts are refused"}},
 };
