@@ -1,5 +1,5 @@
 # The whole site under random faults; see README.md.
-add_test(NAME chaos_checks COMMAND python3 -B -m unittest tests.chaos.checks_test tests.chaos.bounds_test
+add_test(NAME chaos_checks COMMAND python3 -B -m unittest tests.chaos.checks_test tests.chaos.bounds_test tests.chaos.growth_test
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 add_test(NAME chaos_plans COMMAND python3 -B -m unittest tests.chaos.plan_test WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 
@@ -24,6 +24,8 @@ chaos_test(chaos_week_28 long 2400 --week now --seed 28 --seeds 3)
 chaos_test(release_mixed_chaos long 2400 --week now --seed 31 --seeds 2)
 chaos_test(chaos_week_33 long 2400 --week now --seed 33 --seeds 3)
 chaos_test(release_mixed_planned_work long 2400 --week now --seed 36 --seeds 1)
+chaos_test(chaos_week_with_delay long 2400 --week now --seed 38 --seeds 3)
+chaos_test(chaos_hour long 5400 --week now --seed 41 --minutes 60)
 # A running site of the last release is upgraded, and goes back. Each release has to do all three jobs.
 set(jobs hand_over:replica,kill_service:primary,roll_out:webs,deploy:webs)
 chaos_test(release_mixed_there_and_back long 2400 --release af5918ea --upgrade --set database=postgresql,replication=synchronous

@@ -11,7 +11,8 @@ import signal
 import subprocess
 import sys
 
-from . import checks, disks, plan, timeline, weekly
+from . import checks, disks, growth, plan, steady, timeline, weekly
+from .census import Census
 from .events import EVENTS
 from .host import SetUpError
 from .manual import NotInManual, Release
@@ -29,9 +30,10 @@ def parser() -> argparse.ArgumentParser:
     result = argparse.ArgumentParser("tests/chaos/chaos", description=__doc__, allow_abbrev=False)
     add = result.add_argument
     add("--seed", type=int, help="the first seed (default: 1)")
-    add("--seeds", type=int, help="how many seeds to run (default: 3, or 1 with --seed)")
+    add("--seeds", type=int, help="how many seeds to run (default: 3, or 1 with --seed or --steady)")
     add("--week", metavar="YYYY-Www", help="the seeds are that week's; `now` is $CONCLAVE_CHAOS_WEEK, or else this week in UTC")
     add("--minutes", type=float, default=2, help="for how long new events begin (default: 2)")
+    add("--steady", action="store_true", help="repeat one round of work, and report what grows; --minutes 60 or more implies it")
     add("--only", metavar="N,N", help="play only the seed's events with these numbers")
     add("--event", metavar="NAME[:TARGET[:SECONDS[:START]]],...", help="play these events instead of a seed's")
     add("--set", metavar="NAME=VALUE,...", default="", help="settings to use instead of the seed's")
@@ -76,7 +78,13 @@ def with_earlier_release(programs: Programs, settings: dict[str, str], build: pa
 
 def make_plan(flags: argparse.Namespace, release: Release) -> tuple[dict[str, str], list[plan.Step]]:
     given = {name: value for name, _, value in (item.partition("=") for item in flags.set.split(",") if item)}
-    if flags.week:
+    if flags.steady:
+        if flags.event or flags.store == "etcd" or not steady.SETTINGS.items() <= (steady.SETTINGS | given).items():
+            raise ValueError("a steady run has its own events, and needs conclaved and " + ",".join(map("=".join, steady.SETTINGS.items())))
+        seed = 100 * weekly.number_of(flags.week) + flags.seed if flags.week else flags.seed
+        settings = plan.pick_settings(seed, steady.SETTINGS | given, release.manual)
+        steps = steady.pick_steps(seed, flags.ttl, 60 * flags.minutes)
+    elif flags.week:
         settings, steps = weekly.pick_run(flags.week, flags.seed, given, release.manual, flags.ttl, 60 * flags.minutes)
     else:
         settings = plan.pick_settings(flags.seed, given, release.manual)
@@ -97,12 +105,22 @@ def words_for(flags: argparse.Namespace, seed: int | None) -> list[str]:
             for word in ([f"--{name}"] if value is True else [f"--{name}", str(value)])]
 
 
+def judge_growth(samples: list[growth.Sample], flags: argparse.Namespace, verdicts: dict[str, list[checks.Finding]]) -> list[str]:
+    """Adds check 8 if the run is long enough for it, and returns the report."""
+    round_s, length_s = steady.ROUND_TTLS * flags.ttl, 60 * flags.minutes
+    if length_s < (least_s := (growth.PARTS + 1) * round_s):
+        return [*growth.report(samples, length_s / 2), f"Growth is not judged, because that needs --minutes {least_s / 60:g} or more."]
+    verdicts[growth.TITLE] = list(growth.check(samples, round_s, steady.LASTING_ROLES))
+    return growth.report(samples, growth.PARTS * round_s)
+
+
 def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     settings, steps = make_plan(flags, programs.release)
     programs = with_earlier_release(programs, settings, flags.build.resolve())
     name = "-".join(filter(None, [flags.week, f"seed-{flags.seed}" * (flags.seed is not None), flags.event and steps[0].name,
                                   flags.release, "etcd" * (flags.store == "etcd"), flags.only and "part", flags.without,
-                                  flags.set and settings["database"]]))
+                                  flags.set and settings["database"], "steady" * flags.steady,
+                                  settings["round-trip"] != "none" and settings["round-trip"]]))
     output = flags.build.resolve() / "chaos" / name
     shutil.rmtree(output, ignore_errors=True)
     output.mkdir(parents=True)
@@ -113,7 +131,8 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     try:
         site = Site(programs, settings, flags.ttl, output)
         site.database.disabled = flags.without
-        Run(site, lambda text: print(f"{name} {site.history.now():4.0f} s: {text}", flush=True)).play_all(steps)
+        census = Census(site) if flags.steady else None
+        Run(site, lambda text: print(f"{name} {site.history.now():4.0f} s: {text}", flush=True), census).play_all(steps)
     except (SetUpError, NotInManual) as error:
         print(f"{name}: the set-up has failed: {error}\nThe logs are in {output}\n{details[1]}")
         return BROKEN
@@ -129,8 +148,11 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     details.insert(1, f"{before_s:.1f} s without writes at most, and {after_s:.1f} s at the end; "
                       f"{lost} of {len(history.writes)} acknowledged "
                       f"writes lost; {sum(bool(each.error) for each in requests)} of {len(requests)} web requests failed")
-    (output / "timeline.html").write_text(timeline.page(name, details, history, site.rules, verdicts))
-    lines = [f"{name}: {details[1]}"]
+    measured = [str(site.round_trip)] if site.round_trip else []
+    if census:
+        measured += judge_growth(census.samples, flags, verdicts)
+    (output / "timeline.html").write_text(timeline.page(name, details + measured, history, site.rules, verdicts))
+    lines = [f"{name}: {details[1]}", *(f"  {line}" for line in measured)]
     for number, (title, found) in enumerate(verdicts.items(), 1):
         lines.append(f"  {'FAILED' if found else 'ok    '} {number}. {title}")
         lines += [f"           {timeline.describe(each)}" for each in found]
@@ -158,11 +180,12 @@ def list_choices(flags: argparse.Namespace, release: Release) -> None:
 
 def main() -> int:
     flags = parser().parse_args()
+    flags.steady |= flags.minutes >= 60
     programs = find_programs(flags)
     if os.getpid() == 1 and os.environ.get("CHAOS_IS_ISOLATED"):
         return run_here(flags, programs)
     first = 1 if flags.seed is None else flags.seed
-    seeds = [flags.seed] if flags.event else list(range(first, first + (flags.seeds or (3 if flags.seed is None else 1))))
+    seeds = [flags.seed] if flags.event else list(range(first, first + (flags.seeds or (3 if flags.seed is None and not flags.steady else 1))))
     try:
         if flags.week:
             if flags.event:

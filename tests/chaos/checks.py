@@ -1,4 +1,4 @@
-"""The seven checks. They are pure, know only what the manual promises, and exempt only what the manual exempts.
+"""Checks 1 to 7. They are pure, know only what the manual promises, and exempt only what the manual exempts.
 
 Each exemption has a cause and a bound. bounds_test.py has a history on each side of that bound.
 """
@@ -584,8 +584,21 @@ def check_progress(history: History, rules: Rules) -> Iterator[Finding]:
 
 # Check 7: the promises of single steps
 
+def broken_by_cluster(history: History, demand: Demand) -> str:
+    states = between(history.cluster_states, demand.began, demand.ended)
+    if len(states) < 2 or not states[0].sessions:
+        return "the cluster does not show its Raft term and its sessions"
+    first, last = states[0], states[-1]
+    if demand.promise is Promise.RAFT_LEADER_STAYS:
+        return f"the Raft term goes from {first.raft_term} to {last.raft_term}" if last.raft_term != first.raft_term else ""
+    lost = first.sessions - last.sessions
+    return f"the session of {min(lost)[0]} is lost" if lost else ""
+
+
 def broken_promise(history: History, rules: Rules, demand: Demand) -> str:
     """What has happened instead. The result is empty if the promise was kept."""
+    if demand.promise in (Promise.RAFT_LEADER_STAYS, Promise.SESSIONS_LAST):
+        return broken_by_cluster(history, demand)
     writes = between(history.writes, demand.began, demand.ended)
     if demand.promise is Promise.PRIMARY_STAYS:
         others = {write.server for write in writes} - {write.server for write in between(history.writes, 0, demand.began)[-1:]}

@@ -3,7 +3,7 @@ import dataclasses
 import unittest
 
 from .checks import Rules, judge
-from .history import Boot, Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
+from .history import Boot, ClusterState, Demand, Effect, Event, Health, History, Kind, Promise, Read, Remark, Request, Status, Write
 from .timeline import page
 
 SERVERS, BACKENDS = ("db-1", "db-2", "db-3"), ("web-1", "web-2")
@@ -211,6 +211,16 @@ class Checks(MadeUpHistory):
                 self.history.demands.clear()
                 self.demand(promise, 10, 60, "web-1 web-2")
                 self.assertEqual(self.failed(), [7])
+
+    def test_a_healthy_site_keeps_its_raft_term_and_its_sessions(self):
+        first = ClusterState(2, frozenset({("+elect/db/c/1", 7), ("+svc/web/1", 8)}), 11)
+        for term, sessions, broken in ((2, first.sessions | {("+svc/web/2", 9)}, None), (3, first.sessions, Promise.RAFT_LEADER_STAYS),
+                                       (2, {("+elect/db/c/1", 7), ("+svc/web/1", 9)}, Promise.SESSIONS_LAST)):
+            for promise in Promise.RAFT_LEADER_STAYS, Promise.SESSIONS_LAST:
+                with self.subTest(broken=broken, promise=promise):
+                    self.history.cluster_states, self.history.demands = [first, ClusterState(term, frozenset(sessions), 39)], []
+                    self.demand(promise, 10, 40)
+                    self.assertEqual(self.failed(), [7] if promise is broken else [])
 
     def test_a_repaired_host_must_serve_in_time(self):
         self.event(Kind.ROUTINE, "web-1", 10, 60, Effect.DRAINS)

@@ -38,6 +38,8 @@ class Promise(enum.Enum):
     HOSTS_SERVE = "each of the hosts answers a web request"
     HOSTS_REBOOT = "each of the hosts boots"
     HOSTS_STAY_UP = "none of the hosts boots"
+    RAFT_LEADER_STAYS = "the members hold no election"
+    SESSIONS_LAST = "every candidate and every instance keeps its session"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -128,6 +130,13 @@ class Health:
 
 
 @dataclasses.dataclass(frozen=True)
+class ClusterState:
+    raft_term: int
+    sessions: frozenset[tuple[str, int]]  # each key of a candidate or an instance, and its lease
+    ended: float
+
+
+@dataclasses.dataclass(frozen=True)
 class Remark:
     text: str
     ended: float
@@ -142,6 +151,7 @@ class History:
     requests: list[Request] = dataclasses.field(default_factory=list)
     statuses: list[Status] = dataclasses.field(default_factory=list)
     healths: list[Health] = dataclasses.field(default_factory=list)
+    cluster_states: list[ClusterState] = dataclasses.field(default_factory=list)
     boots: list[Boot] = dataclasses.field(default_factory=list)
     demands: list[Demand] = dataclasses.field(default_factory=list)
     # What the operator did and was told.

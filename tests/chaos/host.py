@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from . import network
 from .manual import Release
 
-# Everything lies in memory, and goes with the test's mount namespace.
+# By default everything lies in memory, and goes with the test's mount namespace.
 ROOT = pathlib.Path("/run/chaos")
 GUEST = pathlib.Path(__file__).resolve().parent / "guest"
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "LANG": "C.UTF-8"}
@@ -75,6 +75,7 @@ class Host:
         self.is_shutting_down = False
         self.is_behind_nat = False  # Then `address` is that of its router.
         self.router: subprocess.Popen | None = None
+        self.delay: network.Delay | None = None
         self.on_boot: Callable[[], None] = lambda: None
         for path in ("etc", "etc.work", "package", "package.work", "postgresql", "root", "usr/local/bin", "usr/share/conclave",
                      "var/lib/out-of-service", "var/log", "var/backups"):
@@ -139,9 +140,9 @@ class Host:
                     raise SetUpError(f"{self.name} does not boot: {line.decode()}")
             pid = int(pathlib.Path(f"/proc/{self.holder.pid}/task/{self.holder.pid}/children").read_text())
             if self.is_behind_nat:
-                self.router = network.plug_behind_nat(self.name, self.address, pid)
+                self.router = network.plug_behind_nat(self.name, self.address, pid, self.delay)
             else:
-                network.plug(self.name, self.address, pid)
+                network.plug(self.name, self.address, pid, self.delay)
             self.pid, self.freezes, self.is_shutting_down = pid, 0, False
             self.log("boots")
             self.on_boot()

@@ -1,10 +1,11 @@
 """The person at the workstation, who runs commands as root and takes the steps that `status` asks for."""
+import base64
 import json
 import re
 import time
 
 from .cluster import AS_ROOT
-from .history import Status
+from .history import ClusterState, Status
 from .host import Host
 
 
@@ -45,6 +46,19 @@ class Operator:
         if not has_succeeded and not texts[True]:
             texts[True].append(said.splitlines()[-1] if said else "status does not answer")
         return Status(user, tuple(texts[True]), tuple(texts[False]), began, site.history.now())
+
+    def note_cluster_state(self) -> None:
+        """Notes nothing if the cluster does not answer."""
+        answers = [self.ask(f"{words} -w json") for words in ("endpoint status", "get --prefix +elect/", "get --prefix +svc/")]
+        if not all(has_answered for has_answered, _ in answers):
+            self.site.note(f"cannot read the cluster's state: {answers}")
+            return
+        members, *ranges = (json.loads(said) for _, said in answers)
+        sessions = frozenset((base64.b64decode(key["key"]).decode(), key["lease"])
+                             for keys in ranges for key in keys.get("kvs", []) if key.get("lease"))
+        term = max(member["Status"]["raftTerm"] for member in members)
+        self.site.note(f"the Raft term is {term}, and these keys have a session: {' '.join(sorted(key for key, _ in sessions))}")
+        self.site.history.add(self.site.history.cluster_states, ClusterState, term, sessions)
 
     def host_at(self, address: str) -> Host:
         return next(host for host in self.site.hosts if host.address == address)

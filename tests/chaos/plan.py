@@ -12,7 +12,9 @@ SETTINGS = {
     "": {
         "database": ("postgresql", "redis"),
         "servers": ("three", "three", "three", "three", "two"),
+        # An adopted database is in use before its candidates start. Stricter replicas have synchronous_standby_names before the primary.
         "start": ("new", "new", "new", "adopted", "adopted-with-stricter-replicas"),
+        # These parts are those of release 0.5: on the second database machine, or on web-4 and the gateways' machines.
         "earlier-release": ("none", "programs-and-hooks", "hooks", "hosts-and-bridges"),
         "gateway": ("nginx", "haproxy", "envoy"),
         "keep-alive": ("long", "short", "off"),
@@ -21,7 +23,9 @@ SETTINGS = {
         "upgrade": ("restart", "reboot"),
         "upgrade-script": ("plain", "steps-down"),
         "plan": ("by-kind", "half-of-all"),
+        # With both, the hosts run the packaged services conclave-rollout@ and conclave-reboot, with shorter times.
         "timers": ("one", "both"),
+        # web-1, and also member-c, has a private address behind a router.
         "nat": ("none", "web", "web-and-member"),
         "overdue": ("hold", "release"),
         "failsafe": ("off", "on"),
@@ -32,6 +36,7 @@ SETTINGS = {
         "history": ("long", "short"),
         "members": ("apart", "apart", "with-databases"),
         "clocks": ("equal", "minutes-apart"),
+        "round-trip": ("none", "2ms", "80ms-between-members"),
     },
     "postgresql": {
         "archive": ("off", "on", "restoring"),
@@ -57,7 +62,8 @@ OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks
               ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS",
               ("restart", "always"): "--database", ("clocks", "minutes-apart"): "--database"}
 # No seed picks these, because their speed is that of the machine, they have to build a release, or they have weekly seeds of their own.
-ON_REQUEST = {("disk", "real"), *((name, value) for name in ("earlier-release", "timers", "nat") for value in SETTINGS[""][name][1:])}
+ON_REQUEST = {("disk", "real"),
+              *((name, value) for name in ("earlier-release", "timers", "nat", "round-trip") for value in SETTINGS[""][name][1:])}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
 # A database's machine is never behind NAT, because its virtual address needs the switch.
 # The hooks of earlier releases fail beside a service manager that restarts PostgreSQL, and with clocks that differ.

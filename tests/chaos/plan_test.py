@@ -6,7 +6,7 @@ import re
 import shlex
 import unittest
 
-from . import checks, plan, weekly
+from . import checks, plan, steady, weekly
 from .checks_test import COPIES, SERVERS
 from .events import EVENTS
 from .history import Event, History, Kind, Write
@@ -41,7 +41,8 @@ def seeds_on_conclaved():
 
 class Weeks(unittest.TestCase):
     def test_each_week_brings_every_event_on_every_target_and_database(self):
-        seeds = seeds_on_conclaved()
+        # The seeds with delay play random events.
+        seeds = [seed for seed in seeds_on_conclaved() if seed not in weekly.DELAY_SEEDS]
         wanted = {(name, target, None) for name, event in EVENTS.items() for target in event.targets}
         wanted |= {(name, target, database) for name, target, _ in wanted for database in ("postgresql", "redis")
                    if EVENTS[name].weight and EVENTS[name].needs.get("database", database) == database
@@ -92,6 +93,12 @@ class Weeks(unittest.TestCase):
                 self.assertEqual((settings["timers"], settings["nat"], settings["members"]), ("both", "web-and-member", "apart"))
             self.assertEqual({settings["gateway"] for settings, _ in runs[:3]}, set(plan.SETTINGS[""]["gateway"]))
 
+    def test_each_week_has_each_round_trip_and_no_other_seed_has_a_delay(self):
+        for week in WEEKS[:10]:
+            delays = {seed: run_of(week, seed)[0]["round-trip"] for seed in seeds_on_conclaved()}
+            self.assertEqual(set(delays.values()), set(plan.SETTINGS[""]["round-trip"]))
+            self.assertEqual({seed for seed, value in delays.items() if value != "none"}, set(weekly.DELAY_SEEDS))
+
     def test_some_seeds_have_only_routine_work(self):
         for seed in weekly.ROUTINE_SEEDS:
             self.assertEqual({EVENTS[step.name].kind for step in run_of(WEEKS[0], seed)[1]}, {Kind.ROUTINE})
@@ -109,6 +116,15 @@ class Weeks(unittest.TestCase):
         for week in "2027-W53", "53", "2026-12-30":
             self.assertRaisesRegex(ValueError, "is no week", run_of, week, 2)
         self.assertRaisesRegex(ValueError, "needs database=postgresql", run_of, WEEKS[0], 2, database="redis")
+
+
+class SteadyRun(unittest.TestCase):
+    def test_an_hour_has_equal_rounds_that_fit_any_seed(self):
+        steps, count = steady.pick_steps(1, 8, 3600), len(steady.ROUND)
+        self.assertEqual([(str(step), step.start_s % 240) for step in steps], [(str(step), step.start_s) for step in steps[:count]] * 15)
+        for seed in range(50):
+            settings = plan.pick_settings(seed, steady.SETTINGS, WholeManual())
+            self.assertEqual(len(plan.named_steps(",".join(steady.ROUND), settings, 8)), count)
 
 
 class Settings(unittest.TestCase):

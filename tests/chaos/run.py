@@ -9,17 +9,22 @@ import threading
 import time
 from collections.abc import Callable
 
+from . import steady
+from .census import Census
 from .checks import between, faults, is_hindered, may_force_hand_over
 from .events import EVENTS, Act, Missed
-from .history import Effect, Event, Kind, Remark
+from .history import Effect, Event, Kind, Promise, Remark
 from .host import Host
 from .plan import Step
 from .site import Site
 
+HEALTHY_S = 60
+
 
 class Run:
-    def __init__(self, site: Site, say: Callable[[str], None]) -> None:
-        self.site, self.history, self.say = site, site.history, say
+    def __init__(self, site: Site, say: Callable[[str], None], census: Census | None) -> None:
+        """Only a steady run has a census."""
+        self.site, self.history, self.say, self.census = site, site.history, say, census
         self.lanes: dict[str, threading.Lock] = collections.defaultdict(threading.Lock)
         self.missed: list[Step] = []
         self.planned_work_was_last = False
@@ -29,9 +34,15 @@ class Run:
         site.set_up()
         history.began = history.now()
         self.say("the site is whole")
+        if site.round_trip:
+            self.stay_healthy()
         threads, are_over = [], threading.Event()
+        if self.census:
+            steady.add_roles(site)
+            steady.fill_buffers(site)
+            site.start_thread(functools.partial(self.census.watch, are_over))
         on_call = site.start_thread(functools.partial(self.attend, are_over))
-        origin = history.began + site.rules.window_s
+        origin = history.now() + site.rules.window_s
         for step in sorted(steps, key=lambda step: step.start_s):
             time.sleep(max(0, origin + step.start_s - history.now()))
             if not EVENTS[step.name].is_drill:
@@ -56,6 +67,19 @@ class Run:
         history.ended = history.now()
         site.clients.stop()
         history.stored = site.clients.read_everything()
+
+    def stay_healthy(self) -> None:
+        """No event strikes, so only the network's delay could make somebody believe in a failure."""
+        site = self.site
+        # The leases of the set-up's hand-over run out first.
+        time.sleep(site.ttl_s)
+        with contextlib.ExitStack() as demands:
+            for promise in Promise.RAFT_LEADER_STAYS, Promise.SESSIONS_LAST, Promise.PRIMARY_STAYS, Promise.WRITES_GO_ON:
+                demands.enter_context(site.demanding(promise, "the healthy minute"))
+            site.operator.note_cluster_state()
+            time.sleep(HEALTHY_S)
+            site.operator.note_cluster_state()
+        self.tell("the healthy minute is over")
 
     def play_drill(self, step: Step) -> None:
         """It begins and ends with a whole site, so that no other event can excuse what goes wrong in it."""

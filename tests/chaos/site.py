@@ -21,6 +21,7 @@ from .operator import Operator
 from .postgresql import PostgreSQL
 from .redis import Redis
 from .rollout import Rollout
+from .round_trip import RoundTrip
 from .web import Web
 
 SET_UP_TIMEOUT_S = 180
@@ -35,13 +36,18 @@ class Programs:
     earlier: Release | None = None  # what some machines run; see the setting `earlier-release`
 
 
-def prepare_machine(on_disk: pathlib.Path | None = None) -> None:
-    """Call it in namespaces of your own, before the first host is made."""
+def prepare_machine(image_folder: pathlib.Path | None = None, folder: pathlib.Path | None = None) -> None:
+    """Call it in namespaces of your own, before the first host is made.
+
+    The hosts' files lie in memory, or in an image that vanishes with the namespaces, or in a folder that the caller removes.
+    """
     mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     ROOT.mkdir()
-    if on_disk:
-        disks.mount_ext4(on_disk / "disk", ROOT, "8g")
-        (on_disk / "disk").unlink()
+    if image_folder:
+        disks.mount_ext4(image_folder / "disk", ROOT, "8g")
+        (image_folder / "disk").unlink()
+    elif folder:
+        mount("--bind", folder, ROOT)
     # The hosts need a place on which to mount their hooks.
     for name in "share", "share.work":
         (ROOT / name).mkdir()
@@ -74,6 +80,7 @@ class Site:
         if backends[0].is_behind_nat:
             # The outside address is a public one, as in a cloud.
             backends[0].address = "203.0.113.11"
+        self.round_trip = None if settings["round-trip"] == "none" else RoundTrip(settings["round-trip"], self.hosts, members)
         cluster_kind = Cluster if self.manual.offers("conclave setup cluster") else HandMadeCluster
         self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)
         self.cluster.keeps_history = settings["history"] == "long"
@@ -126,6 +133,9 @@ class Site:
 
     def set_up(self) -> None:
         on_all(self.hosts, Host.boot)
+        if self.round_trip:
+            self.round_trip.measure_idle()
+            self.start_thread(self.round_trip.watch)
         for question in "hostname", "cat /etc/machine-id":
             if len({host.do(question) for host in self.hosts}) < len(self.hosts):
                 raise SetUpError(f"`{question}` does not tell the machines apart")

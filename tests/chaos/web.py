@@ -28,13 +28,15 @@ class Web:
         gateway.add_program(name, peers / ("bin" if name == "envoy" else "sbin") / name)
 
     def unit(self, host: Host, service: str, port: int) -> Unit:
-        address = f"{host.address}:{port}"
         # A container gets a new name whenever it starts.
         new_id = "" if self.settings["ids"] == "lasting" else f"{host.name}-$SRANDOM"
         if self.has_agents:
             # As Consul allows, all machines use the same lasting id.
             return Unit(f"exec serve {service} {port} {self.idle_s} {new_id or (service if service == 'web' else f'{service}-{port}')}")
-        name = new_id and f"--id {new_id}"
+        return self.registered_unit(host, service, port, new_id)
+
+    def registered_unit(self, host: Host, service: str, port: int, new_id: str = "") -> Unit:
+        address, name = f"{host.address}:{port}", new_id and f"--id {new_id}"
         return Unit(f"exec conclave register {service} {address} {name} --check http://{address}/health --ttl {self.ttl_s} "
                     f"--drain {self.drain_s} -- serve {service} {port} {self.idle_s}")
 

@@ -34,6 +34,9 @@ MIXED_EVENTS = "hand_over:replica,kill_service:primary::30,go_alone_and_crash:da
 # These seeds play all drills of planned_work.py. In the last two, a web server and the bridges have the earlier release.
 PLANNED_SEEDS = {33: "none", 34: "none", 35: "none", 36: "hosts-and-bridges", 37: "hosts-and-bridges"}
 PLANNED_SETTINGS = {"timers": "both", "nat": "web-and-member", "servers": "three", "start": "new", "ids": "lasting"}
+# Random events on a network with delay.
+DELAY_SEEDS = {38: {"round-trip": "2ms", "database": "postgresql"}, 39: {"round-trip": "2ms", "database": "redis"},
+               40: {"round-trip": "80ms-between-members"}}
 DATABASES = SETTINGS[""]["database"]
 # An event on one of these targets comes once for each database.
 DATABASE_TARGETS = ("primary", "replica", "primary-and-replica", "databases", "databases-and-members", "majority", "members", "all")
@@ -149,7 +152,7 @@ def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s:
         names = [name for name, event in EVENTS.items() if "timers" in event.needs and event.fits(settings)]
         return settings, drill_steps(" ".join(names), random.Random(own_seed), ttl_s)
     if seed not in DEALT_SEEDS:
-        settings = pick_settings(own_seed, given, manual)
+        settings = pick_settings(own_seed, DELAY_SEEDS.get(seed, {}) | given, manual)
         return settings, pick_steps(own_seed, settings, ttl_s, length_s)
     hand, chance = deal(week)[seed], random.Random(own_seed)
     settings = pick_settings(own_seed, hand.needs | given, manual)
