@@ -1,9 +1,13 @@
 """Measures failovers of PostgreSQL under Conclave and under Patroni, in one run. bench/README.md has the method."""
 import argparse
+import contextlib
 import math
+import os
 import pathlib
 import statistics
+import subprocess
 import sys
+import tempfile
 import time
 
 from tests.chaos.host import SetUpError
@@ -11,6 +15,7 @@ from tests.chaos.manual import Release
 from tests.chaos.newcomer import run_isolated
 from tests.chaos.site import prepare_machine
 
+from . import disk
 from .journal import Journal
 from .measurements import Failure, await_whole, measure_gap, measure_rest
 from .rows import ROWS, Row, table
@@ -19,6 +24,7 @@ from .systems import Conclave, Patroni, System, start_store
 TREE = pathlib.Path(__file__).resolve().parents[2]
 # Both are whole numbers of Patroni's rounds.
 SETTLE_S, REST_S = 5, 10
+DATA_VARIABLE = "BENCH_FAILOVER_DATA"
 
 
 def parse_flags() -> argparse.Namespace:
@@ -27,7 +33,7 @@ def parse_flags() -> argparse.Namespace:
 
     parser = argparse.ArgumentParser("bench/failover/run", description=__doc__, allow_abbrev=False)
     add = parser.add_argument
-    add("--build", type=path, default=TREE / "build", help="the build folder, whose bin has conclave and conclaved")
+    add("--build", type=path, default=TREE / "build", help="the build folder, whose bin has conclave and conclaved, and whose disk gets the data")
     add("--hooks", type=path, default=TREE / "hooks", help="the folder that contains the hooks' folder postgresql")
     add("--patroni", type=path, default=TREE / "build/patroni", help="the folder that install_patroni.sh has filled")
     add("--row", action="append", choices=ROWS, help="measure only this row; may be repeated")
@@ -40,6 +46,8 @@ def parse_flags() -> argparse.Namespace:
     for needed in flags.build / "bin/conclave", flags.build / "bin/conclaved", flags.hooks / "postgresql":
         if not needed.exists():
             parser.error(f"there is no {needed}")
+    if disk.is_in_memory(flags.build):
+        parser.error(f"{flags.build} lies in memory, but the data must be on a disk: give another --build")
     if flags.system != "conclave" and not (flags.patroni / "bin/patroni").exists():
         parser.error(f"there is no Patroni: run bench/failover/install_patroni.sh {flags.patroni}")
     return flags
@@ -61,8 +69,9 @@ def measure_row(row: Row, systems: list[System], flags: argparse.Namespace) -> d
     return {name: statistics.median(each) for name, each in gaps_s.items()}
 
 
-def run(flags: argparse.Namespace) -> None:
-    prepare_machine()
+def run(flags: argparse.Namespace, data: pathlib.Path) -> None:
+    about_disk = disk.describe(data)
+    prepare_machine(folder=data)
     journal, release = Journal(), Release(flags.build / "bin", TREE, hooks=flags.hooks)
     systems: list[System] = []
     try:
@@ -75,12 +84,24 @@ def run(flags: argparse.Namespace) -> None:
             system.set_up()
         for system in systems:
             await_whole(system)
-        print(table({name: measure_row(row, systems, flags) for name, row in ROWS.items() if name in (flags.row or ROWS)}))
+        # The first failover must not have to write what the set-up has left in the page cache.
+        subprocess.run(["sync", "--file-system", data], check=True)
+        results = {name: measure_row(row, systems, flags) for name, row in ROWS.items() if name in (flags.row or ROWS)}
+        print(f"{about_disk}\n\n{table(results)}")
     except (Failure, SetUpError) as error:
         hosts, now = [host for system in systems for host in system.hosts], time.monotonic()
         sys.exit(f"{journal.time_line(hosts, [], now, now - 150, math.inf)}\nThe benchmark has failed: {error}")
 
 
+def main() -> int:
+    flags = parse_flags()
+    with contextlib.ExitStack() as cleanup:
+        # The program runs again in namespaces. Only the outer process outlives the machines, so it owns their folder.
+        if DATA_VARIABLE not in os.environ:
+            os.environ[DATA_VARIABLE] = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="failover-", dir=flags.build))
+        status = run_isolated(lambda: run(flags, pathlib.Path(os.environ[DATA_VARIABLE])))
+    return status
+
+
 if __name__ == "__main__":
-    parsed = parse_flags()
-    sys.exit(run_isolated(lambda: run(parsed)))
+    sys.exit(main())
