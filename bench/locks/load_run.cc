@@ -53,13 +53,11 @@ LoadRun::LoadRun(LockSystem system, std::int64_t round_ms)
       input_(open_new_pipe(folder_.path() / "input", O_RDWR)),
       output_(open_new_pipe(folder_.path() / "output", O_RDONLY)) {
   const double seconds = static_cast<double>(round_ms) / 1000;
-  // In zones, each of many contenders writes so seldom that it needs longer to find its member.
-  const double warm_up_seconds = system_.servers.distant_ports.empty() ? seconds / 4 : seconds;
   std::vector<std::string> command{"/bin/sh", "-c", R"(exec "$@" < "$0")",
                                    folder_.path() / "input"};
   command.insert(command.end(), system_.command.begin(), system_.command.end());
-  command.insert(command.end(),
-                 {system_.lock_name, std::to_string(seconds), std::to_string(warm_up_seconds)});
+  command.insert(command.end(), {system_.lock_name, std::to_string(seconds),
+                                 /*warm-up*/ std::to_string(seconds / 4)});
   process_ = std::make_unique<test::Process>(std::move(command), folder_.path() / "output");
 }
 

@@ -256,6 +256,11 @@ class Round {
     }
     connected.wait();
     if (plan_.turns_max > 0) return;
+    // A client with several members chooses among them only after some writes.
+    const bool chooses = settings_.endpoints.front().find('+') != std::string::npos;
+    while (chooses && attempts_ < 8 * plan_.contenders) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
     std::this_thread::sleep_for(settings_.warm_up);
     std::puts("begin");
     const std::clock_t cpu_before = std::clock();
@@ -325,6 +330,7 @@ class Round {
     connected.arrive_and_wait();
     while (phase_ != Phase::over && (plan_.turns_max == 0 || turns_ < plan_.turns_max)) {
       const Clock::time_point began = Clock::now();
+      ++attempts_;
       if (!take_turn()) continue;
       has_counted_ = true;
       latencies_us.push_back(1e6 * Seconds(Clock::now() - began).count());
@@ -370,6 +376,7 @@ class Round {
   std::atomic<bool> has_counted_ = false;
   std::atomic<int> holders_ = 0;
   std::atomic<int> last_holder_ = -1;
+  std::atomic<int> attempts_ = 0;
   std::atomic<int> turns_ = 0;
   std::atomic<int> guarded_count_ = 0;  // read and written in two steps, so only the lock guards it
 };
