@@ -62,7 +62,7 @@ class PermitMachine final : public session::ClaimMachine {
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
     if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();
     // A response to a shortcut may not show enough for the steps below.
-    if (auto step = quick_entry_.on_response(seen, asked_, own_keys_.has_unanswered_entry())) {
+    if (auto step = quick_entry_.on_response(seen, asked_)) {
       return *std::move(step);
     }
     if (holder_cache_.needs_full_read(seen)) return requests_.look(seen.level);
@@ -346,7 +346,7 @@ class PermitMachine final : public session::ClaimMachine {
   PermitWatches watches_{config_, requests_, actions_};
   FailureCounter failures_{requests_};
   QueueBypass bypass_{config_, requests_, admitter_};
-  QuickEntry quick_entry_{config_, requests_, admitter_};
+  QuickEntry quick_entry_{config_, requests_};
   HolderCache holder_cache_{config_, bypass_};
   ReleaseShortcut release_shortcut_{config_, requests_, admitter_};
 

@@ -348,16 +348,6 @@ Request PermitRequests::enter_briefly() const {
   return request;
 }
 
-Request PermitRequests::enter_as_last(const StoredLimit& limit) const {
-  Request request = enter_briefly();
-  request.txn.compares.push_back(modified_at(keys_.limit, limit.mod_revision));
-  if (!CONCLAVE_PLANTED(guessed_ticket_overtakes)) {
-    request.txn.compares.push_back(
-        {.key = keys_.gate, .range_end = gate_key_, .target = Compare::Target::create_revision});
-  }
-  return request;
-}
-
 Request PermitRequests::go_to_gate(const Reading& seen) const {
   Txn txn{
       .compares = {created_at(zone_key_, seen.own_zone), absent(gate_key_), absent(holder_key_)},

@@ -72,9 +72,6 @@ class PermitRequests {
   // Like enter(), for a contender without a zone that expects others ahead. If the entry succeeds,
   // it reads only the next older waiter, and may miss one whose ticket is much older than ours.
   Request enter_briefly() const;
-  // Like enter_briefly(), but only if nobody at the gate has a newer ticket, and if `limit` is
-  // unchanged.
-  Request enter_as_last(const StoredLimit& limit) const;
   Request go_to_gate(const Reading& seen) const;
   Request leave_gate(const Reading& seen) const;
   // Stores the new holder, unless the limit has changed or somebody was admitted since `seen`.

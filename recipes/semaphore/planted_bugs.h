@@ -48,8 +48,6 @@ struct PlantedBugs {
   bool overlook_admission_by_another = false;
   // A contender does not expect that a key from its delayed entry gets admitted by another.
   bool overlook_admission_of_late_entry = false;
-  // A waiter joins the queue with a guessed ticket, although a newer ticket is there.
-  bool guessed_ticket_overtakes = false;
   // A contender believes a table of holders that still has some who have left.
   bool trust_stale_holders = false;
 };

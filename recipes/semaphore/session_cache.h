@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 
 #include "conclave/semaphore/holder_table.h"
 
@@ -16,11 +15,8 @@ struct SessionCache {
   std::shared_ptr<HolderTable> holders{};
 
   // For QuickEntry.
-  std::int64_t revision = 0;           // the highest that a contender has seen
-  std::optional<StoredLimit> limit{};  // as last read
-  int queue_is_busy_for = 0;           // counts down with each waiter that finds nobody ahead
-  int reads_per_guess = 0;  // doubles with each wrong guess, and halves with each right one
-  int reads_since_guess = 0;
+  std::int64_t revision = 0;  // the highest that a contender has seen
+  int queue_is_busy_for = 0;  // counts down with each waiter that finds nobody ahead
 
   // For PermitWatches: about how many waiters were admitted together lately.
   std::int64_t batch_size = 1;

@@ -110,22 +110,14 @@ bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit&
   return has_room(limit, usage, config_.demand) && zone_has_room(limit, usage, config_.demand);
 }
 
-Request QuickEntry::first_request() {
+Request QuickEntry::first_request() const {
   const Demand& demand = config_.demand;
-  SessionCache* cache = config_.cache.get();
+  const SessionCache* cache = config_.cache.get();
   const bool is_plain = demand.id.empty() && demand.zone.empty() && !config_.only_if_free;
   if (cache == nullptr || cache->queue_is_busy_for == 0 || !is_plain) {
     return requests_.look(Level::outside);
   }
-  if (cache->reads_since_guess < cache->reads_per_guess) {
-    ++cache->reads_since_guess;
-    return requests_.look_at_limit();
-  }
-  if (!cache->limit || !limit_for(demand, cache->limit)) return requests_.look_at_limit();
-  cache->reads_since_guess = 0;
-  assumed_limit_ = cache->limit;
-  requests_.draw_ticket(cache->revision, *cache->limit);
-  return requests_.enter_as_last(*cache->limit);
+  return requests_.look_at_limit();
 }
 
 Request QuickEntry::entry(const Reading& seen) const {
@@ -135,15 +127,9 @@ Request QuickEntry::entry(const Reading& seen) const {
                                                      : requests_.enter();
 }
 
-std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& request,
-                                            bool has_unanswered_entry) {
+std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& request) {
   if (!config_.cache) return std::nullopt;
   remember(seen, request);
-  if (const std::optional<StoredLimit> assumed = std::exchange(assumed_limit_, std::nullopt)) {
-    if (seen.own_gate == 0) return draw_again(seen, has_unanswered_entry);
-    config_.cache->reads_per_guess /= 2;
-    if (Result<StoredLimit> limit = admitter_.limit_in_force(assumed); !limit) return limit.error();
-  }
   const bool may_be_first = request.is_brief && seen.own_gate != 0 && seen.older.empty();
   if (may_be_first) return requests_.look(Level::gate);
   return std::nullopt;
@@ -155,26 +141,9 @@ void QuickEntry::remember(const Reading& seen, const Request& request) {
   // The store has gone back, as after a restore, so all that the session has learned is void.
   if (seen.revision < request.session_revision) cache = {};
   cache.revision = std::max(cache.revision, seen.revision);
-  const bool has_read_limit = !request.is_brief || seen.own_gate == 0;
-  if (has_read_limit) {
-    cache.limit = seen.limit && seen.limit->mod_revision != 0 ? seen.limit : std::nullopt;
-  }
   if (request.kind != Request::Kind::entry || seen.own_gate == 0) return;
   const bool is_busy = !seen.older.empty() && requests_.is_admissible();
   cache.queue_is_busy_for = is_busy ? kBusyEntries : std::max(0, cache.queue_is_busy_for - 1);
-}
-
-Step QuickEntry::draw_again(const Reading& seen, bool has_unanswered_entry) {
-  constexpr int kMostReadsPerGuess = 63;
-  // The guessed ticket may still appear, so this contender cannot take another one. After
-  // would_block, acquire() starts again with a new contender.
-  if (has_unanswered_entry) return Error{Errc::would_block, "the entry got no response"};
-  const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
-  if (!limit) return limit.error();
-  int& reads = config_.cache->reads_per_guess;
-  reads = std::min(2 * reads + 1, kMostReadsPerGuess);
-  requests_.draw_ticket(seen.revision, *limit);
-  return requests_.enter_briefly();
 }
 
 bool HolderCache::needs_full_read(const Reading& seen) {

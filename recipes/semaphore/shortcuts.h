@@ -55,29 +55,23 @@ class QueueBypass {
 };
 
 // Saves requests on the way into a queue that the session has lately found busy. The contender does
-// not check whether it could skip the queue. It even guesses its ticket from the latest revision
-// that the session has seen, instead of reading the store. The entry then compares that no newer
-// ticket is in the queue, so a guess never overtakes anybody.
+// not check whether it could skip the queue: it reads only the limit, and then the waiter ahead.
 class QuickEntry {
  public:
-  QuickEntry(const PermitConfig& config, PermitRequests& requests, Admitter& admitter)
-      : config_(config), requests_(requests), admitter_(admitter) {}
+  QuickEntry(const PermitConfig& config, const PermitRequests& requests)
+      : config_(config), requests_(requests) {}
 
-  Request first_request();
+  Request first_request() const;
   // Returns the entry of a contender that has drawn its ticket, and has seen `seen`.
   Request entry(const Reading& seen) const;
   // Call this with each response. Returns nullopt if the normal algorithm can go on from `seen`.
-  std::optional<Step> on_response(const Reading& seen, const Request& request,
-                                  bool has_unanswered_entry);
+  std::optional<Step> on_response(const Reading& seen, const Request& request);
 
  private:
   void remember(const Reading& seen, const Request& request);
-  Step draw_again(const Reading& seen, bool has_unanswered_entry);
 
   const PermitConfig& config_;
-  PermitRequests& requests_;
-  Admitter& admitter_;
-  std::optional<StoredLimit> assumed_limit_{};  // set while the outcome of a guess is unknown
+  const PermitRequests& requests_;
 };
 
 // Decides when the session keeps a table of the holders, and when a contender cannot rely on it.

@@ -277,12 +277,11 @@ TEST(SemaphoreCrowdSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(semaphore, batch_admits_the_departed)},
                      {PLANTED_BUG(semaphore, overlook_admission_by_another), "was left behind"},
                      {PLANTED_BUG(semaphore, overlook_admission_of_late_entry), "was left behind"},
-                     {PLANTED_BUG(semaphore, guessed_ticket_overtakes), "has overtaken"},
                      {PLANTED_BUG(semaphore, trust_stale_holders)}});
 }
 
 // A turn needs two writes of its own, to join and to release, and a read for its ticket. A batch
-// shares the rest. The model reorders requests, so even a single session seldom guesses a ticket.
+// shares the rest.
 TEST(SemaphoreCost, ATurnAmong64ContendersFor32Permits) {
   for (const int processes : {1, 16}) {
     CalmCrowd crowd(1,

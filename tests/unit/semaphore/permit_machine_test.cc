@@ -618,31 +618,20 @@ TEST_F(BatchTest, AdmitsNoMoreThanATransactionHolds) {
   EXPECT_EQ(slots().size(), kLargestBatch);
 }
 
-TEST_F(BatchTest, AGuessedTicketSavesTheReadAndOvertakesNobody) {
+TEST_F(BatchTest, ASessionThatKnowsTheQueueIsBusyReadsOnlyTheLimit) {
   set_limit(2);
   join({.weight = 2});
   join();
   const auto cache = std::make_shared<SessionCache>();
   join_with({.cache = cache});
-  const auto enter_at_once = [&]() -> bool {
-    // The nonces of a session count down.
-    static std::uint64_t nonce = 0;
-    Contender& next =
-        contenders_.emplace_back(store_, PermitConfig{.nonce = --nonce, .cache = cache});
-    const SendTxn entry = next.request().value();
-    EXPECT_FALSE(is_read_only(entry.txn));
-    const TxnResult response = store_.txn(entry.txn).value();
-    next.answer(entry, response);
-    next.run();
-    const Get newest{.key = Keys("s").gate, .range_end = Keys("s").holders, .limit = 1};
-    EXPECT_EQ(Keys("s").holder_of_waiter(store_.get(newest)->kvs.at(0).key), next.machine().key());
-    return response.succeeded;
-  };
-  EXPECT_TRUE(enter_at_once());
-  EXPECT_TRUE(enter_at_once());
-  join();
-  join();
-  EXPECT_FALSE(enter_at_once());
+  Contender& next = contenders_.emplace_back(store_, PermitConfig{.nonce = 99, .cache = cache});
+  const SendTxn look = next.request().value();
+  ASSERT_EQ(look.txn.success.size(), 1U);
+  EXPECT_EQ(std::get<Get>(look.txn.success.front()).key, Keys("s").limit);
+  next.answer(look, store_.txn(look.txn));
+  next.run();
+  const Get newest{.key = Keys("s").gate, .range_end = Keys("s").holders, .limit = 1};
+  EXPECT_EQ(Keys("s").holder_of_waiter(store_.get(newest)->kvs.at(0).key), next.machine().key());
 }
 
 std::size_t keys_in(const TxnResult& response) {
