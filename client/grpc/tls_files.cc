@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdint>
 #include <ctime>
 #include <filesystem>
@@ -9,12 +10,15 @@
 #include <system_error>
 #include <utility>
 
+#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/pem.h"
 #include "conclave/base/text/saved_text.h"
 
@@ -88,7 +92,9 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
     std::error_code unknown;
     if (path->empty() || (!text->empty() && std::filesystem::is_other(*path, unknown))) continue;
     const Result<std::string> bytes = read_file(*path);
-    if (!bytes && bytes.error().code == Errc::io) return bytes.error();
+    if (!bytes && ::faccessat(AT_FDCWD, path->c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES) {
+      return Error{Errc::io, *path + ": cannot be read: " + read_failure_text(*path, EACCES)};
+    }
     *text = bytes ? saved_text(*bytes) : "";
     if (text->empty()) return Error{Errc::io, *path + ": cannot be read, or is empty"};
   }

@@ -115,6 +115,9 @@ class SimChannels::MemberChannel final : public Channel {
     if (name == "LeaseRevoke") {
       return carry<LeaseRevokeRequest, LeaseRevokeResponse>(*node, request, answer);
     }
+    if (name == "MemberList") {
+      return carry<MemberListRequest, MemberListResponse>(*node, request, answer);
+    }
     if (name == "Status") {
       // The watches ask whether they can trust this server's notices of progress.
       StatusResponse status;
