@@ -9,9 +9,7 @@
 namespace conclave::client {
 namespace {
 
-// Every server asks its Raft leader about a lease, and every user may ask. The empty request names
-// lease 0, which never exists.
-constexpr std::string_view kViaLeaderMethod = "/etcdserverpb.Lease/LeaseTimeToLive";
+constexpr std::string_view kLeaderMethod = "/etcdserverpb.Maintenance/Status";
 constexpr std::string_view kMembersMethod = "/etcdserverpb.Cluster/MemberList";
 constexpr Duration kProbeTimeout = std::chrono::seconds(2);
 
@@ -36,7 +34,7 @@ void EndpointProbe::note_write() {
   next_round_ = now + kPause;
   unfinished_ = candidates_.size();
   for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
-    candidates_[index].quickest = Duration::max();
+    candidates_[index].cost = Duration::max();
     if (index != endpoints_->current()) candidates_[index].channel = endpoints_->open_spare(index);
     probe(index, 0);
   }
@@ -54,46 +52,60 @@ void EndpointProbe::ask(Endpoints::Index index, std::string_view method, std::st
              });
 }
 
+// The first probe is linearizable, so that a member fails it if it lags or its disk hangs.
 void EndpointProbe::probe(Endpoints::Index index, int number) {
-  const auto finish = [this, index, number, began = executor_->now()](const CallStatus& status,
-                                                                      std::string_view bytes) {
-    etcdserverpb::LeaseTimeToLiveResponse reply;
-    // A member that was restored on its own is quick, but belongs to another cluster.
-    const bool is_fit = status.code == 0 &&
-                        reply.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) &&
-                        reply.header().cluster_id() == endpoints_->cluster_id();
-    // A token expires on each member that it is not used on. The next round has a new one.
-    if (judge(status).fate == Fate::token_rejected) caller_->log_in_spare();
-    Duration& quickest = candidates_[index].quickest;
-    quickest = is_fit ? std::min(quickest, executor_->now() - began) : Duration::max();
-    if (is_fit && number + 1 < kProbes) return probe(index, number + 1);
-    // conclude() destroys channels, which a channel's callback must not do.
-    executor_->post([this, alive = std::weak_ptr(alive_)] {
-      if (!alive.expired() && --unfinished_ == 0) conclude();
-    });
-  };
-  // etcd answers both calls although its disk hangs. So the first probe also makes the member catch
-  // up with the Raft leader.
-  etcdserverpb::MemberListRequest list;
-  list.set_linearizable(number == 0);
-  ask(index, kMembersMethod, list.SerializeAsString(),
-      [this, index, finish](const CallStatus& status, std::string_view) {
-        status.code == 0 ? ask(index, kViaLeaderMethod, {}, finish) : finish(status, {});
+  etcdserverpb::MemberListRequest request;
+  request.set_linearizable(number == 0);
+  ask(index, kMembersMethod, request.SerializeAsString(),
+      [this, index, number, began = executor_->now()](const CallStatus& status,
+                                                      std::string_view bytes) {
+        // A token expires on each member that it is not used on. The next round has a new one.
+        if (judge(status).fate == Fate::token_rejected) caller_->log_in_spare();
+        etcdserverpb::MemberListResponse reply;
+        // A member that was restored on its own is quick, but belongs to another cluster.
+        if (status.code != 0 || !reply.ParseFromString(std::string(bytes)) ||
+            reply.header().cluster_id() != endpoints_->cluster_id()) {
+          return finish(index, Duration::max());
+        }
+        Duration& round_trip = candidates_[index].cost;
+        round_trip = std::min(round_trip, executor_->now() - began);
+        number + 1 < kProbes ? probe(index, number + 1) : ask_for_leader(index);
       });
+}
+
+void EndpointProbe::ask_for_leader(Endpoints::Index index) {
+  ask(index, kLeaderMethod, {}, [this, index](const CallStatus& status, std::string_view bytes) {
+    const Duration round_trip = candidates_[index].cost;
+    // Some releases of etcd tell their status only to root. The nearest member then wins.
+    if (judge(status).code == Errc::permission_denied) return finish(index, 2 * round_trip);
+    etcdserverpb::StatusResponse reply;
+    if (status.code != 0 || !reply.ParseFromString(std::string(bytes)) || reply.leader() == 0) {
+      return finish(index, Duration::max());
+    }
+    finish(index, reply.leader() == reply.header().member_id() ? round_trip : 2 * round_trip);
+  });
+}
+
+void EndpointProbe::finish(Endpoints::Index index, Duration cost) {
+  candidates_[index].cost = cost;
+  // conclude() destroys channels, which a channel's callback must not do.
+  executor_->post([this, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired() && --unfinished_ == 0) conclude();
+  });
 }
 
 // Only a gain of a fifth counts, so that noise moves no client. If the current endpoint has failed
 // its probe, nothing is known about its speed, and the Caller decides whether to leave it.
 void EndpointProbe::conclude() {
   const Endpoints::Index current = endpoints_->current();
-  const Duration usual = candidates_[current].quickest;
+  const Duration usual = candidates_[current].cost;
   Duration to_beat = usual == Duration::max() ? Duration::zero() : usual - usual / 5;
   for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
     Candidate& candidate = candidates_[index];
     candidate.channel.reset();
     if (endpoints_->take_failure(index)) candidate.avoid_until = executor_->now() + kAvoidTime;
-    if (candidate.quickest >= to_beat || executor_->now() < candidate.avoid_until) continue;
-    to_beat = candidate.quickest;
+    if (candidate.cost >= to_beat || executor_->now() < candidate.avoid_until) continue;
+    to_beat = candidate.cost;
     endpoints_->use(index);
   }
   if (endpoints_->current() == current) return;

@@ -16,9 +16,10 @@ namespace conclave::client {
 // Finds the endpoint that would answer a busy writer soonest. A write through the wrong member
 // costs up to two more round trips: to that member, and from there to the Raft leader.
 //
-// A probe is two reads, so no write of the user's is risked on a member that may be frozen. One
-// takes the same way as a write. The member answers the other alone, which favours a near follower
-// over a distant Raft leader: both take writes equally fast, but a lock's waiter also reads.
+// The Raft leader is never slower than the way through a follower. But a follower that is much
+// nearer takes writes just as fast, and answers a lock's reads sooner. So an endpoint's cost is its
+// round trip, doubled for a follower. The probes are reads that a member answers alone: they risk
+// no write of the user's, and their times do not depend on the cluster's load.
 // A client that seldom writes sends no probe, and stays where it is.
 //
 // Threads: the executor's tasks.
@@ -43,13 +44,15 @@ class EndpointProbe {
  private:
   struct Candidate {
     std::unique_ptr<Channel> channel;  // only during a round, and not for the current endpoint
-    Duration quickest{};               // Duration::max(): a probe has failed
+    Duration cost{};                   // Duration::max(): a probe has failed
     Instant avoid_until = Instant::min();
   };
 
   void ask(Endpoints::Index index, std::string_view method, std::string request,
            Channel::UnaryDone done);
   void probe(Endpoints::Index index, int number);
+  void ask_for_leader(Endpoints::Index index);
+  void finish(Endpoints::Index index, Duration cost);
   void conclude();
 
   Executor* executor_;

@@ -122,6 +122,9 @@ class SimChannels::MemberChannel final : public Channel {
       // The watches ask whether they can trust this server's notices of progress.
       StatusResponse status;
       status.set_version("3.7.0");
+      // A probe asks who leads. Each member names the same one, so that busy clients move.
+      status.mutable_header()->set_member_id(member);
+      status.set_leader(2);
       return answer->give({}, status.SerializeAsString());
     }
     CONCLAVE_CHECK(name == "LeaseTimeToLive", "a method that no recipe uses");

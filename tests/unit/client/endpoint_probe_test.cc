@@ -19,7 +19,8 @@ class EndpointProbeTest : public CoreFixture {
     int answer_ms = 0;
     CallStatus status{};
     std::uint64_t cluster_id = kOurCluster;
-    int alone_ms = 0;  // for what it answers without the Raft leader
+    std::uint64_t leader = 2;  // its own id is 1
+    CallStatus refusal_of_status{};
   };
 
   // Returns the endpoint that got the write.
@@ -43,12 +44,15 @@ class EndpointProbeTest : public CoreFixture {
       while (network_.has_call()) {
         auto call = network_.take_call();
         const Member& member = members.at(call.endpoint);
-        const int took_ms =
-            call.method.ends_with("MemberList") ? member.alone_ms : member.answer_ms;
-        executor_.run_at(in(std::chrono::milliseconds(took_ms)), [call, member]() mutable {
-          etcdserverpb::LeaseTimeToLiveResponse reply;
+        executor_.run_at(in(std::chrono::milliseconds(member.answer_ms)), [call, member]() mutable {
+          // A list of members begins with the same header.
+          etcdserverpb::StatusResponse reply;
           reply.mutable_header()->set_cluster_id(member.cluster_id);
-          call.answer(member.status, reply.SerializeAsString());
+          reply.mutable_header()->set_member_id(1);
+          reply.set_leader(member.leader);
+          const bool is_status = call.method.ends_with("/Status");
+          call.answer(is_status ? member.refusal_of_status : member.status,
+                      reply.SerializeAsString());
         });
       }
       executor_.advance(std::chrono::milliseconds(1));
@@ -76,10 +80,22 @@ TEST_F(EndpointProbeTest, ABusyWriterMovesToTheQuickestMemberWithoutARetry) {
   EXPECT_EQ(core_->counters().retries, 0U);
 }
 
-TEST_F(EndpointProbeTest, ANearFollowerBeatsADistantLeader) {
-  open({"leader:1", "follower:1"});
-  probe_round({{"leader:1", {.answer_ms = 8, .alone_ms = 5}}, {"follower:1", {8}}});
+TEST_F(EndpointProbeTest, TheLeaderWinsUnlessAFollowerIsMuchNearer) {
+  open({"follower:1", "leader:1"});
+  probe_round({{"follower:1", {5}}, {"leader:1", {.answer_ms = 6, .leader = 1}}});
+  EXPECT_EQ(write_once(), "leader:1");
+  executor_.advance(EndpointProbe::kPause);
+  probe_round({{"follower:1", {1}}, {"leader:1", {.answer_ms = 6, .leader = 1}}});
   EXPECT_EQ(write_once(), "follower:1");
+}
+
+TEST_F(EndpointProbeTest, AMemberWithoutALeaderIsUnfitButASecretStatusIsNot) {
+  open({"a:1", "b:1", "c:1"});
+  const CallStatus denied{7, "etcdserver: permission denied"};
+  probe_round({{"a:1", {9}},
+               {"b:1", {.answer_ms = 1, .leader = 0}},
+               {"c:1", {.answer_ms = 3, .refusal_of_status = denied}}});
+  EXPECT_EQ(write_once(), "c:1");
 }
 
 TEST_F(EndpointProbeTest, ASmallGainMovesNobody) {
