@@ -61,6 +61,8 @@ class Advice(Rig):
         for line in ("lock ./deploy.sh -- ./deploy.sh", "lock ./deploy.sh --list", "lock ./deploy.sh --detach --ttl 1m",
                      "elect ./deploy.sh --list", "put ./deploy.sh x"):
             self.assertNotIn("hint", self.said(line, 0), line)
+        self.script("dos.sh", "#!/bin/sh\r\n")
+        self.assertNotIn("is taken as", self.said("lock ./dos.sh -- ./dos.sh", 127))
         for name in "true", "/locks/deploy", "/tmp":
             self.says(f"lock {name}", f"{name}/")
             self.assertNotIn("hint", self.recent())

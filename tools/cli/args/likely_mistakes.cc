@@ -117,8 +117,11 @@ std::optional<std::string> program_as_operand(const Arguments& arguments) {
   };
   if (!verb.takes_command || std::ranges::any_of(verb.flags, runs_nothing)) return std::nullopt;
   // A lock may be named after the script that it guards, as with flock(1).
-  if (!arguments.command.empty() && runner::why_cannot_start(arguments.command.front()).empty())
+  if (!arguments.command.empty() &&
+      (std::ranges::count(arguments.operands, arguments.command.front()) > 0 ||
+       runner::why_cannot_start(arguments.command.front()).empty())) {
     return std::nullopt;
+  }
   std::string_view roles = verb.operands;
   for (const std::string& word : arguments.operands) {
     std::string role(take_until(roles, ' '));
