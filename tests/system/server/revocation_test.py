@@ -295,6 +295,8 @@ class ThreeMembers(Site):
         self.make_site("abc")
 
     def test_a_revoked_member_loses_its_links_until_it_has_a_new_certificate(self):
+        # A member that is revoked before the cluster has recorded it answers no serializable read at all.
+        self.until("c's own copy", lambda: self.ask("get x --consistency s", "c").returncode == 0)
         stolen = self.context("c/etc/conclave/member", "h2")
         peer_ports = [self.ports[name] + 1 for name in "ab"]
         for port in peer_ports:
