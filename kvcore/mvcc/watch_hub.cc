@@ -109,6 +109,7 @@ bool WatchHub::remove(WatcherId id) {
   if (it == watchers_.end()) return false;
   index_.remove(id, it->second->spec.key, it->second->spec.range_end);
   set_lagging(*it->second, false);
+  drop_pending(*it->second, it->second->pending.size());
   watchers_.erase(it);
   ids_.erase(id);
   return true;
@@ -129,6 +130,18 @@ void WatchHub::keep_recent(const SharedEvents& events) {
     recent_bytes_ -= memory_of(*recent_.front());
     recent_.pop_front();
   }
+}
+
+// Drops the watcher's first `count` pending revisions.
+void WatchHub::drop_pending(Watcher& watcher, std::size_t count) {
+  std::vector<std::int64_t>& pending = watcher.pending;
+  pending.erase(pending.begin(), pending.begin() + static_cast<std::ptrdiff_t>(count));
+  // Long queues are rare, so free the memory.
+  if (pending.empty() && pending.capacity() > 16) pending.shrink_to_fit();
+  pending_count_ -= count;
+  if (pending_count_ > 0) return;
+  recent_.clear();
+  recent_bytes_ = 0;
 }
 
 const SharedEvents* WatchHub::find_recent(std::int64_t revision) const {
@@ -217,6 +230,7 @@ bool WatchHub::hand_out(const SharedEvents& events) {
     } else {
       keep_recent(events);
       watcher.pending.push_back(events->revision);
+      ++pending_count_;
       watcher.next = events->revision + 1;
     }
     announce(watcher);
@@ -250,7 +264,7 @@ void WatchHub::store_replaced() {
     if (!watcher->lagging) {
       if (!watcher->pending.empty()) {
         watcher->next = watcher->pending.front();
-        watcher->pending = {};
+        drop_pending(*watcher, watcher->pending.size());
       } else {
         watcher->next = std::max(watcher->next, routed_ + 1);
       }
@@ -272,7 +286,7 @@ std::vector<WatcherId> WatchHub::take_ready() {
 }
 
 void WatchHub::take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& delivery) {
-  std::vector<std::int64_t>& pending = watcher.pending;
+  const std::vector<std::int64_t>& pending = watcher.pending;
   std::size_t taken = 0;
   std::uint64_t bytes = 0;
   delivery.pieces.reserve(std::min(bounds.revisions, pending.size()));
@@ -286,9 +300,7 @@ void WatchHub::take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& deli
     std::vector<std::uint32_t> selected = watcher.select(**events);
     if (!selected.empty()) delivery.pieces.push_back({*events, std::move(selected)});
   }
-  pending.erase(pending.begin(), pending.begin() + static_cast<std::ptrdiff_t>(taken));
-  // Long queues are rare, so free the memory.
-  if (pending.empty() && pending.capacity() > 16) pending.shrink_to_fit();
+  drop_pending(watcher, taken);
 }
 
 // Reads from the store only what no page holds. Pages stay valid, because history does not change:
@@ -376,7 +388,7 @@ void WatchHub::give_back(WatcherId id, std::int64_t revision) {
   const auto it = watchers_.find(id);
   if (it == watchers_.end()) return;
   Watcher& watcher = *it->second;
-  watcher.pending = {};
+  drop_pending(watcher, watcher.pending.size());
   watcher.next = revision;
   watcher.announced = true;
   set_lagging(watcher, true);

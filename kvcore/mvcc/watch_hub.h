@@ -172,6 +172,7 @@ class WatchHub {
   bool make_lag(const Unrouted& revisions);
   void begin_next_revision();
   void keep_recent(const SharedEvents& events);
+  void drop_pending(Watcher& watcher, std::size_t count);
   const SharedEvents* find_recent(std::int64_t revision) const;
   void take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);
   void catch_up(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);
@@ -191,9 +192,10 @@ class WatchHub {
   std::size_t next_found_ = 0;
   WatcherId next_id_ = 0;
   // The last revisions that some watcher gets live, ascending; `pending` of a watcher refers to
-  // them.
+  // them. Empty while no watcher has a pending revision.
   std::deque<SharedEvents> recent_;
   std::uint64_t recent_bytes_ = 0;
+  std::size_t pending_count_ = 0;                  // of all watchers together
   std::deque<std::shared_ptr<const Page>> pages_;  // the last used first; empty if no watcher lags
   std::size_t lagging_count_ = 0;
   std::int64_t routed_;  // the last revision that all watchers have learned of

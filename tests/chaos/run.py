@@ -39,7 +39,7 @@ class Run:
         threads, are_over = [], threading.Event()
         if self.census:
             steady.add_roles(site)
-            steady.fill_buffers(site)
+            steady.fill_raft_log(site)
             site.start_thread(functools.partial(self.census.watch, are_over))
         on_call = site.start_thread(functools.partial(self.attend, are_over))
         origin = history.now() + site.rules.window_s

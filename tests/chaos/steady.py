@@ -46,10 +46,11 @@ def add_roles(site) -> None:
             web.gateway.enable(f"bridge-of-{gateway}", Unit(f"exec {line}"))
 
 
-def fill_buffers(site) -> None:
-    """Each member keeps the end of its Raft log, and the last events of its watches, up to 32 MiB of each.
+def fill_raft_log(site) -> None:
+    """Each member keeps up to 32 MiB of the end of its Raft log, for followers that lag.
 
-    The site alone would need hours to fill them, which would look like a leak. Writes of a watched key fill them in a quarter of an hour.
+    The site alone would need hours to fill that, which would look like a leak. A busy key fills it in a quarter of an hour.
+    Each member has a watcher of that key, so that events that it keeps too long show too.
     """
     host = site.workstation
     for member in site.cluster.members:

@@ -347,6 +347,26 @@ TEST_F(WatchHubTest, EventsThatWaitForAllWatchersAreBounded) {
   EXPECT_GE(from_store, 45) << "the newest revisions only are kept";
 }
 
+TEST_F(WatchHubTest, EventsAreFreedWhenNoWatcherWaitsForThem) {
+  for (WatcherId id = 1; id <= 3; ++id) add(id, "a");
+  const auto is_kept = [&] { return store.events.back().use_count() > 1; };
+  put("a", "1");
+  EXPECT_EQ(seen(hub.take(1, 10)), Seen{"2:a"});
+  hub.give_back(2, 2);
+  EXPECT_TRUE(is_kept());
+  hub.remove(3);
+  EXPECT_FALSE(is_kept());
+
+  put("a", "2");
+  EXPECT_TRUE(is_kept());
+  EXPECT_EQ(seen(hub.take(1, 10)), Seen{"3:a"});
+  EXPECT_FALSE(is_kept());
+
+  put("a", "3");
+  hub.store_replaced();
+  EXPECT_FALSE(is_kept());
+}
+
 TEST_F(WatchHubTest, WatchersThatCatchUpTogetherShareTheReads) {
   for (int i = 0; i < 3; ++i) put("a", "1");
   add(1, "a", "", 2);
