@@ -516,11 +516,9 @@ void WatchHub::deliver(const Entry& entry, const WatchNotice& notice) {
 void WatchHub::finish(WatchId id, const WatchNotice& notice) {
   const Entry& entry = entries_.at(id);
   const std::shared_ptr<Sink> sink = entry.sink;
-  // `etcd grpc-proxy` keeps a watch that the store has ended until its client cancels it. Until
-  // then it lets new watches of the same keys join that watch, and they would get no events.
-  if (numbering_ == Numbering::by_server && entry.phase == Phase::standing) {
-    cancel_on_stream(entry.server_id);
-  }
+  // Servers keep a compacted watch until its client cancels it. Until then they answer no request
+  // for progress on its stream, and `etcd grpc-proxy` lets new watches join it and get no events.
+  if (entry.phase == Phase::standing) cancel_on_stream(entry.server_id);
   entries_.erase(id);
   if (entries_.empty()) stream_.drop();
   (*sink)(notice);

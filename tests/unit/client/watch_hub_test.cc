@@ -226,6 +226,26 @@ TEST_F(WatchHubTest, CompactionEndsIt) {
   EXPECT_FALSE(network_.has_stream()) << "no watch is left";
 }
 
+TEST_F(WatchHubTest, ACompactedWatchIsCancelledIfOthersKeepTheStream) {
+  open({"a:1"});
+  const auto compacted = watch("x", 2);
+  const auto stays = watch("y");
+  WatchResponse reply;
+  reply.set_watch_id(create(2, 50));
+  const auto other_id = create(0, 50);
+  reply.set_canceled(true);
+  reply.set_compact_revision(40);
+  send(reply);
+  EXPECT_EQ(network_.stream().take<WatchRequest>().cancel_request().watch_id(), reply.watch_id());
+
+  // This is the server's answer to the cancellation.
+  reply.clear_compact_revision();
+  send(reply);
+  send(events(other_id, {51}));
+  EXPECT_EQ(compacted->notices.size(), 2U);
+  EXPECT_EQ(stays->revisions(), (std::vector<std::int64_t>{51}));
+}
+
 TEST_F(WatchHubTest, RefusedCreateIsTheOldestUnanswered) {
   open({"a:1"});
   const auto first = watch("x");
@@ -761,6 +781,17 @@ TEST_F(ReplacedStoreTest, AStoreThatHasGoneBackEndsTheWatch) {
   ASSERT_EQ(watched->notices.size(), 2U);
   EXPECT_EQ(watched->notices[1].kind, Kind::compacted);
   EXPECT_NE(watched->notices[1].error.message.find("from revision 50 to 7"), std::string::npos);
+}
+
+TEST_F(ReplacedStoreTest, TheServerIsToldThatTheWatchHasEnded) {
+  open({"a:1"});
+  const auto ended = watch("x", 51, 50);
+  const auto stays = watch("y");
+  const auto id = create(51, 7);
+  create(0, 7);
+  answer_read(7);
+  EXPECT_EQ(ended->count(Kind::compacted), 1);
+  EXPECT_EQ(network_.stream().take<WatchRequest>().cancel_request().watch_id(), id);
 }
 
 TEST_F(ReplacedStoreTest, AStoreWithLessThanItsUserHasSeenEndsTheWatch) {
