@@ -122,33 +122,32 @@ void WatchHub::set_lagging(Watcher& watcher, bool lagging) {
   if (lagging_count_ == 0) pages_.clear();
 }
 
-void WatchHub::keep_recent(const SharedEvents& events) {
-  if (!recent_.empty() && recent_.back() == events) return;
-  recent_.push_back(events);
+void WatchHub::add_pending(Watcher& watcher, const SharedEvents& events) {
+  watcher.pending.push_back(events->revision);
+  Recent& recent = recent_[events->revision];
+  if (recent.watcher_count++ > 0) return;
+  recent.events = events;
   recent_bytes_ += memory_of(*events);
   while (recent_.size() > 1 && recent_bytes_ > options_.max_recent_bytes) {
-    recent_bytes_ -= memory_of(*recent_.front());
-    recent_.pop_front();
+    drop_recent(recent_.begin());
   }
 }
 
 // Drops the watcher's first `count` pending revisions.
 void WatchHub::drop_pending(Watcher& watcher, std::size_t count) {
   std::vector<std::int64_t>& pending = watcher.pending;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto recent = recent_.find(pending[i]);
+    if (recent != recent_.end() && --recent->second.watcher_count == 0) drop_recent(recent);
+  }
   pending.erase(pending.begin(), pending.begin() + static_cast<std::ptrdiff_t>(count));
   // Long queues are rare, so free the memory.
   if (pending.empty() && pending.capacity() > 16) pending.shrink_to_fit();
-  pending_count_ -= count;
-  if (pending_count_ > 0) return;
-  recent_.clear();
-  recent_bytes_ = 0;
 }
 
-const SharedEvents* WatchHub::find_recent(std::int64_t revision) const {
-  const auto found = std::lower_bound(
-      recent_.begin(), recent_.end(), revision,
-      [](const SharedEvents& events, std::int64_t wanted) { return events->revision < wanted; });
-  return found != recent_.end() && (*found)->revision == revision ? &*found : nullptr;
+void WatchHub::drop_recent(std::map<std::int64_t, Recent>::iterator recent) {
+  recent_bytes_ -= memory_of(*recent->second.events);
+  recent_.erase(recent);
 }
 
 void WatchHub::notify(const SharedEvents& events) {
@@ -228,9 +227,7 @@ bool WatchHub::hand_out(const SharedEvents& events) {
       set_lagging(watcher, true);
       watcher.next = events->revision + (CONCLAVE_PLANTED(overflow_loses_revision) ? 1 : 0);
     } else {
-      keep_recent(events);
-      watcher.pending.push_back(events->revision);
-      ++pending_count_;
+      add_pending(watcher, events);
       watcher.next = events->revision + 1;
     }
     announce(watcher);
@@ -292,13 +289,14 @@ void WatchHub::take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& deli
   delivery.pieces.reserve(std::min(bounds.revisions, pending.size()));
   for (; taken < pending.size() && taken < bounds.revisions && bytes < bounds.bytes; ++taken) {
     if (delivery.events_examined >= kExaminedPerTake) break;
-    const SharedEvents* events = find_recent(pending[taken]);
+    const auto recent = recent_.find(pending[taken]);
     // recent_ drops the oldest first, so if any pending revision is missing, it is the first one.
-    if (events == nullptr) return give_back(watcher.id, pending[taken]);
-    bytes += (*events)->byte_count;
-    delivery.events_examined += (*events)->events.size();
-    std::vector<std::uint32_t> selected = watcher.select(**events);
-    if (!selected.empty()) delivery.pieces.push_back({*events, std::move(selected)});
+    if (recent == recent_.end()) return give_back(watcher.id, pending[taken]);
+    const SharedEvents& events = recent->second.events;
+    bytes += events->byte_count;
+    delivery.events_examined += events->events.size();
+    std::vector<std::uint32_t> selected = watcher.select(*events);
+    if (!selected.empty()) delivery.pieces.push_back({events, std::move(selected)});
   }
   drop_pending(watcher, taken);
 }

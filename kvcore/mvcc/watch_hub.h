@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -163,6 +164,10 @@ class WatchHub {
     std::int64_t first;
     std::int64_t last;
   };
+  struct Recent {
+    SharedEvents events;
+    std::size_t watcher_count = 0;  // that have this revision pending
+  };
   void announce(Watcher& watcher);
   void set_lagging(Watcher& watcher, bool lagging);
   void enqueue(const SharedEvents& events);
@@ -171,9 +176,9 @@ class WatchHub {
   bool hand_out(const SharedEvents& events);
   bool make_lag(const Unrouted& revisions);
   void begin_next_revision();
-  void keep_recent(const SharedEvents& events);
+  void add_pending(Watcher& watcher, const SharedEvents& events);
   void drop_pending(Watcher& watcher, std::size_t count);
-  const SharedEvents* find_recent(std::int64_t revision) const;
+  void drop_recent(std::map<std::int64_t, Recent>::iterator recent);
   void take_pending(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);
   void catch_up(Watcher& watcher, Bounds bounds, WatchDelivery& delivery);
   std::shared_ptr<const Page> page_at(std::int64_t revision, WatchDelivery& delivery);
@@ -191,11 +196,8 @@ class WatchHub {
   std::vector<WatcherId> found_;
   std::size_t next_found_ = 0;
   WatcherId next_id_ = 0;
-  // The last revisions that some watcher gets live, ascending; `pending` of a watcher refers to
-  // them. Empty while no watcher has a pending revision.
-  std::deque<SharedEvents> recent_;
+  std::map<std::int64_t, Recent> recent_;  // the revisions that some watcher has pending
   std::uint64_t recent_bytes_ = 0;
-  std::size_t pending_count_ = 0;                  // of all watchers together
   std::deque<std::shared_ptr<const Page>> pages_;  // the last used first; empty if no watcher lags
   std::size_t lagging_count_ = 0;
   std::int64_t routed_;  // the last revision that all watchers have learned of

@@ -50,7 +50,7 @@ def fill_raft_log(site) -> None:
     """Each member keeps up to 32 MiB of the end of its Raft log, for followers that lag.
 
     The site alone would need hours to fill that, which would look like a leak. A busy key fills it in a quarter of an hour.
-    Each member has a watcher of that key, so that events that it keeps too long show too.
+    Each member has a watcher of that key, so that a leak for each event adds up.
     """
     host = site.workstation
     for member in site.cluster.members:

@@ -359,12 +359,30 @@ TEST_F(WatchHubTest, EventsAreFreedWhenNoWatcherWaitsForThem) {
 
   put("a", "2");
   EXPECT_TRUE(is_kept());
-  EXPECT_EQ(seen(hub.take(1, 10)), Seen{"3:a"});
-  EXPECT_FALSE(is_kept());
-
-  put("a", "3");
   hub.store_replaced();
   EXPECT_FALSE(is_kept());
+  EXPECT_EQ(seen(hub.take(1, 10)), Seen{"3:a"});
+  EXPECT_EQ(seen(hub.take(2, 10)), (Seen{"2:a", "3:a"}));
+}
+
+TEST_F(WatchHubTest, AStalledWatcherKeepsOnlyItsOwnEvents) {
+  WatchHub small(*store, {.max_recent_bytes = 4000});
+  WatchSpec spec;
+  spec.key = "stalled";
+  small.add(1, spec);
+  spec.key = "busy";
+  small.add(2, spec);
+  store.put("stalled", "1");
+  small.notify(store.events.back());
+  for (int i = 0; i < 20; ++i) {
+    store.put("busy", std::string(1000, 'x'));
+    small.notify(store.events.back());
+    EXPECT_EQ(small.take(2, 10).pieces.size(), 1U);
+    EXPECT_EQ(store.events.back().use_count(), 1);
+  }
+  const WatchDelivery late = small.take(1, 10);
+  EXPECT_EQ(seen(late), Seen{"2:stalled"});
+  EXPECT_FALSE(late.caught_up_from_store);
 }
 
 TEST_F(WatchHubTest, WatchersThatCatchUpTogetherShareTheReads) {
