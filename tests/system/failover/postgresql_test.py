@@ -238,11 +238,11 @@ class VirtualAddress(Cluster):
     address = "10.47.0.100"
 
     def flags(self) -> list[object]:
-        """The hooks are those of the manual's example."""
+        """The flags are those of the manual's example."""
         page = (HOOKS.parent / "docs/postgresql.md").read_text()
         example = page.partition("VIRTUAL_IP=10.0.0.100 ")[2].partition("```")[0]
         words = shlex.split(example.replace("\\\n", "").replace("$hooks", str(HOOKS)))
-        return ["--max-lag", self.max_lag, *words[words.index("--hooks"):]]
+        return ["--max-lag", self.max_lag, *words[words.index("--database"):]]
 
     def holders(self) -> list[Server]:
         return [server for server, host in zip(self.servers, self.network.hosts) if host.ip(f"address show to {self.address}")]
