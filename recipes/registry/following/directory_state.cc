@@ -254,6 +254,8 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
       if (CONCLAVE_PLANTED(forget_override)) entry.decided.reset();
     } else {
       read(decode_override(kv), entry.decided);
+      // load() brings an override after its instance, even if the override is older.
+      if (entry.announced) entry.revision = std::max(entry.revision, entry.written);
     }
   });
 }

@@ -85,6 +85,21 @@ TEST(DirectoryState, ADeadMinorityIsGoneAtOnce) {
   EXPECT_EQ(story.available(), "a c");
 }
 
+TEST(DirectoryState, AnInstanceHasTheRevisionOfItsLastWriteHoweverItWasRead) {
+  Story story;
+  story.decides("a", "weight=5\n");
+  story.says("a");
+  story.says("b");
+  story.decides("b", "weight=5\n");
+  DirectoryState loaded({});
+  loaded.load(story.now(), story.state().revision(), story.state().sorted_keys());
+  for (DirectoryState* state : {&story.state(), &loaded}) {
+    const auto web = state->view()->service("web");
+    EXPECT_EQ(web->find("a")->revision, story.state().revision() - 2);
+    EXPECT_EQ(web->find("b")->revision, story.state().revision());
+  }
+}
+
 TEST(DirectoryState, WhenMostVanishAllAreKeptForAWhile) {
   Story story;
   for (const char* id : {"a", "b", "c", "d"}) story.says(id);
