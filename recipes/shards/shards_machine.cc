@@ -26,6 +26,10 @@ constexpr std::size_t kChangesMax = 40;
 constexpr Duration kPatience = std::chrono::milliseconds(500);
 // A member that has gone is expected back for so many join delays: two to restart, one to count.
 constexpr int kAbsenceInJoinDelays = 3;
+// A restore can keep a member's lease, and escape its watch. Members would then disagree for ever
+// about who takes which shard. Reads find that; they are rare, since a group may be large.
+constexpr Duration kProbeInterval = std::chrono::seconds(20);
+constexpr std::int64_t kSampledBytesPerSecond = 100;
 
 std::string prefix_of_group(const std::string& group) {
   return std::string(roots::kShards) + session::encode_part(group) + "/";
@@ -33,7 +37,8 @@ std::string prefix_of_group(const std::string& group) {
 
 machine::FollowOptions whole(const std::string& prefix) {
   auto options = machine::FollowOptions::of_prefix(prefix);
-  options.probe_interval = {};
+  options.probe_interval = kProbeInterval;
+  options.sampled_bytes_per_s = kSampledBytesPerSecond;
   return options;
 }
 
@@ -125,7 +130,7 @@ void ShardsMachine::learn(const std::string& key, const KeyValue* kv) {
   shards_changed_.insert(shard);
   owners_.erase(shard);
   if (kv == nullptr) return;
-  owners_[shard] = {session::Fields::of(kv->value).text("member"), kv->create_revision,
+  owners_[shard] = {kv->value, session::Fields::of(kv->value).text("member"), kv->create_revision,
                     kv->lease == 0 ? kv->mod_revision : 0};
 }
 
@@ -262,6 +267,15 @@ void ShardsMachine::replace_predecessor(Txn& change) const {
   change.success.emplace_back(Delete{.key = prefix_ + std::string(kMembers) + id});
 }
 
+// A revision does not tell whose key it is: after a wipe or a restore, the store may give the same
+// revision to another member's key. So the value must match too.
+Txn ShardsMachine::removal_of(std::int64_t shard) const {
+  const Owner& owner = owners_.at(shard);
+  const std::string key = shard_key(shard);
+  return {.compares = {created_at(key, owner.create_revision), value_is(key, owner.value)},
+          .success = {Delete{key}}};
+}
+
 void ShardsMachine::give(Txn& txn) const {
   for (const auto& [shard, mine] : mine_) {
     if (txn.success.size() == kChangesMax) return;
@@ -269,8 +283,7 @@ void ShardsMachine::give(Txn& txn) const {
     if (!mine.given_back && !early) continue;
     CONCLAVE_CHECK(!std::ranges::binary_search(reported_, shard, {}, &OwnedShard::number),
                    "the user has stopped working on a shard before its key is deleted");
-    const std::string key = shard_key(shard);
-    txn.success.emplace_back(change_if(created_at(key, mine.create_revision), Delete{key}));
+    txn.success.emplace_back(removal_of(shard));
   }
 }
 
@@ -285,8 +298,8 @@ void ShardsMachine::take_free(Txn& txn) const {
     if (const auto owner = owners_.find(shard); owner != owners_.end()) {
       if (owner->second.stray_revision == 0 || mine_.contains(shard)) continue;
       // Remove the key first: then the new one gets a fence that no owner had before.
+      change = removal_of(shard);
       change.compares.push_back(modified_at(shard_key(shard), owner->second.stray_revision));
-      change.success.emplace_back(Delete{.key = shard_key(shard)});
     } else {
       if (!CONCLAVE_PLANTED(take_without_look)) change.compares.push_back(absent(shard_key(shard)));
       // Once this member has left, the request does nothing, however late it comes.

@@ -73,6 +73,7 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
     std::int64_t mod_revision = 0;
   };
   struct Owner {
+    std::string value;
     std::string member;
     std::int64_t create_revision = 0;
     // The key's mod revision if it has no lease, else 0. Such a key belongs to no member and never
@@ -98,6 +99,7 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
   void act(Instant now);
   void enter(Instant now, Txn& txn);
   void replace_predecessor(Txn& change) const;
+  Txn removal_of(std::int64_t shard) const;
   void give(Txn& txn) const;
   void take_free(Txn& txn) const;
   void probe_for_room(Txn& txn);

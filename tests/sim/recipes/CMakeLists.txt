@@ -4,7 +4,7 @@ conclave_test_library(recipe_process
   LINKS conclave_session conclave_test_model GTest::gtest)
 
 conclave_test(recipes_sim_test
-  SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_sim_test.cc
+  SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
           no_origin.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
           semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
   LINKS recipe_process conclave_plain_election

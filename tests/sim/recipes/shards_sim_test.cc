@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <iostream>
 #include <map>
 #include <memory>
 #include <optional>
@@ -12,6 +13,7 @@
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"
+#include "tests/sim/recipes/store_trace.h"
 
 namespace conclave::sim {
 namespace {
@@ -144,6 +146,9 @@ class ShardsSimulation final : public Simulation {
     // A restore that nobody notices brings back members that have left, for as long as their
     // sessions live.
     setting_.may_leave = !keeps_id_;
+    if (is_replay()) {
+      server.on_change = [this](const auto& events) { print_events(world, events); };
+    }
     const std::uint64_t count = 2 + below(3);
     for (std::uint64_t i = 1; i <= count; ++i) add("host-" + std::to_string(seed * 10 + i));
   }
@@ -216,6 +221,9 @@ class ShardsSimulation final : public Simulation {
   void restored() {
     setting_.fences.clear();
     count("restored");
+    if (!is_replay()) return;
+    std::cout << (world.now().time_since_epoch() - 1h) / 1ms << " ms, the store goes back to r"
+              << server.store().revision() << (keeps_id_ ? ", with its id\n" : "\n");
   }
 
   void lose_one() {
