@@ -1,5 +1,7 @@
 #include "tests/support/namespace_network.h"
 
+#include <fstream>
+
 #include <sched.h>
 
 #include "conclave/base/check.h"
@@ -69,10 +71,14 @@ std::vector<std::string> NamespaceNetwork::command_prefix(std::size_t member) co
           std::to_string(holders_.at(member)->pid())};
 }
 
-void NamespaceNetwork::cut(std::size_t from, std::size_t to) {
-  if (!cut_.emplace(from, to).second) return;
-  CONCLAVE_CHECK(run_in(from, {"ip", "route", "add", "blackhole", host(to) + "/32"}),
-                 "a member cannot be cut off");
+void NamespaceNetwork::cut(std::size_t from, const std::vector<std::size_t>& to) {
+  const std::string batch = scratch_.path() / "routes";
+  std::ofstream lines(batch);
+  for (const std::size_t member : to) {
+    if (cut_.emplace(from, member).second) lines << "route add blackhole " << host(member) << "\n";
+  }
+  lines.close();
+  CONCLAVE_CHECK(run_in(from, {"ip", "-batch", batch}), "a member cannot be cut off");
 }
 
 void NamespaceNetwork::heal() {

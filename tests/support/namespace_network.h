@@ -31,8 +31,9 @@ class NamespaceNetwork final : public MemberNetwork {
   std::string host(std::size_t member) const override;
   std::vector<std::string> command_prefix(std::size_t member) const override;
 
-  // Drops all packets from `from` to `to`, including acknowledgements.
-  void cut(std::size_t from, std::size_t to);
+  // Drops all packets from `from` to each of `to`, including acknowledgements. The cuts begin at
+  // almost the same instant.
+  void cut(std::size_t from, const std::vector<std::size_t>& to);
   void heal();
 
  private:

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -30,11 +31,12 @@ TEST(ClusterNamespaces, ALeaderWhosePacketsAreLostIsReplaced) {
   for (int i = 0; i < rounds(3, 30); ++i) {
     const std::size_t leader = cluster.wait_for_leader();
     const bool deaf_only = i % 3 == 2;
-    for (std::size_t other = 0; other < cluster.size(); ++other) {
-      if (other == leader) continue;
-      // In turn, cut both directions, only what the leader sends, and only what it receives.
-      if (!deaf_only) network->cut(leader, other);
-      if (i % 3 != 1) network->cut(other, leader);
+    const std::vector<std::size_t> followers{(leader + 1) % 3, (leader + 2) % 3};
+    // In turn, cut both directions, only what the leader sends, and only what it receives. If one
+    // follower got entries for longer, only it could win, and kSilentMedian would not hold.
+    if (!deaf_only) network->cut(leader, followers);
+    for (const std::size_t follower : followers) {
+      if (i % 3 != 1) network->cut(follower, {leader});
     }
     const std::int64_t begin = steady_now_ns();
     {
