@@ -130,7 +130,7 @@ void ShardsMachine::learn(const std::string& key, const KeyValue* kv) {
   shards_changed_.insert(shard);
   owners_.erase(shard);
   if (kv == nullptr) return;
-  owners_[shard] = {kv->value, session::Fields::of(kv->value).text("member"), kv->create_revision,
+  owners_[shard] = {session::Fields::of(kv->value).text("member"), kv->create_revision, kv->lease,
                     kv->lease == 0 ? kv->mod_revision : 0};
 }
 
@@ -268,11 +268,12 @@ void ShardsMachine::replace_predecessor(Txn& change) const {
 }
 
 // A revision does not tell whose key it is: after a wipe or a restore, the store may give the same
-// revision to another member's key. So the value must match too.
+// revision to another member's key. So the lease must match too.
 Txn ShardsMachine::removal_of(std::int64_t shard) const {
   const Owner& owner = owners_.at(shard);
   const std::string key = shard_key(shard);
-  return {.compares = {created_at(key, owner.create_revision), value_is(key, owner.value)},
+  const Compare same_lease{.key = key, .target = Compare::Target::lease, .number = owner.lease};
+  return {.compares = {created_at(key, owner.create_revision), same_lease},
           .success = {Delete{key}}};
 }
 

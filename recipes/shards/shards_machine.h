@@ -73,9 +73,9 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
     std::int64_t mod_revision = 0;
   };
   struct Owner {
-    std::string value;
     std::string member;
     std::int64_t create_revision = 0;
+    LeaseId lease = 0;
     // The key's mod revision if it has no lease, else 0. Such a key belongs to no member and never
     // expires, so the machine has to delete it.
     std::int64_t stray_revision = 0;
