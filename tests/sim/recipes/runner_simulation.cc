@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "tests/sim/recipes/runner_process.h"
+#include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_trace.h"
 
 namespace conclave::sim {
 namespace {
@@ -132,7 +134,14 @@ class RunnerSimulation final : public Simulation {
       if (process != nullptr && &process->host() == &hosts_[index]) process->power_off();
     }
     hosts_[index].disk.roll_back();
-    if (hosts_[index].saved_run()) count("rolled back");
+    const auto run = hosts_[index].saved_run();
+    if (!run) return;
+    count("rolled back");
+    // A restored permit can make a host repeat a run that had ended. If the host's disk goes back
+    // to that end, and the store loses its history too, nobody can know of the repetition.
+    if (setting_.loses_history && run->result && run->result->frees) {
+      setting_.in_mid_work.erase(lineage_of(run->holder));
+    }
   }
 
   void release_a_permit() {
@@ -153,6 +162,7 @@ class RunnerSimulation final : public Simulation {
   }
 
   void changed(const std::vector<Event>& events) {
+    if (is_replay()) print_events(world, events);
     const std::vector<Holder> held = holders();
     for (const Event& event : events) {
       if (event.type == Event::Type::put) {
