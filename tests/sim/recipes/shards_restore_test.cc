@@ -80,7 +80,7 @@ TEST_F(ShardsRestore, AMemberTakesAShardThatHasBecomeFreeUnseen) {
   EXPECT_NE(store_.find(key_), nullptr);
 }
 
-TEST_F(ShardsRestore, AMemberSeesThatAsManyKeysAreOthers) {
+TEST_F(ShardsRestore, AMemberNoticesAChangedKeyThoughTheCountIsTheSame) {
   write(Put{.key = key_, .value = "member=b\n", .lease = kOtherLease});
   machine_.start(now_);
   run_for(1min);
