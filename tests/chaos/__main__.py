@@ -14,7 +14,7 @@ import sys
 from . import checks, disks, growth, plan, steady, timeline, weekly
 from .census import Census
 from .events import EVENTS
-from .host import SetUpError
+from .host import ENVIRONMENT, SetUpError
 from .manual import NotInManual, Release
 from .run import Run
 from .site import Programs, Site
@@ -127,6 +127,8 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     details = [", ".join(f"{name}={value}" for name, value in settings.items()),
                "To repeat it: " + shlex.join(["tests/chaos/chaos", *words_for(flags, flags.seed)])]
     print(f"{name}: {details[0]}", flush=True)
+    if flags.steady:
+        ENVIRONMENT.update(steady.VARIABLES)
     site = None
     try:
         site = Site(programs, settings, flags.ttl, output)

@@ -19,6 +19,9 @@ SETTINGS = {"history": "short", "registration": "agent", "ids": "new-at-each-sta
             "servers": "three", "timers": "one"}
 LASTING_ROLES = {CLUSTER, "conclaved", "hook-guardian", "lock-guardian", "monitor",
                  *(f"conclave {verb}" for verb in ("elect", "register", "catalog", "render", "dns", "xds", "pipe"))}
+# glibc gives each thread an arena, and each arena keeps the pages of its own busiest moment. gRPC's threads take turns, so the sum
+# creeps up for hours while the memory in use stays the same. A leak shows just as well in a single arena.
+VARIABLES = {"MALLOC_ARENA_MAX": "1"}
 WRITER = """import base64, itertools, json, time
 for number in itertools.count(1):
     print(json.dumps({"id": number, "op": "put", "key": "busy", "value": base64.b64encode(b"x" * 2048).decode()}), flush=True)
