@@ -86,6 +86,21 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
+// The winner of a term may have been promoted even if that is not recorded. Its own writes then
+// have the positions that a later leader's acknowledged writes have too, until it syncs again.
+bool Holders::is_in_sync(const Entry& entry) const {
+  if (!shares_history(entry)) return false;
+  if (deciding_ == nullptr || !entry.settings.must_follow) return true;
+  if (promoted_leaders_.contains(entry.candidate)) return true;
+  for (const Term& term : std::views::reverse(memory_.terms)) {
+    if (term.id == entry.synced) break;
+    const bool may_have_led =
+        term.candidate == entry.candidate && term.why_ended() != TermEnd::withdrawn;
+    if (may_have_led && &term < deciding_) return false;
+  }
+  return true;
+}
+
 // The position must have been read after the latest term ended. But if the winner of that term was
 // never promoted, a position read after the term before is good enough. This exception does not
 // apply to the winner itself.
@@ -173,7 +188,7 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
 
 bool Holders::is_current(const Entry* running) const {
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
-         !running->has_lost_data() && shares_history(*running);
+         !running->has_lost_data() && is_in_sync(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {

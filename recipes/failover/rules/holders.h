@@ -32,9 +32,8 @@ class Holders {
   // The last term that may have acknowledged a write. Null if no leader has been promoted yet.
   const Term* deciding_term() const { return deciding_; }
   bool includes(const Entry& entry) const;
-  // Whether the candidate has led, or synced with a leader, in or after the last term that may have
-  // acknowledged a write. Only then can its replication position be compared with the others'.
-  bool shares_history(const Entry& entry) const;
+  // Whether the candidate's position shows which acknowledged writes it has. Only then may it lead.
+  bool is_in_sync(const Entry& entry) const;
   // Whether the candidate has stopped replicating the old leader, and has tried to read its
   // replication position since the old leader's term ended.
   bool has_reported(const Entry& entry) const;
@@ -54,6 +53,9 @@ class Holders {
 
  private:
   void add_earlier_terms_of_same_leader();
+  // Whether the candidate has led, or synced with a leader, in or after the last term that may have
+  // acknowledged a write. Only then can its replication position be compared with the others'.
+  bool shares_history(const Entry& entry) const;
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;
   bool may_have_more(const Entry& holder, const Entry& own) const;

@@ -550,6 +550,35 @@ TEST(Verdict, FollowsTheTable) {
   for (const Row& row : rows()) EXPECT_EQ(verdict_of_b(row), row.verdict) << "when " << row.when;
 }
 
+// a leads in the terms 1 and 3. b wins the term 2, but the cluster never hears of a promotion.
+TEST(Verdict, AWinnerWhoMayHaveBeenPromotedMustSyncWithTheNextLeader) {
+  const Row row{.when = "",
+                .machines = {{"b", 5000}, {"c", 990}, {"a", 1000, Is::absent}},
+                .verdict = "",
+                .copies = 2};
+  const auto is_in_sync = [&](const char* name, TermId synced, TermEnd end, std::size_t terms = 3) {
+    Snapshot snapshot = election_of(row);
+    std::vector<Term>& all = snapshot.memory.terms;
+    all.resize(3, Term(all[0]));
+    for (std::size_t i = 0; i < all.size(); ++i) all[i].id = static_cast<TermId>(i + 1);
+    all[1].candidate = "b";
+    all[1].promoted = false;
+    all[1].set_why_ended(end);
+    all[2].chosen_at = kLastLeadersPosition;
+    all.resize(terms);
+    Entry& entry = snapshot.records.at(name);
+    entry.synced = synced;
+    return Holders(snapshot.memory, snapshot.records, row.copies).is_in_sync(entry);
+  };
+  EXPECT_FALSE(is_in_sync("b", 1, TermEnd::lost));
+  EXPECT_FALSE(is_in_sync("b", 1, TermEnd::promotion_failed));
+  EXPECT_TRUE(is_in_sync("b", 1, TermEnd::withdrawn));
+  EXPECT_TRUE(is_in_sync("b", 3, TermEnd::lost));
+  EXPECT_TRUE(is_in_sync("b", 1, TermEnd::lost, 2)) << "nobody has led since";
+  EXPECT_TRUE(is_in_sync("c", 1, TermEnd::lost));
+  EXPECT_TRUE(is_in_sync("a", 0, TermEnd::lost));
+}
+
 // Release 0.3 stores these sentences without a code, and compares them letter by letter.
 TEST(Reasons, TheSentencesOfEarlierReleasesAreWrittenAndUnderstood) {
   const std::pair<Reason, std::string> sentences[] = {
