@@ -22,6 +22,11 @@ bool is_holder_of(const std::set<std::string>& leaders, const Entry& entry) {
   });
 }
 
+// Whether the candidate is the term's winner or may have replicated it, and is past its start.
+bool may_have_writes_of(const Term& term, const Entry& entry) {
+  return is_holder_of({term.candidate}, entry) && entry.position > term.chosen_at;
+}
+
 }  // namespace
 
 Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& records,
@@ -86,17 +91,16 @@ bool Holders::shares_history(const Entry& entry) const {
          terms_of_history_.contains(entry.synced) || promoted_leaders_.contains(entry.candidate);
 }
 
-// The winner of a term may have been promoted even if that is not recorded. Its own writes then
-// have the positions that a later leader's acknowledged writes have too, until it syncs again.
-bool Holders::is_in_sync(const Entry& entry) const {
+// Between two terms of one leader, another winner may have been promoted without recording it. Its
+// writes then have the same positions as those that the leader has acknowledged since.
+bool Holders::has_comparable_position(const Entry& entry) const {
   if (!shares_history(entry)) return false;
   if (deciding_ == nullptr || !entry.settings.must_follow) return true;
   if (promoted_leaders_.contains(entry.candidate)) return true;
   for (const Term& term : std::views::reverse(memory_.terms)) {
     if (term.id == entry.synced) break;
-    const bool may_have_led =
-        term.candidate == entry.candidate && term.why_ended() != TermEnd::withdrawn;
-    if (may_have_led && &term < deciding_) return false;
+    const bool is_between = &term < deciding_ && term.candidate != deciding_->candidate;
+    if (is_between && may_have_writes_of(term, entry)) return false;
   }
   return true;
 }
@@ -125,9 +129,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   // have those writes. `own` might lack them even if its position is higher.
   for (const Term* term : unnoticed_) {
     const bool is_party = own.candidate == term->candidate || own.candidate == holder.candidate;
-    if (!is_party && is_holder_of({term->candidate}, holder) && holder.position > term->chosen_at) {
-      return true;
-    }
+    if (!is_party && may_have_writes_of(*term, holder)) return true;
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
   const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
@@ -188,7 +190,7 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
 
 bool Holders::is_current(const Entry* running) const {
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
-         !running->has_lost_data() && is_in_sync(*running);
+         !running->has_lost_data() && has_comparable_position(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {

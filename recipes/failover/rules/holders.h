@@ -33,7 +33,7 @@ class Holders {
   const Term* deciding_term() const { return deciding_; }
   bool includes(const Entry& entry) const;
   // Whether the candidate's position shows which acknowledged writes it has. Only then may it lead.
-  bool is_in_sync(const Entry& entry) const;
+  bool has_comparable_position(const Entry& entry) const;
   // Whether the candidate has stopped replicating the old leader, and has tried to read its
   // replication position since the old leader's term ended.
   bool has_reported(const Entry& entry) const;
@@ -54,7 +54,8 @@ class Holders {
  private:
   void add_earlier_terms_of_same_leader();
   // Whether the candidate has led, or synced with a leader, in or after the last term that may have
-  // acknowledged a write. Only then can its replication position be compared with the others'.
+  // acknowledged a write. It may have diverged since, and then cannot lead. But it may still have
+  // acknowledged writes, so the others must reckon with it.
   bool shares_history(const Entry& entry) const;
   std::int64_t count_holders_of(const std::set<std::string>& leaders,
                                 const std::set<TermId>& terms) const;

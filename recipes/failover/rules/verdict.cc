@@ -106,8 +106,8 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   if (at.own.copies != 0 && at.snapshot->acting_leader() == nullptr) {
     holders.emplace(at.memory, at.records, at.own.copies);
   }
-  // With --copies, it is enough to have synced with the last leader that could acknowledge writes.
-  if (holders ? !holders->is_in_sync(at.own) : !is_in_sync(at.memory, at.own)) {
+  // With --copies, what counts is the last leader that could acknowledge writes.
+  if (holders ? !holders->has_comparable_position(at.own) : !is_in_sync(at.memory, at.own)) {
     return stay_out(Reason::out_of_sync);
   }
   // Leave the queue if the replication position cannot be read, so as not to block the candidates

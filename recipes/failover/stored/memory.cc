@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <set>
 #include <tuple>
 #include <utility>
 
@@ -231,12 +232,19 @@ void Memory::make_latest(const Term& term) {
 void Memory::trim() {
   if (terms.size() <= kTermsMax) return;
   std::vector<Term> kept;
+  // A winner whose promotion is not recorded may have written all the same (rules/holders.h). Its
+  // first attempt since a promoted term says from which position on.
+  std::set<std::string> winners;
   for (std::size_t i = 0; i < terms.size(); ++i) {
     const Term& term = terms[i];
     const std::size_t age = terms.size() - i;
     const bool is_owed = awaits_demotion(term) && age <= 2 * kTermsMax;
-    if (age <= kTermsMax || is_owed || &term == last_promoted() || &term == last_promoted(1) ||
-        &term == last_with_position()) {
+    if (term.promoted) winners.clear();
+    const bool is_first_attempt = !term.promoted && !kept.empty() && kept.size() < kTermsMax &&
+                                  (last_promoted(1) == nullptr || &term > last_promoted(1)) &&
+                                  winners.insert(term.candidate).second;
+    if (age <= kTermsMax || is_owed || is_first_attempt || &term == last_promoted() ||
+        &term == last_promoted(1) || &term == last_with_position()) {
       kept.push_back(term);
     }
   }

@@ -525,8 +525,7 @@ Snapshot election_of(const Row& row) {
   return snapshot;
 }
 
-std::string verdict_of_b(const Row& row) {
-  const Snapshot snapshot = election_of(row);
+std::string verdict_of_b(const Row& row, const Snapshot& snapshot) {
   const Entry own = with_copies_in_force(&snapshot, snapshot.records.at("b"));
   const Verdict verdict = decide(
       {.snapshot = &snapshot,
@@ -547,36 +546,57 @@ std::string verdict_of_b(const Row& row) {
 }
 
 TEST(Verdict, FollowsTheTable) {
-  for (const Row& row : rows()) EXPECT_EQ(verdict_of_b(row), row.verdict) << "when " << row.when;
+  for (const Row& row : rows())
+    EXPECT_EQ(verdict_of_b(row, election_of(row)), row.verdict) << "when " << row.when;
 }
 
-// a leads in the terms 1 and 3. b wins the term 2, but the cluster never hears of a promotion.
-TEST(Verdict, AWinnerWhoMayHaveBeenPromotedMustSyncWithTheNextLeader) {
-  const Row row{.when = "",
-                .machines = {{"b", 5000}, {"c", 990}, {"a", 1000, Is::absent}},
-                .verdict = "",
-                .copies = 2};
-  const auto is_in_sync = [&](const char* name, TermId synced, TermEnd end, std::size_t terms = 3) {
-    Snapshot snapshot = election_of(row);
-    std::vector<Term>& all = snapshot.memory.terms;
-    all.resize(3, Term(all[0]));
-    for (std::size_t i = 0; i < all.size(); ++i) all[i].id = static_cast<TermId>(i + 1);
-    all[1].candidate = "b";
-    all[1].promoted = false;
-    all[1].set_why_ended(end);
-    all[2].chosen_at = kLastLeadersPosition;
-    all.resize(terms);
-    Entry& entry = snapshot.records.at(name);
-    entry.synced = synced;
-    return Holders(snapshot.memory, snapshot.records, row.copies).is_in_sync(entry);
+// a leads in the terms 1 and 3. Term 2 begins at position 1000, and no promotion is recorded for it.
+// b has last synced in term 1. Some more promotions of c fail, before term 3 or after it.
+TEST(Verdict, WhoMayHaveWritesOfAnUnrecordedPromotionMustSyncAgain) {
+  struct Case {
+    const char* winner;
+    Rank position;
+    std::vector<std::string> upstreams;
+    const char* verdict;
   };
-  EXPECT_FALSE(is_in_sync("b", 1, TermEnd::lost));
-  EXPECT_FALSE(is_in_sync("b", 1, TermEnd::promotion_failed));
-  EXPECT_TRUE(is_in_sync("b", 1, TermEnd::withdrawn));
-  EXPECT_TRUE(is_in_sync("b", 3, TermEnd::lost));
-  EXPECT_TRUE(is_in_sync("b", 1, TermEnd::lost, 2)) << "nobody has led since";
-  EXPECT_TRUE(is_in_sync("c", 1, TermEnd::lost));
-  EXPECT_TRUE(is_in_sync("a", 0, TermEnd::lost));
+  const char* const out = "stay out: it is not in sync with the last leader";
+  const Case cases[] = {{"b", 1085, {"a"}, out},
+                        {"w", 1085, {"a", "w"}, out},
+                        {"b", 1000, {"a"}, "lead"},
+                        {"w", 1085, {"a"}, "lead"},
+                        {"a", 1085, {"a"}, "lead"}};
+  for (const Case& each : cases) {
+    for (const auto& [before, after] : {std::pair{0, 0}, {30, 0}, {0, 30}}) {
+      const Row row{
+          .when = "",
+          .machines = {{"b", each.position}, {"c", 990, Is::unhealthy}, {"a", 1066, Is::absent}},
+          .verdict = "",
+          .max_lag = kAnyLag,
+          .copies = 2};
+      Snapshot snapshot = election_of(row);
+      Term term = std::exchange(snapshot.memory.terms, {}).front();
+      term.chosen_at = kLastLeadersPosition;
+      const auto add = [&](TermId id, const char* winner, bool is_promoted) {
+        term.id = id;
+        term.candidate = winner;
+        term.promoted = is_promoted;
+        snapshot.memory.terms.push_back(term);
+        snapshot.memory.trim();
+      };
+      add(1, "a", true);
+      add(2, each.winner, false);
+      for (int i = 0; i < before; ++i) add(100 + i, "c", false);
+      add(kLastTerm, "a", true);
+      for (int i = 0; i < after; ++i) add(100 + i, "c", false);
+      EXPECT_LE(snapshot.memory.terms.size(), Memory::kTermsMax + 4);
+      for (auto& [name, record] : snapshot.records) record.reading.after_term = term.id;
+      snapshot.records.at("b").synced = 1;
+      snapshot.records.at("b").upstreams = each.upstreams;
+      for (Place& place : snapshot.queue) place.entry = snapshot.records.at(place.kv.key);
+      EXPECT_EQ(verdict_of_b(row, snapshot), each.verdict)
+          << "case " << &each - cases << ", " << before << " before, " << after << " after";
+    }
+  }
 }
 
 // Release 0.3 stores these sentences without a code, and compares them letter by letter.
