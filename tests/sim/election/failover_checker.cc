@@ -226,7 +226,8 @@ void FailoverChecker::check_settled() {
   if (leader == nullptr) return simulation_.fail("nobody leads any more");
   if (quiet_for() < 3s) return simulation_.fail("the memory does not come to rest");
   if (snapshot_.memory.pause) return simulation_.fail("the pause does not end");
-  if (snapshot_.memory.terms.size() > election::Memory::kTermsMax + replicas_.size() + 2) {
+  // Each replica may have a term that awaits its demotion, and two unrecorded promotions.
+  if (snapshot_.memory.terms.size() > election::Memory::kTermsMax + 3 * replicas_.size() + 2) {
     simulation_.fail("old terms are not dropped");
   }
   for (const Replica& replica : replicas_) {

@@ -550,7 +550,7 @@ TEST(Verdict, FollowsTheTable) {
     EXPECT_EQ(verdict_of_b(row, election_of(row)), row.verdict) << "when " << row.when;
 }
 
-// a leads in the terms 1 and 3. Term 2 begins at position 1000, and no promotion is recorded for it.
+// a leads in the terms 1 and 3. Term 2 begins at position 1000, and its promotion is not recorded.
 // b has last synced in term 1. Some more promotions of c fail, before term 3 or after it.
 TEST(Verdict, WhoMayHaveWritesOfAnUnrecordedPromotionMustSyncAgain) {
   struct Case {
