@@ -19,9 +19,9 @@ SETTINGS = {"history": "short", "registration": "agent", "ids": "new-at-each-sta
             "servers": "three", "timers": "one"}
 LASTING_ROLES = {CLUSTER, "conclaved", "hook-guardian", "lock-guardian", "monitor",
                  *(f"conclave {verb}" for verb in ("elect", "register", "catalog", "render", "dns", "xds", "pipe"))}
-# glibc gives each thread an arena, and each arena keeps the pages of its own busiest moment. gRPC's threads take turns, so the sum
-# creeps up for hours while the memory in use stays the same. A leak shows just as well in a single arena.
-VARIABLES = {"MALLOC_ARENA_MAX": "1"}
+# An allocator keeps the pages of a process's busiest moment, so the resident memory creeps up for hours while the memory in use stays
+# the same. With these settings, jemalloc returns each free page at once, and only a leak adds up.
+VARIABLES = {"LD_PRELOAD": "libjemalloc.so.2", "MALLOC_CONF": "narenas:1,tcache:false,dirty_decay_ms:0,muzzy_decay_ms:0,thp:never"}
 WRITER = """import base64, itertools, json, time
 for number in itertools.count(1):
     print(json.dumps({"id": number, "op": "put", "key": "busy", "value": base64.b64encode(b"x" * 2048).decode()}), flush=True)
