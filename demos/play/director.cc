@@ -62,7 +62,7 @@ int Director::perform() {
   return played && safe ? 0 : 1;
 }
 
-bool Director::launch_servers(int count, const std::string& attempt) {
+bool Director::launch_servers(int count) {
   struct Member {
     std::string name;
     std::string client_url;
@@ -70,8 +70,6 @@ bool Director::launch_servers(int count, const std::string& attempt) {
   };
   std::vector<Member> members;
   std::string cluster;
-  endpoint_.clear();
-  servers_.clear();
   for (int number = 1; number <= count; ++number) {
     const Result<int> client_port = free_port();
     const Result<int> peer_port = free_port();
@@ -85,7 +83,7 @@ bool Director::launch_servers(int count, const std::string& attempt) {
     cluster += (number > 1 ? "," : "") + name + "=" + members.back().peer_url;
   }
   return std::ranges::all_of(members, [&](const Member& member) {
-    const std::string data = (stage_.directory() / (member.name + "-" + attempt)).string();
+    const std::string data = (stage_.directory() / (member.name + "-data")).string();
     return checked(stage_.start(
         member.name, {server_, "--name", member.name, "--data-dir", data, "--listen-client-urls",
                       member.client_url, "--advertise-client-urls", member.client_url,
@@ -98,24 +96,21 @@ bool Director::start_servers(int count) {
   if (::access(server_.c_str(), X_OK) != 0) {
     return fail("there is no program " + server_ + "; --server names another");
   }
-  // A free port can be taken by another process before the server has it.
-  for (int attempt = 1; attempt <= 3; ++attempt) {
-    if (!launch_servers(count, std::to_string(attempt))) return false;
-    const auto all_answer = [this] {
-      return std::ranges::all_of(servers_,
-                                 [](const auto& one) { return accepts_connections(one.first); });
-    };
-    const bool told = wait_for("the store answers",
-                               [&] { return all_answer() || !stage_.first_ended().empty(); });
-    if (!told) return false;
-    const std::string ended = stage_.first_ended();
-    if (ended.empty()) {
-      screen_.event(now(), "server", "listens on " + endpoint_);
-      return checked(start_console(stage_, screen_, now(), endpoint_));
-    }
-    for (const std::string& line : stage_.recent_output(ended, 3)) screen_.text(line);
-    for (const auto& [endpoint, name] : servers_) stage_.remove(name);
+  if (!launch_servers(count)) return false;
+  const auto all_answer = [this] {
+    return std::ranges::all_of(servers_,
+                               [](const auto& one) { return accepts_connections(one.first); });
+  };
+  const bool told =
+      wait_for("the store answers", [&] { return all_answer() || !stage_.first_ended().empty(); });
+  if (!told) return false;
+  const std::string ended = stage_.first_ended();
+  if (ended.empty()) {
+    screen_.event(now(), "server", "listens on " + endpoint_);
+    return checked(start_console(stage_, screen_, now(), endpoint_));
   }
+  for (const std::string& line : stage_.recent_output(ended, 3)) screen_.text(line);
+  for (const auto& [endpoint, name] : servers_) stage_.remove(name);
   return fail("the server " + server_ + " does not start");
 }
 

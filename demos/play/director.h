@@ -61,7 +61,7 @@ class Director {
   Stage& stage() { return stage_; }
 
  private:
-  bool launch_servers(int count, const std::string& attempt);
+  bool launch_servers(int count);
   // Empty: none is known to lead.
   std::string leading_server() const;
 

@@ -186,9 +186,18 @@ std::vector<std::string> split(std::string_view text, char separator) {
 }
 
 Result<int> free_port() {
-  const Result<LineServer> server = LineServer::listen();
-  if (!server) return server.error();
-  return port_of(server->address());
+  // The socket stays bound, but does not listen, so a server that names the port can.
+  static std::vector<conclave::UniqueFd> all_held;
+  const auto& held = all_held.emplace_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int yes = 1;
+  sockaddr_in own = loopback(0);
+  socklen_t size = sizeof(own);
+  if (!held || ::setsockopt(held.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0 ||
+      ::bind(held.get(), reinterpret_cast<const sockaddr*>(&own), size) != 0 ||
+      ::getsockname(held.get(), reinterpret_cast<sockaddr*>(&own), &size) != 0) {
+    return Error{Errc::io, "no free port on 127.0.0.1"};
+  }
+  return ntohs(own.sin_port);
 }
 
 bool accepts_connections(const std::string& address) {

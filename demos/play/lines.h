@@ -69,7 +69,7 @@ class LineServer {
 // "a,b" at ",": a and b.
 std::vector<std::string> split(std::string_view text, char separator);
 
-// A port that was free a moment ago.
+// A port that the system gives to nobody else until this process ends. Not thread-safe.
 conclave::Result<int> free_port();
 
 // Whether something accepts connections there.
