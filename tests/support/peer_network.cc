@@ -18,6 +18,8 @@
 
 #include "conclave/base/check.h"
 
+#include "tests/support/process.h"
+
 namespace conclave::test {
 namespace {
 
@@ -115,25 +117,23 @@ void PeerNetwork::wake() const {
   eventfd_write(wake_fd_, 1);
 }
 
-// Opens the member's listening socket, on its former port if it had one.
 void PeerNetwork::listen(Member& member) {
   member.listener_fd = make_socket();
   const int yes = 1;
   setsockopt(member.listener_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-  sockaddr_in address = loopback(member.port);
-  socklen_t size = sizeof(address);
-  auto* generic = reinterpret_cast<sockaddr*>(&address);
-  CONCLAVE_CHECK(bind(member.listener_fd, generic, size) == 0 &&
-                     ::listen(member.listener_fd, SOMAXCONN) == 0 &&
-                     getsockname(member.listener_fd, generic, &size) == 0,
+  const sockaddr_in address = loopback(member.port);
+  const auto* generic = reinterpret_cast<const sockaddr*>(&address);
+  CONCLAVE_CHECK(bind(member.listener_fd, generic, sizeof(address)) == 0 &&
+                     ::listen(member.listener_fd, SOMAXCONN) == 0,
                  "a member's port cannot be listened at");
-  member.port = ntohs(address.sin_port);
 }
 
 std::uint16_t PeerNetwork::add(std::uint16_t port) {
   const std::lock_guard lock(mutex_);
   Member& member = members_.emplace_back();
   member.real_port = port;
+  // A port that the system chose could go to another test while connections are refused.
+  member.port = free_port();
   listen(member);
   wake();
   return member.port;

@@ -15,12 +15,15 @@ from pathlib import Path
 
 BIN, STORE, CLIENT = sys.argv[1:]
 started: list[subprocess.Popen[bytes]] = []
+held: list[socket.socket] = []
 
 
 def address() -> str:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{free.getsockname()[1]}"
+    """While it is bound, the system gives the port to nobody else; a server that names it can listen."""
+    held.append(free := socket.socket())
+    free.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    free.bind(("127.0.0.1", 0))
+    return f"127.0.0.1:{free.getsockname()[1]}"
 
 
 def start(*words: str, output: str = "log") -> subprocess.Popen[bytes]:

@@ -25,7 +25,8 @@
 namespace conclave::server {
 namespace {
 
-// A free port of 127.0.0.1; on request it stays in use while the object exists.
+// A port of 127.0.0.1 that the system gives to nobody else. A server that names it can listen,
+// unless keep() was called.
 class Port {
  public:
   Port() : fd_(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -33,19 +34,17 @@ class Port {
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof(address);
+    const int yes = 1;
+    EXPECT_EQ(setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
     EXPECT_EQ(bind(fd_, reinterpret_cast<sockaddr*>(&address), size), 0);
     EXPECT_EQ(getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size), 0);
     number_ = ntohs(address.sin_port);
   }
-  ~Port() { release(); }
+  ~Port() { close(fd_); }
   Port(const Port&) = delete;
   Port& operator=(const Port&) = delete;
 
   void keep() { EXPECT_EQ(::listen(fd_, 1), 0); }
-  void release() {
-    if (fd_ >= 0) close(fd_);
-    fd_ = -1;
-  }
   std::string address() const { return "127.0.0.1:" + std::to_string(number_); }
   std::string url() const { return "http://" + address(); }
 
@@ -115,7 +114,6 @@ class Program {
 TEST(Program, ServesUntilSigtermAndExitsWith0) {
   for (const int signal : {SIGTERM, SIGINT}) {
     Port port;
-    port.release();
     Program program({"--listen-client-urls", port.url()});
     const std::string& log = program.read_until("ready to serve client requests");
     ASSERT_NE(log.find("client_url=" + port.url()), std::string::npos) << log;
@@ -136,7 +134,6 @@ TEST(Program, SighupDoesNotEndIt) {
   std::ofstream(certificate) << test::kCertificate;
   std::ofstream(key) << test::kPrivateKey;
   Port port;
-  port.release();
   Program program({"--listen-client-urls=https://" + port.address(), "--cert-file=" + certificate,
                    "--key-file=" + key});
   program.read_until("ready to serve client requests");
@@ -191,7 +188,6 @@ TEST(Program, ALogThatCannotBeOpenedIsOneLineAndStatus1) {
 
 TEST(Program, ANodeThatFailsEndsTheProgramWithStatus1) {
   Port port;
-  port.release();
   Program program({"--data-dir=failing", "--listen-client-urls", port.url(), "--log-format=json"});
   EXPECT_NE(program.read_all().find("\"msg\":\"the node failed\",\"error\":\"cannot sync the log: "
                                     "Input/output error\""),

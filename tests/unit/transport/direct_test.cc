@@ -40,7 +40,7 @@ class DirectTest : public ::testing::TestWithParam<bool> {
     std::ofstream(key) << test::kPrivateKey;
     for (Member* member : {&a_, &b_}) {
       member->options.tls = {certificate, key, certificate, true};
-      member->options.listen_urls = {"https://127.0.0.1:0"};
+      member->options.listen_urls = {free_url("https")};
     }
   }
   // Only A dials, so each lane has one link.

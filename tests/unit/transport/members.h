@@ -17,6 +17,8 @@
 #include "conclave/base/check.h"
 #include "conclave/transport/links.h"
 
+#include "tests/support/process.h"
+
 namespace conclave::transport {
 
 constexpr std::uint64_t kCluster = 0xc1;
@@ -120,12 +122,17 @@ class Recorder final : public Events {
   bool blocked_ = false;
 };
 
+// A port that the system chose could go to another test while a member is stopped.
+inline std::string free_url(const std::string& scheme) {
+  return scheme + "://127.0.0.1:" + std::to_string(test::free_port());
+}
+
 // A member in this process.
 class Member {
  public:
   explicit Member(MemberId id) {
     options.self = {kCluster, id, id * 10};
-    options.listen_urls = {"http://127.0.0.1:0"};
+    options.listen_urls = {free_url("http")};
   }
   ~Member() {
     events.let_go();

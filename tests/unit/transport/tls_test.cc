@@ -32,7 +32,7 @@ class TlsTest : public ::testing::Test {
   }
   static void start(Member& member, const tls::Files& files) {
     member.options.tls = files;
-    member.options.listen_urls = {"https://127.0.0.1:0"};
+    member.options.listen_urls = {free_url("https")};
     member.start();
   }
 
