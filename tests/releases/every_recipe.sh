@@ -108,7 +108,8 @@ use_permit_of_machine() {
 use_two_plans() {
   local host=(--id h2 --state-dir two.state --drain-host 127.0.1.2 --drain-time 10ms --until true --timeout 60)
   local plan
-  for plan in first second; do "$new" rollout start "$plan" --version "v$round" --fleet 1; done
+  # In the other order, the second plan would replace the first one, and end its drain.
+  for plan in second first; do "$new" rollout start "$plan" --version "v$round" --fleet 1; done
   exits_with 1 "$new" rollout run first "${host[@]}" -- false
   "$new" rollout run second "${host[@]}" -- sh -c "'$old' discover web -w addr > seen"
   [ "$(cat seen)" = 127.0.1.1:80 ]
