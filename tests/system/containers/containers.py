@@ -28,7 +28,7 @@ class Sandbox:
         assert self.holder.stdout
         with self.holder.stdout as said:
             said.readline()
-        network.plug(f"pod{self.number}", self.address, self.holder.pid)
+        network.plug(f"pod{self.number}", self.address, self.holder.pid, delay=None)
 
     def close(self) -> None:
         network.unplug(f"pod{self.number}")
