@@ -185,6 +185,8 @@ void Reads::confirm(const std::vector<raft::ReadState>& states) {
 }
 
 void Reads::serve_confirmed(Instant now) {
+  // A client takes the answer as a sign that this member serves. So the reads wait until it does.
+  if (confirmed_.empty() || !core_.has_data()) return;
   while (!confirmed_.empty() && (confirmed_.begin()->first <= core_.state.applied_index() ||
                                  CONCLAVE_PLANTED(reads_before_applied))) {
     const Waiting read = confirmed_.begin()->second;

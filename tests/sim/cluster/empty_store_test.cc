@@ -76,5 +76,23 @@ TEST(EmptyStore, AFounderThatComesLateAnswersNothingUntilItHasCaughtUp) {
   expect_answers_soon(stage, node);
 }
 
+// A client that has waited for a new member's first answer must not be refused after that.
+TEST(EmptyStore, AFounderAnswersNoLinearizableReadBeforeItServes) {
+  Stage stage(1);
+  SimNode& node = stage.leader();
+  // It leads already, but the entry with which it publishes itself cannot be committed.
+  for (SimNode* each : stage.cluster().nodes()) each->hang_log(true);
+  pb::RangeRequest request;
+  request.set_key("k");
+  EXPECT_FALSE((stage.call<pb::RangeRequest, pb::RangeResponse>(node, request, 300ms).ok));
+  ASSERT_FALSE(get_serializable(stage, node).ok);
+
+  for (SimNode* each : stage.cluster().nodes()) each->hang_log(false);
+  ASSERT_TRUE((stage.call<pb::RangeRequest, pb::RangeResponse>(node, request).ok));
+  EXPECT_FALSE(node.replica()->refuse_watches());
+  EXPECT_TRUE(get_serializable(stage, node).ok);
+  EXPECT_EQ(stage.violations(), "");
+}
+
 }  // namespace
 }  // namespace conclave::sim

@@ -70,7 +70,8 @@ inline std::int64_t expect_served_by_all_but(ConclaveCluster& cluster, std::size
   using std::chrono_literals::operator""s;
   std::atomic<std::int64_t> first = std::numeric_limits<std::int64_t>::max();
   const auto use = [&](std::size_t member) {
-    EXPECT_TRUE(cluster.read(member, /*serializable=*/true, 2s)) << "member " << member;
+    const auto local = cluster.read(member, /*serializable=*/true, 2s);
+    EXPECT_TRUE(local) << "member " << member << ": " << local.error().message;
     etcdserverpb::PutRequest put;
     put.set_key("each/" + std::to_string(member));
     const auto done =
