@@ -37,6 +37,7 @@ class Recorder final : public Events {
   std::vector<std::string> packets;
   std::set<std::string> knocks;
   std::map<MemberId, int> openings;
+  std::map<MemberId, int> openings_since_parting;
   std::map<MemberId, int> losses;
   std::map<MemberId, int> gone_counts;
   std::map<MemberId, int> acceptances;
@@ -77,7 +78,13 @@ class Recorder final : public Events {
     changed_.notify_all();
   }
   void reached(MemberId peer) override {
-    change([&] { ++openings[peer]; });
+    change([&] {
+      ++openings[peer];
+      ++openings_since_parting[peer];
+    });
+  }
+  void parted(MemberId peer) override {
+    change([&] { openings_since_parting[peer] = 0; });
   }
   void unreachable(MemberId peer) override {
     change([&] { ++losses[peer]; });
@@ -170,6 +177,13 @@ class Member {
     }
   }
 
+  // Packets pass as soon as either member has dialled, but a member finds only a peer gone that it
+  // has dialled itself. So this waits for four links: two lanes, dialled by both members.
+  void await_all_links(const Member& other) {
+    CONCLAVE_CHECK(events.wait_for([&] { return events.openings_since_parting[other.id()] >= 4; }),
+                   "the two members have not both dialled");
+  }
+
  private:
   int knocks_ = 0;
 };
@@ -178,6 +192,8 @@ class Member {
 inline void connect(Member& a, Member& b) {
   a.links->set_peers({b.as_peer()});
   b.links->set_peers({a.as_peer()});
+  a.await_all_links(b);
+  b.await_all_links(a);
   a.reach(b);
   b.reach(a);
 }
