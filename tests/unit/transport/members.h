@@ -163,7 +163,11 @@ class Member {
     links = *std::move(started);
     options.listen_urls = links->urls();
   }
-  void stop() { links.reset(); }
+  void stop() {
+    links.reset();
+    // A member that stops reports no parting.
+    events.look([&] { events.openings_since_parting.clear(); });
+  }
 
   // Sends on both lanes until the other member has received a packet on each.
   void reach(Member& other) {
@@ -179,8 +183,8 @@ class Member {
 
   // Packets pass as soon as either member has dialled, but a member finds only a peer gone that it
   // has dialled itself. So this waits for four links: two lanes, dialled by both members.
-  void await_all_links(const Member& other) {
-    CONCLAVE_CHECK(events.wait_for([&] { return events.openings_since_parting[other.id()] >= 4; }),
+  void await_all_links(MemberId other) {
+    CONCLAVE_CHECK(events.wait_for([&] { return events.openings_since_parting[other] >= 4; }),
                    "the two members have not both dialled");
   }
 
@@ -192,8 +196,8 @@ class Member {
 inline void connect(Member& a, Member& b) {
   a.links->set_peers({b.as_peer()});
   b.links->set_peers({a.as_peer()});
-  a.await_all_links(b);
-  b.await_all_links(a);
+  a.await_all_links(b.id());
+  b.await_all_links(a.id());
   a.reach(b);
   b.reach(a);
 }

@@ -55,7 +55,7 @@ TEST_F(ProcessTest, AKilledPeerIsGone) {
     start_echo();
     exchange_packets();
     // The peer's own links may have carried them. Its address is known once it was dialled, too.
-    ASSERT_TRUE(member_.events.wait_for([&] { return member_.events.openings[2] >= 4; }));
+    member_.await_all_links(2);
     echo_->kill(SIGKILL);
     EXPECT_TRUE(member_.events.wait_for([&] { return member_.events.gone_counts[2] >= round; }));
     echo_->wait();

@@ -80,8 +80,11 @@ class SnapshotTest : public ::testing::TestWithParam<Way> {
     b_.start();
     connect(a_, b_);
     if (GetParam() == Way::sent) return;
+    const int before = a_.events.look([&] { return a_.events.openings[2]; });
     a_.links->set_peers({});
     a_.links->set_peers({{2, {"http://127.0.0.1:1"}}});
+    // The old links carry packets until the new list applies. Then the receiver dials both lanes.
+    ASSERT_TRUE(a_.events.wait_for([&] { return a_.events.openings[2] >= before + 2; }));
     b_.reach(a_);
     a_.reach(b_);
   }
