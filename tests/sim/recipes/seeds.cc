@@ -121,7 +121,14 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
   std::map<std::string, int> sums;
   int failures = 0;
   Digest digest = 0;
-  for (std::uint64_t seed = first; seed <= last; ++seed) {
+  const bool is_full_run = last - first + 1 >= std::min<std::uint64_t>(usually, 101);
+  // Which seeds meet a rare event changes with the code, and with the compiler, which chooses the
+  // order of some random draws. So the run goes on while an event is missing.
+  const auto goes_on = [&](std::uint64_t seed) {
+    return is_full_run && seed - first < 10 * usually &&
+           std::ranges::any_of(must_happen, [&](const auto& what) { return sums[what] == 0; });
+  };
+  for (std::uint64_t seed = first; seed <= last || goes_on(seed); ++seed) {
     const SimReport report = run(seed);
     if (!report.violations.empty()) {
       ADD_FAILURE() << "seed " << seed << ": " << report.violations[0]
@@ -135,7 +142,7 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
   }
   for (const auto& [what, sum] : sums) std::cout << what << ": " << sum << "\n";
   std::cout << "digest: " << std::hex << digest << std::dec << "\n";
-  if (last - first + 1 < std::min<std::uint64_t>(usually, 101)) return;
+  if (!is_full_run) return;
   for (const std::string& what : must_happen) EXPECT_GT(sums[what], 0) << what;
 }
 

@@ -21,8 +21,8 @@ bool is_replay();
 
 // Runs seeds(usually), and fails the test at a violation, with the command that repeats it.
 // A run in which nothing happens proves nothing, so each of `must_happen` must have been counted,
-// unless the environment asks for only a few seeds. It prints a digest of what each run has
-// counted, which a refactoring must not change.
+// unless the environment asks for only a few seeds. It tries up to ten times `usually` for that.
+// It prints a digest of what each run has counted, which a refactoring must not change.
 void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                          const std::vector<std::string>& must_happen);
 

@@ -28,7 +28,7 @@ SimReport report_of_output(std::vector<std::string> violations, const std::strin
 
 // The base of each simulation on a model of the store. A simulation adds its processes and its
 // faults, and lets time pass; its checker calls fail() when a promise is broken. Everything is
-// drawn from the seed, so a run repeats exactly.
+// drawn from the seed, so a run repeats exactly, as long as the compiler is the same.
 class Simulation {
  public:
   explicit Simulation(std::uint64_t seed) : world(seed), server(world) {}
