@@ -158,8 +158,9 @@ class OneAddressTest : public ::testing::Test {
     ASSERT_TRUE(service.holds_all()) << log_.text() << cluster_.recent_output();
     expect_progress(service);
 
-    const char* const cause =
-        fault == Fault::kill ? "has broken" : "has not answered in time|no leader";
+    std::string cause = fault == Fault::kill ? "has broken" : "has not answered in time|no leader";
+    // A current gRPC breaks the connection over an unanswered ping, maybe before a renewal is late.
+    if (fault == Fault::freeze) cause += "|has broken";
     EXPECT_THAT(log_.lines(EventKind::disconnected),
                 testing::Contains(testing::ContainsRegex(cause)));
     EXPECT_THAT(log_.lines(EventKind::connected),

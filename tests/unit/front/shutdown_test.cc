@@ -1,9 +1,11 @@
 // Listening and its errors, and the shutdown: open calls are answered, streams are ended, and
 // nothing waits too long.
 
+#include <array>
 #include <future>
 
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,7 +20,8 @@ using std::chrono::milliseconds;
 using std::chrono::seconds;
 using std::chrono::steady_clock;
 
-// Opens a watch, lets the server send without limit (RFC 9113, section 6.9), and never reads.
+// Opens a watch, lets the server send without limit (RFC 9113, section 6.9), and reads only on
+// demand.
 class DeafWatcher {
  public:
   explicit DeafWatcher(std::uint16_t port) : fd_(socket(AF_INET, SOCK_STREAM, 0)) {
@@ -44,6 +47,21 @@ class DeafWatcher {
   ~DeafWatcher() { close(fd_); }
   DeafWatcher(const DeafWatcher&) = delete;
   DeafWatcher& operator=(const DeafWatcher&) = delete;
+
+  // Reads until a GOAWAY that cuts off no stream, which only asks to leave (RFC 9113, section 6.8).
+  bool reads_notice() const {
+    const std::string notice("\0\0\x08\x07\0\0\0\0\0\x7f\xff\xff\xff\0\0\0\0", 17);
+    std::string received;
+    std::array<char, 256> buffer{};
+    pollfd readable{.fd = fd_, .events = POLLIN, .revents = 0};
+    while (received.find(notice) == std::string::npos) {
+      if (poll(&readable, 1, 20'000) != 1) return false;
+      const ssize_t size = recv(fd_, buffer.data(), buffer.size(), 0);
+      if (size <= 0) return false;
+      received.append(buffer.data(), static_cast<std::size_t>(size));
+    }
+    return true;
+  }
 
  private:
   static std::string literal(const std::string& name, const std::string& value) {
@@ -102,13 +120,22 @@ TEST_F(ShutdownTest, OpenCallsAreAnswered) {
   ended.get();
 }
 
-// Clients do not repeat a write that was refused, so none may be.
+TEST_F(ShutdownTest, ClientsAreAskedToLeaveBeforeCallsAreRefused) {
+  const DeafWatcher client(front_->urls().front().port);
+  ASSERT_TRUE(handler_.wait_for_watch());
+  bool was_asked = false;
+  // The front's thread runs this, so it sends nothing meanwhile.
+  front_->shutdown(milliseconds(100), [&] { was_asked = client.reads_notice(); });
+  EXPECT_TRUE(was_asked);
+}
+
+// Clients do not repeat a write that was refused, so none may be. gRPC itself repeats only a call
+// that the server has not seen, such as one that was about to be sent when the notice came.
 TEST_F(ShutdownTest, ClientsOfSeveralMembersNoticeNothing) {
   auto other = Front::listen({.listen_urls = {Url{"http", "127.0.0.1", 0}}}, handler_);
   ASSERT_TRUE(other) << other.error().message;
   grpc::ChannelArguments arguments;
   arguments.SetLoadBalancingPolicyName("round_robin");
-  arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   channel_ = grpc::CreateCustomChannel(
       "ipv4:" + front_->urls().front().address() + "," + (*other)->urls().front().address(),
       grpc::InsecureChannelCredentials(), arguments);
