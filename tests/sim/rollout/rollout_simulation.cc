@@ -489,8 +489,9 @@ class RolloutSimulation final : public Simulation {
     }
     // A host that is left drained makes others wait, so the operator cannot leave it out.
     for (std::int64_t i = 0; ending && i < fleet_; ++i) {
-      if (!checker_.drain_of(host(i)) || is_due(host(i)) || known.holders.contains(host(i)))
-        continue;
+      const bool is_drained =
+          checker_.drain_of(host(i)) || checker_.drain_of(host(i), kPairService);
+      if (!is_drained || is_due(host(i)) || known.holders.contains(host(i))) continue;
       if (known.plan.value().has_list && !known.listed.contains(host(i)))
         return start_version(false);
       order({.kind = known.held.contains(host(i)) ? Order::unhold : Order::retry, .host = host(i)});
