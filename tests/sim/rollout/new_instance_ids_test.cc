@@ -219,6 +219,29 @@ TEST_F(NewIdsOfAFailedMachine, ARetryPassesTheDrainOnFromAnInstanceThatWasNotAwa
   EXPECT_EQ(overrides(), (Names{"web/1", "web/2"}));
 }
 
+// The other rollout's process has passed this run's drain on, and has then failed.
+TEST_F(NewIdsOfAFailedMachine, ASuccessorThatHasOnlyThisRunsDrainInheritsTheOtherToo) {
+  put(failed_.plan_key(), "round=1\n");
+  put("+svc/web/1/override", rollout::with_drain({}, failed_));
+  announce("web/1");
+  ASSERT_TRUE(begin(Goal::drain));
+  withdraw("web/1");
+  const rollout::Drain own{.host = "here", .rollout = "r", .id = "a", .is_late = true};
+  put("+svc/web/2/override", rollout::with_drain({}, own));
+  const sim::ModelStore before = store_;
+  for (const Goal goal : {Goal::put_back, Goal::undo}) {
+    for (const bool is_registered : {true, false}) {
+      store_ = before;
+      if (is_registered) announce("web/2");
+      const bool has_ended = begin(goal);
+      announce("web/2");
+      EXPECT_TRUE(has_ended || serve());
+      ASSERT_EQ(overrides(), (Names{"web/1", "web/2"})) << is_registered;
+      EXPECT_EQ(rollout::without_drain(*store_.find("+svc/web/2/override"), failed_), "");
+    }
+  }
+}
+
 TEST_F(NewIdsOfAFailedMachine, TheDrainOfADeletedRolloutIsNotInherited) {
   EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
 }

@@ -172,7 +172,8 @@ void DrainSurvey::take_drains(DrainTarget target, const KeyValue& kv) {
       drains, [this](const rollout::Drain& drain) { return drain.is_same_run(drain_); });
   const bool is_own = own != drains.end();
   if (is_own) {
-    own_drains_.insert_or_assign(target.key, target).first->second.is_late = own->is_late;
+    target.is_late = own->is_late;
+    own_drains_.insert_or_assign(target.key, target);
     shared_drains_[target.key] = drains;
   }
   for (const rollout::Drain& drain : drains) {
@@ -226,7 +227,7 @@ void DrainSurvey::add(DrainTarget target) {
     }
     return;
   }
-  target.is_late = is_late_;
+  target.is_late = target.is_late || is_late_;
   target.is_optional = target.is_optional || is_late_;
   targets_.push_back(std::move(target));
 }
