@@ -150,9 +150,21 @@ class Run {
     if (!trace_.violations().empty()) return;
     if (knowledge_.last_write < healed) {
       trace_.violation("no write got through within ten election timeouts after the faults' end");
+      note_members();
     }
     election_.check_progress(healed);
     guest_.check_progress(healed);
+  }
+
+  void note_members() {
+    for (const SimNode* node : cluster_.nodes()) {
+      if (node->replica() == nullptr) continue;
+      const raft::Node& raft = node->replica()->raft();
+      trace_.note("node ", node->id(), " is in term ", raft.term(), ", has committed ",
+                  raft.log().committed(), " of ", raft.log().last_index(), ", with ",
+                  describe(raft.config()), raft.voteless() ? ", voteless" : "",
+                  raft.is_halted() ? ", halted" : "");
+    }
   }
 
   void check_end() {
