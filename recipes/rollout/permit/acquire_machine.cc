@@ -37,6 +37,12 @@ const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const 
   return found == obstacles.end() ? nullptr : &*found;
 }
 
+// Upgrading this host would leave too few instances up, and no running upgrade will bring any back.
+// A host behind this one may be able to upgrade.
+bool AcquireMachine::Reading::must_yield() const {
+  return find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty();
+}
+
 AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
                                std::uint64_t seed, bool surveys)
     : keys_(rollout),
@@ -206,6 +212,12 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     drop_lease(clocks);
     return wait(clocks, reading, "", false);
   }
+  // A host that is away must get ahead of the canaries, so it cannot yield by moving to the back of
+  // the queue. It waits outside, and returns to the front.
+  if (is_away_ && reading.must_yield()) {
+    drop_lease(clocks);
+    return wait(clocks, reading, keys_.shared, true);
+  }
   queue_up(clocks, reading);
 }
 
@@ -297,10 +309,7 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // Move to the back of the queue if upgrading this host would leave too few instances up, and no
-  // running upgrade will bring any back. A host behind this one may be able to upgrade.
-  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
-      std::exchange(phase_, Phase::yielding) != Phase::yielding) {
+  if (reading.must_yield() && std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
   }
   if (!reading.obstacles.empty() || clocks.now < grace_until_) {

@@ -131,8 +131,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   // A host that has already upgraded gets a new permit only if its machine was reinstalled. The
   // host already counts towards a wave, so this permit must not start the next wave.
-  if (snapshot_.record.state == HostState::done) {
-    Record record = snapshot_.record;
+  Record record = snapshot_.record;
+  if (record.state == HostState::done) {
     std::vector<std::string>& former = record.former_machines;
     if (former.size() >= kMostFormerMachines) former.erase(former.begin());
     former.push_back(record.machine);
@@ -158,7 +158,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .groups = std::move(groups),
                 .fingerprint = request.fingerprint,
                 .drain_names = request.drain_names,
-                .services = std::move(services)};
+                .services = std::move(services),
+                .former_machines = std::move(record.former_machines)};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;
@@ -226,7 +227,7 @@ void Change::record(const Holder& holder, HostState state, const std::string& re
                .took_ms = std::max<std::int64_t>(now_ms_ - holder.since_ms, 0),
                .address = holder.address,
                .former_machines = holder.id == snapshot_.id ? snapshot_.record.former_machines
-                                                            : std::vector<std::string>()});
+                                                            : holder.former_machines});
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   if (state == HostState::due) {
     // This host returns its permit without having upgraded. The wave's second health checks cannot

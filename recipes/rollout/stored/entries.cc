@@ -252,6 +252,7 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("services", services);
   codec.if_set("timer", timer);
   codec.if_set("timer_ms", timer_ms);
+  codec.if_set("former_machines", former_machines);
 }
 
 std::string Holder::encode() const {

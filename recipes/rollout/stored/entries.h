@@ -182,6 +182,8 @@ struct Holder {
   std::string fingerprint{};          // See KnownMachine::fingerprint.
   std::vector<std::string> drain_names{};  // See KnownMachine::shared_names.
   std::vector<std::string> services{};     // Those that had an instance on the host's machine.
+  // A copy of Record::former_machines, for whoever ends this permit without reading that record.
+  std::vector<std::string> former_machines{};
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,

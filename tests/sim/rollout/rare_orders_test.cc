@@ -44,6 +44,8 @@ class RareRolloutOrders : public testing::Test {
           asker.on_txn(clocks, send->request, store_.txn(send->txn));
         } else if (const auto* grant = std::get_if<machine::SendGrant>(&action)) {
           asker.on_grant(clocks, store_.grant(grant->ttl, grant->id, clocks.now));
+        } else if (const auto* revoke = std::get_if<machine::SendRevoke>(&action)) {
+          asker.on_revoke(clocks, store_.revoke(revoke->id));
         }
       }
     }
@@ -302,6 +304,35 @@ TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
 }
 
+TEST_F(RareRolloutOrders, AHostThatIsAwayAndCannotBeSparedHoldsNobodyUp) {
+  const auto report = [this](const std::string& id, const std::string& status) {
+    return commit({.success = {Put{.key = registry::instance_key("web", id),
+                                   .value = "address=" + id + ":80\nstatus=" + status + "\n"}}});
+  };
+  ASSERT_TRUE(report("away", "up") && report("b", "down"));
+  RolloutPlan plan{.version = "1", .canaries = {"b", "c"}};
+  plan.keep_up = {{"web", 1}};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1, true);
+  machine::Clocks clocks{Instant(), kNowMs};
+  const auto let_it_wait = [&] {
+    for (int second = 0; second < 12; ++second) {
+      away.on_survey(GroupSurvey{.own_drains = {{.host = "away", .rollout = "other"}}});
+      serve(away, clocks);
+      clocks.now += std::chrono::seconds(1);
+    }
+  };
+  away.start(clocks);
+  let_it_wait();
+  EXPECT_TRUE(snapshot().holders.empty());
+  EXPECT_TRUE(runs({.id = "b", .drain_host = "b"}));
+
+  // Once it can be spared, it still goes before the remaining canary.
+  ASSERT_TRUE(report("b", "up"));
+  let_it_wait();
+  EXPECT_NE(snapshot("away").own(), nullptr);
+}
+
 TEST_F(RareRolloutOrders, AnInstanceThatDiesJustBeforeAnAdmissionCounts) {
   before_txn_ = [this](const Txn& txn) {
     const sim::ModelStore before = store_;
@@ -328,6 +359,26 @@ TEST_F(RareRolloutOrders, ANewMachineIsDueButANewStateDirectoryIsNot) {
     EXPECT_FALSE(runs({.id = "a", .machine = "a-11111111-000000000000000b"}));
     return runs({.id = "a", .machine = "a-22222222-000000000000000c"});
   });
+}
+
+TEST_F(RareRolloutOrders, AMachineStaysDoneIfAnotherOneWithItsIdIsReleasedAtTheDeadline) {
+  const RolloutRequest first{.id = "a", .machine = "a-11111111-000000000000000a"};
+  RolloutPlan plan{.version = "1", .failure_budget = 9};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  ASSERT_TRUE(runs(first));
+  ASSERT_TRUE(commit(admission({.id = "a", .machine = "a-22222222-000000000000000b"})));
+  plan.deadline = std::chrono::minutes(1);
+  plan.release_overdue = true;
+  ASSERT_TRUE(commit(made({.kind = Kind::set, .plan = plan})));
+  // Another host counts the failure, and then releases the permit.
+  for (int step = 0; step < 2; ++step) {
+    const Snapshot before = snapshot("b");
+    Change change(keys_, before, kNowMs);
+    change.settle_overdue(before.holders.at(0));
+    ASSERT_TRUE(commit(change.txn()));
+  }
+  ASSERT_TRUE(snapshot().holders.empty());
+  EXPECT_EQ(final_refusal(keys_, snapshot("a"), first).value().reason, RolloutReason::done);
 }
 
 }  // namespace
