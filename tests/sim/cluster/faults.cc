@@ -172,11 +172,11 @@ void Faults::cut(bool both_ways) {
 }
 
 // A member may lose its data only if more than half of the voters keep theirs, and know the
-// incarnation of the lost data. A new voter counts once another member has applied its promotion: a
-// leader can commit that entry, and lose power before it has told anybody.
+// incarnation of the lost data. A new voter counts once the other voters have applied its promotion,
+// because they do not ask for its vote before that.
 bool Faults::may_lose_data(const SimNode& node) const {
   const replica::Membership& membership = cluster_.ledger().witness().membership();
-  std::size_t known_voters = 0;
+  std::size_t voters = membership.config().voters.size();
   std::size_t lost = 1;
   for (SimNode* each : cluster_.nodes()) {
     if (each->is_damaged()) ++lost;
@@ -185,10 +185,11 @@ bool Faults::may_lose_data(const SimNode& node) const {
                        each->replica()->state().membership().find(node.id())->data_incarnation ==
                            node.data_incarnation();
     if (!knows) return false;
-    if (each == &node) continue;
-    known_voters = std::max(known_voters, each->replica()->raft().config().voters.size());
+    const raft::ConfigState& applied = each->replica()->raft().config();
+    if (each != &node && applied.is_voter(each->id())) {
+      voters = std::min(voters, applied.voters.size());
+    }
   }
-  const std::size_t voters = std::min(membership.config().voters.size(), known_voters);
   return keeper_.is_quiet() && !node.is_damaged() && lost * 2 < voters;
 }
 
