@@ -37,12 +37,6 @@ const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const 
   return found == obstacles.end() ? nullptr : &*found;
 }
 
-// Upgrading this host would leave too few instances up, and no running upgrade will bring any back.
-// A host behind this one may be able to upgrade.
-bool AcquireMachine::Reading::must_yield() const {
-  return find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty();
-}
-
 AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
                                std::uint64_t seed, bool surveys)
     : keys_(rollout),
@@ -212,12 +206,6 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     drop_lease(clocks);
     return wait(clocks, reading, "", false);
   }
-  // A host that is away must get ahead of the canaries, so it cannot yield by moving to the back of
-  // the queue. It waits outside, and returns to the front.
-  if (is_away_ && reading.must_yield()) {
-    drop_lease(clocks);
-    return wait(clocks, reading, keys_.shared, true);
-  }
   queue_up(clocks, reading);
 }
 
@@ -255,14 +243,19 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  if (services_.needs(services, is_next, is_read_stale_) && !reading.capacity) return false;
+  if (services_.needs(services, is_next || is_away_, is_read_stale_) && !reading.capacity) {
+    return false;
+  }
 
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
   std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
                                 !services.empty() && phase_ == Phase::yielding);
-  // Even a canary may be waiting for the instances of a host that is away.
-  if (is_away_) rank = snapshot.record.begun ? "2y" : "2x";
+  // Even a canary may be waiting for the instances of a host that is away. But while keep_up refuses
+  // that host, it would block the hosts that can go.
+  if (is_away_ && !(reading.capacity && reading.capacity->obstacle(request_.drain_host))) {
+    rank = snapshot.record.begun ? "2y" : "2x";
+  }
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_.queue = keys_.zone_queue(zone);
@@ -309,7 +302,10 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  if (reading.must_yield() && std::exchange(phase_, Phase::yielding) != Phase::yielding) {
+  // Move to the back of the queue if upgrading this host would leave too few instances up, and no
+  // running upgrade will bring any back. A host behind this one may be able to upgrade.
+  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
+      std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
   }
   if (!reading.obstacles.empty() || clocks.now < grace_until_) {
@@ -378,7 +374,8 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
-  read_at_ = clocks.now + (is_first ? kHeadPollInterval : Duration(interval));
+  const bool may_move_to_front = is_away_ && reading.find(RolloutReason::keep_up) != nullptr;
+  read_at_ = clocks.now + (is_first || may_move_to_front ? kHeadPollInterval : Duration(interval));
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
   if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());

@@ -123,7 +123,6 @@ class AcquireMachine {
     bool only_asks_if_away = false;  // The survey for this reading leads to no admission.
 
     const RolloutRefusal* find(RolloutReason reason) const;
-    bool must_yield() const;
   };
 
   void read(machine::Clocks clocks, Request request = Request::read);

@@ -304,7 +304,7 @@ TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
 }
 
-TEST_F(RareRolloutOrders, AHostThatIsAwayAndCannotBeSparedHoldsNobodyUp) {
+TEST_F(RareRolloutOrders, AHostThatIsAwayGoesFirstOnlyWhileItCanBeSpared) {
   const auto report = [this](const std::string& id, const std::string& status) {
     return commit({.success = {Put{.key = registry::instance_key("web", id),
                                    .value = "address=" + id + ":80\nstatus=" + status + "\n"}}});
@@ -316,7 +316,7 @@ TEST_F(RareRolloutOrders, AHostThatIsAwayAndCannotBeSparedHoldsNobodyUp) {
   AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1, true);
   machine::Clocks clocks{Instant(), kNowMs};
   const auto let_it_wait = [&] {
-    for (int second = 0; second < 12; ++second) {
+    for (int second = 0; second < 15; ++second) {
       away.on_survey(GroupSurvey{.own_drains = {{.host = "away", .rollout = "other"}}});
       serve(away, clocks);
       clocks.now += std::chrono::seconds(1);
@@ -327,7 +327,9 @@ TEST_F(RareRolloutOrders, AHostThatIsAwayAndCannotBeSparedHoldsNobodyUp) {
   EXPECT_TRUE(snapshot().holders.empty());
   EXPECT_TRUE(runs({.id = "b", .drain_host = "b"}));
 
-  // Once it can be spared, it still goes before the remaining canary.
+  // The other canary joins the queue ahead of it, and does not move on.
+  ASSERT_TRUE(commit({.success = {Put{.key = keys_.gate + "2-canary", .value = "id=c\n"}}}));
+  let_it_wait();
   ASSERT_TRUE(report("b", "up"));
   let_it_wait();
   EXPECT_NE(snapshot("away").own(), nullptr);
