@@ -243,7 +243,8 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  if (services_.needs(services, is_next || is_away_, is_read_stale_) && !reading.capacity) {
+  if (services_.needs(services, is_next || is_away_and_has_yielded(), is_read_stale_) &&
+      !reading.capacity) {
     return false;
   }
 
@@ -251,11 +252,11 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   if (zone.empty()) zone = own_zone_;
   std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
                                 !services.empty() && phase_ == Phase::yielding);
-  // Even a canary may be waiting for the instances of a host that is away. But while keep_up refuses
-  // that host, it would block the hosts that can go.
-  if (is_away_ && !(reading.capacity && reading.capacity->obstacle(request_.drain_host))) {
-    rank = snapshot.record.begun ? "2y" : "2x";
-  }
+  // Even a canary may be waiting for the instances of a host that is away. So that host yields only
+  // for as long as keep_up refuses it.
+  const bool stays_behind = is_away_and_has_yielded() && reading.capacity &&
+                            reading.capacity->obstacle(request_.drain_host);
+  if (is_away_ && !stays_behind) rank = snapshot.record.begun ? "2y" : "2x";
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_.queue = keys_.zone_queue(zone);
@@ -374,7 +375,7 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
-  const bool may_move_to_front = is_away_ && reading.find(RolloutReason::keep_up) != nullptr;
+  const bool may_move_to_front = is_away_and_has_yielded() && lease_ != 0;
   read_at_ = clocks.now + (is_first || may_move_to_front ? kHeadPollInterval : Duration(interval));
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;

@@ -134,6 +134,7 @@ class AcquireMachine {
   bool write_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
+  bool is_away_and_has_yielded() const { return is_away_ && phase_ == Phase::yielding; }
   void survey_groups(machine::Clocks clocks, const Reading& reading);
   bool learn_names(const GroupSurvey& survey);
   void apply_survey(machine::Clocks clocks);

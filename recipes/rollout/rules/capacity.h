@@ -96,8 +96,9 @@ class CapacityReader {
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
                                const RolloutRequest& request);
   // Whether the host must read the instances of `services` before it can decide. If so, the next
-  // request() reads them. `is_next` is true if the host is first in the queue. `is_stale` is true
-  // if a watch has fired since the last request(), in which case a planned read is not cancelled.
+  // request() reads them. `is_next` is true if the host is first in the queue, or may move there.
+  // `is_stale` is true if a watch has fired since the last request(), in which case a planned read
+  // is not cancelled.
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
