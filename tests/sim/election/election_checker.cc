@@ -148,6 +148,7 @@ void ElectionChecker::on_restore(const ModelStore& backup) {
   if (snapshot_.is_head(head.key)) return;
   count("turns lost with the store");
   excuse(head.key);
+  lost_turns_.insert(head.key);
   const Instant expiry = std::max(server_.store().expires_at(head.lease), server_.world().now());
   server_.world().at(expiry, [this, key = head.key] { check_stopped(key); });
 }
@@ -165,6 +166,7 @@ void ElectionChecker::check_requeueing() {
 
 void ElectionChecker::check_stopped(const std::string& key) {
   excused_.erase(key);
+  lost_turns_.erase(key);
   for (const ServiceState& service : services_) {
     const bool is_awake = &service == in_term(key) && service.awake_at < server_.world().now();
     if (service.acts_on == key || (is_awake && !service.stop)) {
@@ -307,15 +309,18 @@ bool ElectionChecker::is_announced(const election::Announcement& announcement) c
 }
 
 // All leaders announce themselves under one key, so the registry cannot name two. What can go wrong
-// is that a former leader takes that key back.
+// is that a former leader takes that key back. A leader whose turn a backup lacks may still announce
+// itself if the backup has its key, since it learns of the restore only from the answer.
 void ElectionChecker::check_registry() {
   const KeyValue* master = server_.store().find(kMaster);
   if (master == nullptr || master->mod_revision != snapshot_.revision) return;
   const std::string& who = master->value;
-  if (snapshot_.queue.empty() || snapshot_.queue[0].kv.value != who) {
-    return fail(who + " is announced without the turn");
-  }
-  if (!promoted_.contains(snapshot_.queue[0].kv.key)) {
+  const auto place = std::ranges::find_if(snapshot_.queue, [&](const Place& each) {
+    return each.kv.value == who &&
+           (snapshot_.is_head(each.kv.key) || lost_turns_.contains(each.kv.key));
+  });
+  if (place == snapshot_.queue.end()) return fail(who + " is announced without the turn");
+  if (!promoted_.contains(place->kv.key)) {
     fail(who + " is announced before its promotion has succeeded");
   }
 }

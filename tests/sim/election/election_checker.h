@@ -108,6 +108,7 @@ class ElectionChecker {
   std::optional<election::Signal> request_;  // pending, to whichever leader
   // Sets of keys in the queue.
   std::set<std::string> excused_;
+  std::set<std::string> lost_turns_;  // by a restore, until their leases would have ended
   std::set<std::string> foreigners_;
   std::set<std::string> led_;
   std::set<std::string> promoted_;
