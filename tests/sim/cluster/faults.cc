@@ -172,8 +172,8 @@ void Faults::cut(bool both_ways) {
 }
 
 // A member may lose its data only if more than half of the voters keep theirs, and know the
-// incarnation of the lost data. A new voter counts once the other voters have applied its promotion,
-// because they do not ask for its vote before that.
+// incarnation of the lost data. A new voter counts once the other voters have applied its
+// promotion, because they do not ask for its vote before that.
 bool Faults::may_lose_data(const SimNode& node) const {
   const replica::Membership& membership = cluster_.ledger().witness().membership();
   std::size_t voters = membership.config().voters.size();

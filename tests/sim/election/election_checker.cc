@@ -309,8 +309,8 @@ bool ElectionChecker::is_announced(const election::Announcement& announcement) c
 }
 
 // All leaders announce themselves under one key, so the registry cannot name two. What can go wrong
-// is that a former leader takes that key back. A leader whose turn a backup lacks may still announce
-// itself if the backup has its key, since it learns of the restore only from the answer.
+// is that a former leader takes that key back. A leader whose turn a backup lacks may still
+// announce itself if the backup has its key, since it learns of the restore only from the answer.
 void ElectionChecker::check_registry() {
   const KeyValue* master = server_.store().find(kMaster);
   if (master == nullptr || master->mod_revision != snapshot_.revision) return;
