@@ -4,6 +4,7 @@ import re
 import resource
 import signal
 import subprocess
+import time
 from collections.abc import Callable
 
 from rig import BIN, PEERS
@@ -498,6 +499,8 @@ class Interrupting(Workstation):
         self.make_site()
 
         def prepare(name: str) -> str:
+            # A second revocation within the same second has other steps, because it must name each certificate's serial number.
+            time.sleep(1 - time.time() % 1)
             self.setup("admin")
             self.install("root", name)
             return "revoke root"
