@@ -62,7 +62,7 @@ if [ -n "$(ending_in 'cc|h')" ]; then
   # Its own build directory, so that it can run beside the tests. Only the generated headers are made there. Their
   # commands run without ninja, which would first compile every library that their rooms depend on.
   cmake -S . -B build-lint -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON > /dev/null
-  mapfile -t generated < <(ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$')
+  mapfile -t generated < <(ninja -C build-lint -t targets rule CUSTOM_COMMAND | grep -E '(\.pb|/planted_bugs)\.h$')
   (cd build-lint && dirname "${generated[@]}" | xargs mkdir -p && ninja -t commands -s "${generated[@]}" | sh -e)
   # clang-tidy takes much memory, which it gets faster in large pages.
   export GLIBC_TUNABLES=glibc.malloc.hugetlb=1

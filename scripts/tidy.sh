@@ -6,5 +6,5 @@ git ls-files '*.cc' '*.h' | xargs clang-format --dry-run --Werror
 # clang-tidy looks up each source's flags, and a build in batches lists only the batches'.
 cmake -S . -B build-tidy -G Ninja -DCMAKE_BUILD_TYPE=Release -DCONCLAVE_BATCHES=OFF \
   -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON > /dev/null
-ninja -C build-tidy -t targets rule CUSTOM_COMMAND | grep '\.pb\.h$' | xargs ninja -C build-tidy --quiet
+ninja -C build-tidy -t targets rule CUSTOM_COMMAND | grep -E '(\.pb|/planted_bugs)\.h$' | xargs ninja -C build-tidy --quiet
 git ls-files '*.cc' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p build-tidy

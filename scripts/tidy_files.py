@@ -69,10 +69,10 @@ def joined(parts: list[Unit]) -> Unit:
 
 
 def packed(batches: list[Unit]) -> list[Unit]:
-    """Joins neighbours. Tests, the product, and sources with planted bugs stay among their own kind."""
+    """Joins neighbours. Tests, the product, and tests with planted bugs stay among their own kind."""
     kinds: dict[tuple[bool, bool], list[list[Unit]]] = {}
     for batch in batches:
-        is_planted = "CONCLAVE_PLANTED_BUGS" in (batch.command or {}).get("command", "")
+        is_planted = "/planted/include" in (batch.command or {}).get("command", "")
         packs = kinds.setdefault((ROOT / "tests" in batch.sources[0].parents, is_planted), [[]])
         if sum(len(part.sources) for part in packs[-1]) >= SOURCES_OF_UNIT:
             packs.append([])

@@ -13,8 +13,9 @@ if(CONCLAVE_CORE_ONLY)
   set(units auth base cache client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock
       machine mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
   list(JOIN units | units)
-  list(FILTER test_lists INCLUDE REGEX "/(support|unit/(${units})|sim/(cluster|mutants|recipes)|system/(api|client|recipes))/[^/]*$")
+  list(FILTER test_lists INCLUDE REGEX "/(planted|support|unit/(${units})|sim/(cluster|mutants|recipes)|system/(api|client|recipes))/[^/]*$")
 endif()
+# The glob sorts its results, so the folder planted defines its function before the simulations call it.
 foreach(list IN LISTS test_lists)
   get_filename_component(folder ${list} DIRECTORY)
   add_subdirectory(${folder})
@@ -24,6 +25,6 @@ endforeach()
 get_property(core_tests GLOBAL PROPERTY CONCLAVE_TESTS_core)
 add_custom_target(core_tests DEPENDS ${core_tests})
 
-# `make test` builds this target: all that the tests labelled quick need.
+# `make test` builds this target: all that the tests labelled quick need. It also names stale rows of planted bugs.
 get_property(quick_tests GLOBAL PROPERTY CONCLAVE_TESTS_quick)
-add_custom_target(quick_tests DEPENDS ${quick_tests} sim $<TARGET_NAME_IF_EXISTS:conclave> conclaved)
+add_custom_target(quick_tests DEPENDS ${quick_tests} plant_bugs sim $<TARGET_NAME_IF_EXISTS:conclave> conclaved)

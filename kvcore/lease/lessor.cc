@@ -4,7 +4,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::lease {
 namespace {
@@ -77,7 +76,7 @@ std::vector<Renewed> Lessor::renew(std::span<const std::int64_t> ids, std::int64
   for (const std::int64_t id : ids) {
     const auto it = leases_.find(id);
     if (it == leases_.end()) {
-      renewed.push_back({id, CONCLAVE_PLANTED(renews_ended_lease) ? 1 : 0});
+      renewed.push_back({id, 0});
       continue;
     }
     Record& lease = records_[it->second.place];
@@ -128,7 +127,7 @@ bool Lessor::is_due(std::int64_t id, std::int64_t now_ms) const {
   const auto it = leases_.find(id);
   if (it == leases_.end()) return false;
   const Record& lease = records_[it->second.place];
-  return lease.expiry_ms <= now_ms || CONCLAVE_PLANTED(expiry_not_checked_again);
+  return lease.expiry_ms <= now_ms;
 }
 
 std::optional<std::string> Lessor::take_key(std::int64_t id) {

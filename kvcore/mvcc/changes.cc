@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/walks/write_walk.h"
 
 namespace conclave::mvcc {
@@ -65,7 +64,6 @@ void Changes::write(mvccpb::Event&& event, const KeyVersion& version) {
   keep_event(std::move(event), bytes.size());
   store_->overlay_.add_record(version.modified, deletion, std::move(bytes));
   store_->is_changing_ = true;
-  if (CONCLAVE_PLANTED(half_entry_visible)) store_->current_ = revision_;
 }
 
 void Changes::keep_event(mvccpb::Event&& event, std::size_t bytes) {

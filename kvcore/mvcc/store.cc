@@ -5,7 +5,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/walks/walk.h"
 #include "conclave/mvcc/walks/write_walk.h"
 
@@ -177,8 +176,7 @@ std::optional<std::string_view> Store::find_record(Revision revision,
 std::optional<mvccpb::KeyValue> Store::value_before(std::string_view key,
                                                     std::int64_t revision) const {
   if (revision - 1 < compacted_) return std::nullopt;
-  const std::int64_t before = revision - (CONCLAVE_PLANTED(previous_value_is_own) ? 0 : 1);
-  const std::optional<KeyVersion> version = index_.find(key, before);
+  const std::optional<KeyVersion> version = index_.find(key, revision - 1);
   mvccpb::KeyValue record;
   if (!version || !read_record(version->modified, record)) return std::nullopt;
   return record;
@@ -237,9 +235,7 @@ api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t m
         Table::records, record_key({std::max<std::int64_t>(from, 0), 0}, false), end, add);
     if (!scanned) return fail(scanned.error());
   }
-  if (!full && !failure_ && !CONCLAVE_PLANTED(catch_up_reads_store_alone)) {
-    overlay_.visit({from, 0}, add);
-  }
+  if (!full && !failure_) overlay_.visit({from, 0}, add);
   if (failure_) return api::Refusal::corrupt;
   return page;
 }
@@ -324,7 +320,6 @@ api::Reply<Applied<etcdserverpb::TxnResponse>> Store::txn(const etcdserverpb::Tx
 
 Result<void> Store::load_revisions() {
   if (auto loaded = load_revision(*storage_, kFirstRevisionKey, current_); !loaded) return loaded;
-  if (CONCLAVE_PLANTED(compaction_forgotten)) return {};
   if (auto loaded = load_revision(*storage_, kCompactRevisionKey, compacted_); !loaded) {
     return loaded;
   }
@@ -415,8 +410,7 @@ void Store::add_write(Write write) {
 }
 
 std::shared_ptr<const Batch> Store::take_batch() {
-  CONCLAVE_CHECK(!is_changing_ || failure_ || CONCLAVE_PLANTED(half_entry_committed),
-                 "a batch holds whole revisions");
+  CONCLAVE_CHECK(!is_changing_ || failure_, "a batch holds whole revisions");
   return failure_ ? nullptr : overlay_.take();
 }
 

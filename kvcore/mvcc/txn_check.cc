@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/store.h"
 #include "conclave/mvcc/walks/walk.h"
 
@@ -80,7 +79,6 @@ bool BranchWalk::decide(const TxnRequest& txn, std::size_t& next_branch, WalkBud
 }
 
 std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget) {
-  const std::int64_t seen = CONCLAVE_PLANTED(compare_sees_older) ? revision_ - 1 : revision_;
   std::optional<std::string> stopped_at;
   bool all_match = true;
   const auto may_look = [&](std::string_view key) {
@@ -90,7 +88,7 @@ std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget
   };
   const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
     if (!may_look(key)) return false;
-    const std::optional<KeyVersion> version = entry.at(seen);
+    const std::optional<KeyVersion> version = entry.at(revision_);
     if (!version) return true;
     is_too_much_ = allowance_.spent();
     if (is_too_much_) return false;
@@ -104,7 +102,7 @@ std::optional<bool> BranchWalk::holds(const Compare& compare, WalkBudget& budget
     return may_look(first_key) ? KeyTree::Next::skip : KeyTree::Next::stop;
   };
   const KeyRange range(next_key_ ? *next_key_ : compare.key(), compare.range_end());
-  store_->index_.visit_at(seen, range, on_key, on_block);
+  store_->index_.visit_at(revision_, range, on_key, on_block);
   next_key_ = std::move(stopped_at);
   if (next_key_ || is_too_much_) return std::nullopt;
   if (std::exchange(has_met_key_, false)) return all_match;

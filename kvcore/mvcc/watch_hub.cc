@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::mvcc {
 
@@ -54,7 +53,6 @@ struct WatchHub::Watcher {
     for (std::uint32_t i = 0; i < events.events.size(); ++i) {
       if (spec.wants(events.events[i])) selected.push_back(i);
     }
-    if (CONCLAVE_PLANTED(last_event_lost) && selected.size() > 1) selected.pop_back();
     return selected;
   }
   // Whether the watcher may want any of the events. The index has already found that some of their
@@ -225,7 +223,7 @@ bool WatchHub::hand_out(const SharedEvents& events) {
     if (watcher.lagging || events->revision < watcher.next || !watcher.may_want(*events)) continue;
     if (watcher.pending.size() >= options_.max_pending_revisions) {
       set_lagging(watcher, true);
-      watcher.next = events->revision + (CONCLAVE_PLANTED(overflow_loses_revision) ? 1 : 0);
+      watcher.next = events->revision;
     } else {
       add_pending(watcher, events);
       watcher.next = events->revision + 1;
@@ -357,7 +355,6 @@ void WatchHub::catch_up(Watcher& watcher, Bounds bounds, WatchDelivery& delivery
     delivery.pieces.push_back({*events, std::move(selected)});
   }
   watcher.next = events != page->revisions.end() ? (*events)->revision : page->next;
-  if (CONCLAVE_PLANTED(catch_up_skips_revision)) ++watcher.next;
   set_lagging(watcher, watcher.next <= store_.current_revision());
 }
 
@@ -406,7 +403,6 @@ std::optional<std::int64_t> WatchHub::progress_revision(WatcherId id) const {
   const auto it = watchers_.find(id);
   if (it == watchers_.end()) return std::nullopt;
   const Watcher& watcher = *it->second;
-  if (CONCLAVE_PLANTED(progress_overtakes_events)) return routed_;
   // While revisions are being routed, the watcher may know a later one than routed_.
   const bool has_begun = watcher.spec.start_revision <= routed_ && !is_routing();
   if (watcher.lagging || !watcher.pending.empty() || !has_begun) return std::nullopt;

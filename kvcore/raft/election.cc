@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/raft/node.h"
 
 namespace conclave::raft {
@@ -42,7 +41,7 @@ bool Node::step_other_term(const Message& message) {
     // node would stay cut off: it ignores that leader, and the others ignore its vote requests.
     send({.kind = MessageKind::append_response, .to = message.from});
   }
-  return message.kind == MessageKind::vote_response && CONCLAVE_PLANTED(old_vote_counts);
+  return false;
 }
 
 // Adopts the commit index from a rejected vote. A removed leader may be the only node that knows
@@ -101,16 +100,15 @@ void Node::send_vote_requests(Campaign kind) {
 
 void Node::handle_vote_request(const Message& message) {
   const bool pre = message.kind == MessageKind::pre_vote;
-  const bool free_to_vote = hard_state_.vote == message.from || CONCLAVE_PLANTED(votes_twice) ||
+  const bool free_to_vote = hard_state_.vote == message.from ||
                             (hard_state_.vote == 0 && leader_ == 0) ||
                             (pre && message.term > hard_state_.term);
   const bool granted =
-      free_to_vote && (log_.up_to_date({.term = message.log_term, .index = message.log_index}) ||
-                       CONCLAVE_PLANTED(votes_for_older_log));
+      free_to_vote && log_.up_to_date({.term = message.log_term, .index = message.log_index});
   Message response{.kind = pre ? MessageKind::pre_vote_response : MessageKind::vote_response,
                    .to = message.from,
                    .rejected = !granted,
-                   .voteless = voteless_ && !CONCLAVE_PLANTED(damaged_member_votes)};
+                   .voteless = voteless_};
   // A granted pre-vote names the term that the candidate asked for, a refusal our current term.
   if (granted) response.term = message.term;
   if (granted && !pre) {
@@ -131,8 +129,7 @@ void Node::record_vote(NodeId from, bool granted) {
     become_follower(hard_state_.term, 0);
   } else if (result == VoteResult::won && role_ == Role::pre_candidate) {
     start_campaign(Campaign::election);
-  } else if (result == VoteResult::won &&
-             (votes_received_.contains(options_.id) || CONCLAVE_PLANTED(leads_before_own_vote))) {
+  } else if (result == VoteResult::won && votes_received_.contains(options_.id)) {
     // This node leads only once its own vote is on disk, even if the others' votes suffice.
     // Otherwise it could crash, win the same term again, and fill the same positions with other
     // entries.

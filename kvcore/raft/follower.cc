@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/raft/node.h"
 
 namespace conclave::raft {
@@ -79,7 +78,7 @@ void Node::handle_append(Message message) {
     append_from_leader(std::move(message.entries));
     log_.commit_to(commit);
     if (is_commit_notice && !options_.answers_commit_notices) return;
-    response.log_index = CONCLAVE_PLANTED(acknowledges_whole_log) ? log_.last_index() : last_new;
+    response.log_index = last_new;
   } else {
     // Hint at our last entry whose term is not above the leader's term at message.log_index. None
     // of our entries between the two can match, so the leader skips them all (paper, end of 5.3).
@@ -97,10 +96,7 @@ void Node::append_from_leader(std::vector<Entry> entries) {
   for (Entry& entry : entries) {
     // Truncate only at a conflict: a delayed append must not cut off the entries that came after
     // it.
-    if (log_.matches({.term = entry.term, .index = entry.index}) &&
-        !CONCLAVE_PLANTED(old_append_truncates)) {
-      continue;
-    }
+    if (log_.matches({.term = entry.term, .index = entry.index})) continue;
     if (entry.index <= log_.last_index()) truncate_log(entry.index);
     log_.append(std::move(entry));
   }
@@ -125,9 +121,7 @@ void Node::handle_snapshot(const Message& message) {
 // Returns whether the snapshot replaces the log. It does not if the log already has its last entry,
 // or if its configuration does not name this node.
 bool Node::restore(const SnapshotMetadata& snapshot) {
-  if (snapshot.index <= log_.committed() && !CONCLAVE_PLANTED(older_snapshot_installed)) {
-    return false;
-  }
+  if (snapshot.index <= log_.committed()) return false;
   if (!snapshot.config.contains(options_.id)) return false;
   if (log_.matches({.term = snapshot.term, .index = snapshot.index})) {
     log_.commit_to(snapshot.index);

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/raft/node.h"
 
 namespace conclave::raft {
@@ -36,9 +35,7 @@ Result<LogPosition, Refusal> Node::propose_config_change(const ConfigChange& cha
   if (role_ != Role::leader) return Refusal::not_leader;
   if (!progress_.contains(options_.id)) return Refusal::not_a_member;
   if (transferee_ != 0) return Refusal::transferring;
-  if (pending_config_index_ > log_.applied() && !CONCLAVE_PLANTED(changes_overlap)) {
-    return Refusal::change_in_progress;
-  }
+  if (pending_config_index_ > log_.applied()) return Refusal::change_in_progress;
   if (!apply_change(config_, change)) return Refusal::impossible_change;
   std::vector<Entry> entries(1);
   entries[0].kind = EntryKind::config_change;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::raft {
 
@@ -82,8 +81,7 @@ HardState Node::hard_state() const {
 void Node::send(Message message) {
   message.from = options_.id;
   if (message.term == 0) message.term = hard_state_.term;
-  const bool promises = (message.kind == MessageKind::append_response &&
-                         !CONCLAVE_PLANTED(acknowledges_before_sync)) ||
+  const bool promises = message.kind == MessageKind::append_response ||
                         message.kind == MessageKind::vote_response ||
                         message.kind == MessageKind::pre_vote_response;
   (promises ? messages_after_persist_ : messages_).push_back(std::move(message));
@@ -118,15 +116,11 @@ void Node::step(Message message) {
 }
 
 Index Node::settled() const {
-  return options_.synchronous_storage || CONCLAVE_PLANTED(config_commit_needs_no_sync)
-             ? log_.committed()
-             : log_.settled();
+  return options_.synchronous_storage ? log_.committed() : log_.settled();
 }
 
 Index Node::committable() const {
   if (installing_ != 0 || snapshot_to_install_) return applying_;
-  if (CONCLAVE_PLANTED(applies_uncommitted)) return log_.persisted();
-  if (CONCLAVE_PLANTED(applies_unsynced)) return log_.committed();
   return options_.synchronous_storage ? log_.committed() : std::min(settled(), log_.persisted());
 }
 
@@ -145,10 +139,8 @@ Ready Node::take_ready() {
   }
   Unpersisted unpersisted{.number = ready.number};
   if (const HardState hard = hard_state(); hard != hard_state_taken_) {
-    ready.must_sync =
-        (hard.term != hard_state_taken_.term || hard.vote != hard_state_taken_.vote) &&
-        !CONCLAVE_PLANTED(vote_needs_no_sync);
-    ready.must_sync = ready.must_sync || settled() < hard.commit;
+    ready.must_sync = hard.term != hard_state_taken_.term || hard.vote != hard_state_taken_.vote ||
+                      settled() < hard.commit;
     ready.hard_state = hard_state_taken_ = hard;
     unpersisted.commit = hard.commit;
   }
@@ -208,7 +200,6 @@ void Node::persisted(std::uint64_t number) {
 void Node::truncate_log(Index from) {
   log_.truncate(from);
   taken_ = std::min(taken_, from - 1);
-  if (CONCLAVE_PLANTED(overwritten_counts_as_synced)) return;
   for (Unpersisted& unpersisted : unpersisted_) {
     unpersisted.last_index = std::min(unpersisted.last_index, from - 1);
   }

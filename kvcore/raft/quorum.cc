@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::raft {
 
 Index majority_index(const std::set<NodeId>& voters, const IndexOf& index_of) {
@@ -14,9 +12,7 @@ Index majority_index(const std::set<NodeId>& voters, const IndexOf& index_of) {
   indexes.reserve(voters.size());
   for (const NodeId voter : voters) indexes.push_back(index_of(voter));
   // In descending order, the element at n/2 is the highest index that n/2 + 1 voters have.
-  std::size_t others = voters.size() / 2;
-  if (CONCLAVE_PLANTED(minority_commits) && others > 0) --others;
-  const auto middle = indexes.begin() + static_cast<std::ptrdiff_t>(others);
+  const auto middle = indexes.begin() + static_cast<std::ptrdiff_t>(voters.size() / 2);
   std::nth_element(indexes.begin(), middle, indexes.end(), std::greater<>());
   return *middle;
 }
@@ -33,13 +29,12 @@ VoteResult majority_vote(const std::set<NodeId>& voters, const Votes& votes) {
       ++granted;
     }
   }
-  const std::size_t needed = (voters.size() + (CONCLAVE_PLANTED(half_elects) ? 1 : 2)) / 2;
+  const std::size_t needed = voters.size() / 2 + 1;
   if (granted >= needed) return VoteResult::won;
   return granted + missing >= needed ? VoteResult::pending : VoteResult::lost;
 }
 
 Index quorum_index(const ConfigState& config, const IndexOf& index_of) {
-  if (CONCLAVE_PLANTED(one_half_commits)) return majority_index(config.voters, index_of);
   return std::min(majority_index(config.voters, index_of),
                   majority_index(config.voters_outgoing, index_of));
 }

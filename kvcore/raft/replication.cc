@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/raft/node.h"
 
 namespace conclave::raft {
@@ -46,8 +45,7 @@ void Node::check_quorum_active() {
 // entries when it was elected.
 bool Node::counts_voteless() const {
   const bool is_pair = config_.voters.size() == 2 && !config_.joint();
-  return (is_pair && (role_ == Role::leader || !may_have_grown())) ||
-         CONCLAVE_PLANTED(damaged_member_counts);
+  return is_pair && (role_ == Role::leader || !may_have_grown());
 }
 
 Result<LogPosition, Refusal> Node::propose(std::vector<std::string> payloads) {
@@ -78,9 +76,6 @@ LogPosition Node::append_own(std::vector<Entry> entries) {
     entry.index = log_.last_index() + 1;
     uncommitted_bytes_ += entry.payload.size();
     log_.append(std::move(entry));
-  }
-  if (CONCLAVE_PLANTED(leader_counts_unsynced)) {
-    progress_.at(options_.id).accepted(log_.last_index());
   }
   return first;
 }
@@ -178,9 +173,7 @@ bool Node::try_commit() {
     return found == progress_.end() || !counts(found->second) ? 0 : found->second.match();
   });
   if (index <= log_.committed() || index > log_.last_index()) return false;
-  if (log_.term_at(index) != hard_state_.term && !CONCLAVE_PLANTED(commits_older_term)) {
-    return false;
-  }
+  if (log_.term_at(index) != hard_state_.term) return false;
   uncommitted_bytes_ -= log_.payload_bytes(log_.committed() + 1, index);
   log_.commit_to(index);
   for (ReadRequest& request : reads_.take_held()) queue_read(std::move(request));
@@ -234,9 +227,7 @@ void Node::broadcast_heartbeat() {
   for (auto& [id, progress] : progress_) {
     if (id == options_.id) continue;
     // Never name a commit index beyond the node's match: it may have other entries there.
-    const Index commit = CONCLAVE_PLANTED(heartbeat_commits_unmatched)
-                             ? log_.committed()
-                             : std::min(progress.match(), settled());
+    const Index commit = std::min(progress.match(), settled());
     progress.sent_commit(commit);
     send({.kind = MessageKind::heartbeat, .to = id, .commit = commit, .round = reads_.round()});
   }
@@ -253,7 +244,7 @@ Result<void, Refusal> Node::read_index(std::string context) {
 }
 
 void Node::queue_read(ReadRequest request) {
-  if (!committed_in_own_term() && !CONCLAVE_PLANTED(reads_before_own_commit)) {
+  if (!committed_in_own_term()) {
     reads_.hold(std::move(request));
     return;
   }
@@ -274,8 +265,7 @@ void Node::confirm_reads() {
     const auto found = progress_.find(id);
     return found == progress_.end() || !counts(found->second) ? 0 : found->second.read_round_acked;
   });
-  const bool unasked = CONCLAVE_PLANTED(reads_without_quorum);
-  for (ReadRequest& request : reads_.confirmed(unasked ? reads_.round() : round)) {
+  for (ReadRequest& request : reads_.confirmed(round)) {
     if (request.from == options_.id) {
       read_states_.push_back({std::move(request.context), request.index});
     } else {
@@ -296,8 +286,7 @@ Result<void, Refusal> Node::transfer_leadership(NodeId successor) {
   // The transfer has to succeed within an election timeout from here, or it is given up.
   election_elapsed_ = 0;
   transferee_ = successor;
-  if (progress_.at(successor).match() == log_.last_index() ||
-      CONCLAVE_PLANTED(hands_over_too_early)) {
+  if (progress_.at(successor).match() == log_.last_index()) {
     send({.kind = MessageKind::timeout_now, .to = successor});
   } else {
     send_append(successor);

@@ -3,7 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
@@ -28,8 +27,7 @@ Core::Core(Options options_, raft::InitialState initial, StateMachine state_, Ra
       random(random_),
       raft(raft_options(options), std::move(initial), Random(random.next())),
       state(std::move(state_)),
-      clock(CONCLAVE_PLANTED(stall_counts_in_full) ? std::chrono::hours(1)
-                                                   : options.election_timeout()) {
+      clock(options.election_timeout()) {
   clock.observe(state.cluster_time_ms());
   state.store().set_held_events_max(options.held_events_max);
 }
@@ -37,7 +35,7 @@ Core::Core(Options options_, raft::InitialState initial, StateMachine state_, Ra
 // A client may repeat a write that was refused, so one that was carried out must never seem to be.
 void Core::answer_carried_out(Answer answer) {
   const bool has_failed = carried_out.erase(answer.id) > 0 && answer.refusal;
-  if (has_failed && !CONCLAVE_PLANTED(failed_response_is_refusal)) {
+  if (has_failed) {
     answer.refusal = answer.refusal == api::Refusal::response_too_large
                          ? api::Refusal::done_but_response_too_large
                          : api::Refusal::timeout;

@@ -12,7 +12,6 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
@@ -188,7 +187,6 @@ void Replica::detect_stall() {
                             .defragmentation = checkpoints_.awaited_defragmentation(),
                             .time_for_defragmentation = checkpoints_.time_for_defragmentation()});
   core_.is_disk_slow = stall_detector_.is_disk_slow();
-  if (CONCLAVE_PLANTED(stalled_member_keeps_streams)) core_.stall.is_behind = false;
   if (core_.raft.is_halted()) {
     core_.stall = {.is_behind = true, .divergence = histories_.describe()};
     // The landmark tells the others. Raft ignores a message without a term.
@@ -279,7 +277,6 @@ void Replica::give_up(const google::protobuf::Message* response) {
 void Replica::notice_leader(Instant now) {
   const auto change = elections_.take_change();
   if (!change) return;
-  if (CONCLAVE_PLANTED(resent_at_election)) proposals_.lose_before(core_.raft.term());
   reads_.leader_changed();
   leases_.leader_changed();
   quota_.leader_changed();
@@ -481,7 +478,7 @@ void Replica::finish_installation() {
   snapshots_.finish_installation();
   queue_writes_.installed(proposals_);
   proposals_.abandon_sent(Refusal::timeout);
-  if (!CONCLAVE_PLANTED(watchers_miss_snapshot)) watches_.store_replaced();
+  watches_.store_replaced();
   quota_.store_replaced();
   turns_.store_replaced();
   leases_.store_replaced();

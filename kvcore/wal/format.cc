@@ -7,7 +7,6 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::wal {
 namespace {
@@ -158,9 +157,7 @@ std::optional<Record> read_record(std::string_view file, std::uint64_t offset,
   if (!crc || *length < 8) return std::nullopt;
   const auto body = reader.take(padded(*length));
   if (!body) return std::nullopt;
-  if (record_crc(segment, *length, *body, chain) != *crc && !CONCLAVE_PLANTED(torn_record_taken)) {
-    return std::nullopt;
-  }
+  if (record_crc(segment, *length, *body, chain) != *crc) return std::nullopt;
   chain = *crc;
   return Record{.type = static_cast<std::uint8_t>(body->front()),
                 .body = body->substr(0, *length),

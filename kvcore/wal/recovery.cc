@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::wal {
@@ -183,8 +182,7 @@ class Reader {
       recovery_.previous_index = place.index;
       recovery_.previous_term = place.term;
     } else {
-      const raft::Index last = place.index - (CONCLAVE_PLANTED(good_entry_dropped) ? 1 : 0);
-      while (!entries.empty() && entries.back().index > last) entries.pop_back();
+      while (!entries.empty() && entries.back().index > place.index) entries.pop_back();
     }
     for (Recovery::Segment& segment : recovery_.segments) {
       segment.max_index = std::min(segment.max_index, place.index);

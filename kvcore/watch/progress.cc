@@ -6,7 +6,6 @@
 // back.
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/watch/streams.h"
 
 namespace conclave::watch {
@@ -93,8 +92,7 @@ void Streams::answer_progress_request(Round& round) {
   while (!stream.not_begun.empty() && stream.not_begun.begin()->first <= revision) {
     stream.not_begun.erase(stream.not_begun.begin());
   }
-  if (stream.watchers.empty()) return;
-  if (!stream.not_begun.empty() && !CONCLAVE_PLANTED(progress_goes_back)) return;
+  if (stream.watchers.empty() || !stream.not_begun.empty()) return;
   WatchResponse progress;
   send(round, encode(kNoWatchId, progress, revision));
 }

@@ -10,7 +10,6 @@
 #include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
-#include "conclave/lock/planted_bugs.h"
 #include "conclave/machine/operation.h"
 #include "conclave/session/await.h"
 #include "conclave/session/queue.h"
@@ -63,8 +62,7 @@ class TokenMachine {
     const std::string name = std::move(unread_.back());
     unread_.pop_back();
     const bool held = !answer->kvs.empty() && answer->kvs.front().lease != 0 &&
-                      (answer->kvs.front().create_revision == request_.held.fence().revision ||
-                       CONCLAVE_PLANTED(stale_token_takes_head));
+                      answer->kvs.front().create_revision == request_.held.fence().revision;
     if (name == name_) {
       if (!held) return finish(not_held());
       unread_ = holder_info_in(answer->kvs.front()).names;
@@ -136,9 +134,6 @@ class TokenMachine {
     switch (step) {
       case Step::read: {
         Get get{.key = session::sibling_key(unread_.back(), request_.held.key())};
-        if (CONCLAVE_PLANTED(stale_token_takes_head) && found_.empty()) {
-          get = session::read_queue(name_, SortOrder::ascending, 1);
-        }
         return emit(machine::SendGet{0, std::move(get), deadline});
       }
       case Step::grant:
@@ -172,9 +167,7 @@ class TokenMachine {
                                              "and releases it"});
     }
     if (verb == Verb::release) return send(now, Step::revoke);
-    if (!missing_.empty() && !(verb == Verb::renew && CONCLAVE_PLANTED(renew_ignores_missing))) {
-      return finish(not_held());
-    }
+    if (!missing_.empty()) return finish(not_held());
     if (verb == Verb::renew) return send(now, Step::renew);
     const bool is_done = verb == Verb::downgrade ? info.shared : info.detached_ttl_s != 0;
     if (is_done) return finish(valid_until_);
@@ -190,11 +183,9 @@ class TokenMachine {
         info.shared = true;
       } else {
         info.detached_ttl_s = std::chrono::ceil<std::chrono::seconds>(request_.ttl).count();
-        if (!CONCLAVE_PLANTED(detach_keeps_lease)) lease = request_.new_lease;
+        lease = request_.new_lease;
       }
-      if (!CONCLAVE_PLANTED(rewrite_unguarded)) {
-        txn.compares.push_back(modified_at(kv.key, kv.mod_revision));
-      }
+      txn.compares.push_back(modified_at(kv.key, kv.mod_revision));
       txn.success.emplace_back(Put{.key = kv.key, .value = info.encode(), .lease = lease});
     }
     return txn;

@@ -4,7 +4,6 @@
 
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
-#include "conclave/machine/planted_bugs.h"
 
 namespace conclave::machine {
 namespace {
@@ -20,7 +19,7 @@ void WaitList::add(ChangeWait wait) {
   if (closed_) return wait.fail(cancelled_wait());
   // If a change is pending, check the older waits first, so that the new wait cannot overtake them.
   if (woken_) attempt_all();
-  if (!CONCLAVE_PLANTED(wait_misses_earlier_change) && wait.attempt()) return;
+  if (wait.attempt()) return;
   if (!on_shutdown_) {
     on_shutdown_.emplace(executor_.shutdown_token(), if_alive(*this, [this] { close(); }));
   }
@@ -61,7 +60,7 @@ void WaitList::fail(std::uint64_t id, Error error) {
   if (entry == entries_.end()) return;
   executor_.cancel(entry->second.timer);
   entry->second.wait.fail(std::move(error));
-  if (!CONCLAVE_PLANTED(failed_wait_stays) || closed_) entries_.erase(entry);
+  entries_.erase(entry);
 }
 
 void WaitList::close() {

@@ -10,7 +10,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
-#include "conclave/registry/planted_bugs.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 
@@ -194,7 +193,7 @@ bool RegistrationMachine::is_urgent() const {
 
 std::optional<Txn> RegistrationMachine::announcement() {
   // A full store takes no new status. Deleting the key is the only way to stop the requests.
-  if (is_full_ && !gets_requests(wanted_, decided_) && !CONCLAVE_PLANTED(stay_up_when_full)) {
+  if (is_full_ && !gets_requests(wanted_, decided_)) {
     if (own_in_doubt_) return look();
     const std::optional<Instance> stored = stored_instance();
     if (stored && gets_requests(*stored, decided_)) return erase();
@@ -211,12 +210,10 @@ std::optional<Txn> RegistrationMachine::announcement() {
 
 std::optional<Txn> RegistrationMachine::withdrawal() {
   if (own_in_doubt_) return look();
-  if (is_ours() || (own_ && CONCLAVE_PLANTED(withdraw_anybody))) {
+  if (is_ours()) {
     // Write `draining` first, so that directories can tell a withdrawal from a crash.
     std::optional<Instance> instance = stored_instance();
-    const bool can_write = !is_full_ || CONCLAVE_PLANTED(stay_up_when_full);
-    if (instance && instance->status == InstanceStatus::up && can_write &&
-        !CONCLAVE_PLANTED(withdraw_in_silence)) {
+    if (instance && instance->status == InstanceStatus::up && !is_full_) {
       instance->status = InstanceStatus::draining;
       return write(*instance, own_->lease, {});
     }
@@ -224,7 +221,7 @@ std::optional<Txn> RegistrationMachine::withdrawal() {
   }
   if (lease_ != 0 && (!shown_forms_.empty() || forms_in_doubt_)) return remove_other_forms();
   gone_ = true;
-  if (!may_come_back_ || CONCLAVE_PLANTED(forget_late_requests)) done_ = true;
+  if (!may_come_back_) done_ = true;
   return std::nullopt;
 }
 
@@ -240,7 +237,7 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
   CONCLAVE_CHECK(!own_in_doubt_ && (!own_ || is_ours() || !(announcer_of(*own_) > me_)),
                  "a newer process keeps the key");
   Txn txn;
-  if (!CONCLAVE_PLANTED(take_back)) compare_own(txn);
+  compare_own(txn);
   writes_key_ = true;
   next_own_ = KeyValue{.key = key_, .value = encode(instance, me_, origin_), .lease = lease};
   txn.success.emplace_back(Put{.key = key_, .value = next_own_->value, .lease = lease});
@@ -259,7 +256,7 @@ Txn RegistrationMachine::write(const Instance& instance, LeaseId lease,
 Txn RegistrationMachine::erase() {
   CONCLAVE_CHECK(!own_in_doubt_ && is_ours(), "a process deletes only its own key");
   Txn txn;
-  if (!CONCLAVE_PLANTED(withdraw_anybody)) compare_own(txn);
+  compare_own(txn);
   writes_key_ = false;
   next_own_.reset();
   txn.success.emplace_back(Delete{.key = key_});
@@ -370,11 +367,11 @@ bool RegistrationMachine::is_ours() const {
   return own_ && announcer_of(*own_).nonce == me_.nonce;
 }
 bool RegistrationMachine::is_replaced() const {
-  return own_ && !is_ours() && announcer_of(*own_) > me_ && !CONCLAVE_PLANTED(take_back);
+  return own_ && !is_ours() && announcer_of(*own_) > me_;
 }
 bool RegistrationMachine::is_registered() const {
   if (!own_ || own_->value != encode(wanted_, me_, origin_)) return false;
-  if (own_->lease != lease_ && !CONCLAVE_PLANTED(stay_on_old_lease)) return false;
+  if (own_->lease != lease_) return false;
   return !forms_in_doubt_ && shown_forms_ == forms_to_show();
 }
 

@@ -5,8 +5,6 @@
 #include <stop_token>
 #include <utility>
 
-#include "conclave/registry/planted_bugs.h"
-
 namespace conclave::registry {
 namespace {
 
@@ -41,8 +39,7 @@ void RegistryCore::on_opened(const Result<void>& opened) {
   if (!opened) {
     // A full store grants no lease but renews those that it has, and the instances are still on the
     // former one. If this renewal fails, the next attempt brings another.
-    if (opened.error().code == Errc::resource_exhausted && keys_lease_ != 0 &&
-        !CONCLAVE_PLANTED(expire_when_full)) {
+    if (opened.error().code == Errc::resource_exhausted && keys_lease_ != 0) {
       store_.renew(keys_lease_, executor().now() + machine::kRequestTimeout,
                    [](const Result<Renewal>&) {});
     }

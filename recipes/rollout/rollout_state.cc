@@ -11,7 +11,6 @@
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/orders/orders.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/capacity.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/status/status.h"
@@ -401,8 +400,7 @@ RolloutState::Outcome outcome_in(const RolloutState& state, const Snapshot& snap
   using Outcome = RolloutState::Outcome;
   // A host outside the plan's host list will never run, so the outcome must not wait for it.
   const auto is_due = [&state](const RolloutHost& host) {
-    return host.state == ShownState::due && !CONCLAVE_PLANTED(due_host_ignored) &&
-           is_in_plan(state.plan, host.id);
+    return host.state == ShownState::due && is_in_plan(state.plan, host.id);
   };
   const bool all_ended = !state.plan.is_standing() && state.plan.fleet > 0 && state.running == 0 &&
                          state.waiting == 0 && std::ranges::none_of(state.hosts, is_due) &&

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
 namespace {
@@ -111,7 +110,7 @@ Compare none_admitted_since(const Keys& keys, std::int64_t revision) {
 std::vector<Run> uncounted_failures(const Picture& picture, std::int64_t wall_clock_ms) {
   std::vector<Run> failures;
   for (Run run : picture.runs) {
-    if (run.counted || CONCLAVE_PLANTED(forget_the_dead)) continue;
+    if (run.counted) continue;
     const Holder* holder = holder_of_run(picture.holders, run.id);
     const bool overdue = holder != nullptr && holder->is_overdue(wall_clock_ms);
     if (run.state == Run::State::running && holder != nullptr && !overdue) continue;

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "conclave/base/check.h"
-#include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
 
@@ -101,9 +100,7 @@ Holder Admitter::new_holder(const Reading& seen, std::int64_t since_ms, std::int
              .pinned_ms = std::max(now_ms, seen.latest_pin_ms + 1)};
   own.info.since_ms = since_ms;
   if (config_.hold_for != Duration::zero()) own.deadline_ms = since_ms + hold_for.count();
-  if (config_.hold_for >= kShortestLease && !CONCLAVE_PLANTED(deadline_by_wall_clock)) {
-    own.timer = requests_.keys().timer(config_.demand.id);
-  }
+  if (config_.hold_for >= kShortestLease) own.timer = requests_.keys().timer(config_.demand.id);
   return own;
 }
 

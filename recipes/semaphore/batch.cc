@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/semaphore/planted_bugs.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::semaphore {
@@ -28,11 +27,8 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
     const bool is_admissible = fields.has("admissible") && waiter.lease != 0 &&
                                fields.text("transient_limit") == carried_limit &&
                                (!only_own_waiters || waiter.lease == config_.lease);
-    if (!is_admissible || weight > room) {
-      if (CONCLAVE_PLANTED(batch_passes_waiters)) continue;
-      break;
-    }
-    room -= CONCLAVE_PLANTED(batch_ignores_weights) ? 1 : weight;
+    if (!is_admissible || weight > room) break;
+    room -= weight;
     admitted.emplace_back(&waiter, std::move(fields));
   }
 
@@ -40,8 +36,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   std::int64_t held_weight = seen.usage.weight + config_.demand.weight;
   std::int64_t highest_slot = config_.terms->own.slot;
   for (auto& [waiter, fields] : admitted) {
-    const std::size_t place = CONCLAVE_PLANTED(batch_shares_a_slot) ? 1 : admissions.size() + 1;
-    const std::int64_t slot = seen.usage.free_slots.at(place);
+    const std::int64_t slot = seen.usage.free_slots.at(admissions.size() + 1);
     held_weight += weight_of(waiter->value);
     CONCLAVE_CHECK(held_weight <= limit.limit.total_weight(), "a batch keeps the limit");
     CONCLAVE_CHECK(slot > highest_slot, "the slots of a batch differ");
@@ -51,9 +46,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
     fields.set("batch", std::ssize(admitted) + 1);
     // A waiter's key ends with its lease, so this compare also ensures that the lease exists.
     Txn admission;
-    if (!CONCLAVE_PLANTED(batch_admits_the_departed)) {
-      admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
-    }
+    admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
     const std::string holder_key = requests_.keys().holder_of_waiter(waiter->key);
     admission.compares.push_back(absent(holder_key));
     admission.success.emplace_back(

@@ -3,8 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "conclave/semaphore/planted_bugs.h"
-
 namespace conclave::semaphore {
 
 void OwnKeys::note_admitted(std::int64_t create_revision) {
@@ -29,18 +27,16 @@ void OwnKeys::note_response(Request::Kind request, const Result<TxnResult>& answ
 }
 
 bool OwnKeys::may_be_admitted_from_queue() const {
-  return requests_.is_admissible() && queued_ && !CONCLAVE_PLANTED(overlook_admission_by_another);
+  return requests_.is_admissible() && queued_;
 }
 
 // A delayed entry can create the waiter's key at any time. Another waiter may then admit that key
 // before the session has removed it.
 bool OwnKeys::may_be_admitted_after_late_entry() const {
-  return requests_.is_admissible() && has_unanswered_entry() &&
-         !CONCLAVE_PLANTED(overlook_admission_of_late_entry);
+  return requests_.is_admissible() && has_unanswered_entry();
 }
 
 void OwnKeys::remove_all() {
-  if (CONCLAVE_PLANTED(leave_keys)) return;
   const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission) ||
                         may_be_admitted_from_queue() || may_be_admitted_after_late_entry();
   // Keep a permit that was taken over from an earlier process, because its work is unfinished.
@@ -54,9 +50,7 @@ void OwnKeys::remove_from_queues() {
   const auto remove = [this](const std::string& key, Request::Kind created_by) {
     const bool late = unanswered_.contains(created_by);
     if (!queued_ && !late) return;
-    actions_.emplace_back(session::RemoveKey{
-        .key = key,
-        .uncertain = late && may_arrive_late_ && !CONCLAVE_PLANTED(forget_late_requests)});
+    actions_.emplace_back(session::RemoveKey{.key = key, .uncertain = late && may_arrive_late_});
   };
   const bool has_zone = !requests_.zone_key().empty();
   if (has_zone) remove(requests_.zone_key(), Request::Kind::entry);
@@ -64,8 +58,7 @@ void OwnKeys::remove_from_queues() {
 }
 
 void OwnKeys::remove_holder(RunEnd run_end) {
-  const bool late =
-      unanswered_.contains(Request::Kind::admission) && !CONCLAVE_PLANTED(forget_late_requests);
+  const bool late = unanswered_.contains(Request::Kind::admission);
   const bool durable = config_.demand.durable;
   const bool ends_place_at_gate = (late && durable) || may_be_admitted_from_queue();
   const bool may_appear = (late && !durable) || may_be_admitted_after_late_entry();

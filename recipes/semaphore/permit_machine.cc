@@ -27,7 +27,6 @@
 #include "conclave/semaphore/failure_counter.h"
 #include "conclave/semaphore/own_keys.h"
 #include "conclave/semaphore/permit_watches.h"
-#include "conclave/semaphore/planted_bugs.h"
 #include "conclave/semaphore/shortcuts.h"
 #include "conclave/session/session_machine.h"
 
@@ -83,8 +82,8 @@ class PermitMachine final : public session::ClaimMachine {
     // 2. Wait until no older waiter is left, or until they have stalled and there is room for all.
     if (seen.first) {
       bypass_.note_first();
-    } else if (!CONCLAVE_PLANTED(overtake_at_gate)) {
-      if (auto step = bypass_.behind_waiters(moment.now, seen)) return *std::move(step);
+    } else if (auto step = bypass_.behind_waiters(moment.now, seen)) {
+      return *std::move(step);
     }
     const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
     if (!limit) return limit.error();
@@ -112,9 +111,7 @@ class PermitMachine final : public session::ClaimMachine {
     if (auto request = failures_.count(seen, limit, moment.wall_clock_ms)) return *request;
     const Instant recheck_at = failures_.next_deadline(moment, seen, limit);
     if (limit.frozen) return Obstacle{.why = "is frozen", .recheck_at = recheck_at};
-    if (!zone_has_room(limit, seen.usage, demand) && !CONCLAVE_PLANTED(zone_checked_once)) {
-      return requests_.leave_gate(seen);
-    }
+    if (!zone_has_room(limit, seen.usage, demand)) return requests_.leave_gate(seen);
     if (has_room(limit, seen.usage, demand)) {
       return admitter_.admit(seen, limit, moment.wall_clock_ms);
     }
@@ -216,9 +213,7 @@ class PermitMachine final : public session::ClaimMachine {
     phase_ = Phase::waiting;
     requests_.set_surveying(false);
     failures_.mark_overdue_holders(*seen, moment.now);
-    if (seen->own_holder && !CONCLAVE_PLANTED(forget_own_permit)) {
-      return hold_found(moment, *seen->own_holder);
-    }
+    if (seen->own_holder) return hold_found(moment, *seen->own_holder);
     Step step = next_step(moment, *seen, went_back);
     if (auto* request = std::get_if<Request>(&step)) return ask(moment.now, std::move(*request));
     if (auto* obstacle = std::get_if<Obstacle>(&step)) return wait(moment.now, *seen, *obstacle);

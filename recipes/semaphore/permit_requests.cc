@@ -7,7 +7,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/machine/store_timer.h"
-#include "conclave/semaphore/planted_bugs.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::semaphore {
@@ -329,7 +328,7 @@ Request PermitRequests::enter() const {
   const Level level = demand_.zone.empty() ? Level::gate : Level::zone;
   Txn txn{.compares = {absent(gate_key_)}, .success = {put_waiter(level)}};
   if (!zone_key_.empty()) txn.compares.push_back(absent(zone_key_));
-  if (!CONCLAVE_PLANTED(enter_beside_own_permit)) txn.compares.push_back(absent(holder_key_));
+  txn.compares.push_back(absent(holder_key_));
   return or_look(Request::Kind::entry, level, std::move(txn));
 }
 
@@ -340,7 +339,7 @@ Request PermitRequests::enter_briefly() const {
   Request request{.kind = Request::Kind::entry, .level = Level::gate, .is_brief = true};
   Txn& txn = request.txn;
   txn.compares.push_back(absent(gate_key_));
-  if (!CONCLAVE_PLANTED(enter_beside_own_permit)) txn.compares.push_back(absent(holder_key_));
+  txn.compares.push_back(absent(holder_key_));
   txn.success.emplace_back(put_waiter(Level::gate));
   txn.success.emplace_back(
       Get{.key = gate_key_ + '\0', .range_end = keys_.gate + ticket(oldest, 0), .limit = 1});
@@ -382,12 +381,8 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   if (terms.has_run || !demand_.id.empty()) {
     txn.compares.push_back(modified_at(terms.run_key, run == nullptr ? 0 : run->mod_revision));
   }
-  if (!CONCLAVE_PLANTED(overlook_new_limit)) {
-    txn.compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
-  }
-  if (!CONCLAVE_PLANTED(overlook_newer_holders)) {
-    txn.compares.push_back(none_admitted_since(keys_, seen.usage.revision));
-  }
+  txn.compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
+  txn.compares.push_back(none_admitted_since(keys_, seen.usage.revision));
   txn.success.emplace_back(Put{.key = holder_key_,
                                .value = terms.own.encode(),
                                .lease = demand_.durable ? 0 : config_.lease});

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/semaphore/planted_bugs.h"
 
 namespace conclave::semaphore {
 
@@ -106,8 +105,7 @@ void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& 
   // and it would block other waiters.
   watch_if(may_be_at_gate && seen.level == Level::zone, kGateKey, {.key = requests_.gate_key()});
   const Keys& keys = requests_.keys();
-  watch_if(all && needs_limit && !CONCLAVE_PLANTED(sleep_through_new_limit), kLimit,
-           {.key = keys.limit});
+  watch_if(all && needs_limit, kLimit, {.key = keys.limit});
   // The first waiter must notice when a holder misses its deadline, in order to count the failure.
   watch_if(all && needs_limit && !seen.timers.empty() && obstacle.recheck_at != Instant::max(),
            kTimers, {.key = keys.timers, .range_end = prefix_end(keys.timers), .no_put = true});

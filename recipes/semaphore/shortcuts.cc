@@ -5,8 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "conclave/semaphore/planted_bugs.h"
-
 namespace conclave::semaphore {
 namespace {
 
@@ -61,7 +59,7 @@ std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen
   if (!stall_) return wait_behind(now, seen);
   requests_.set_surveying(!config_.only_if_free);
   const bool is_confirmed = stall_->is_confirmed;
-  if (is_confirmed && (room || CONCLAVE_PLANTED(pass_without_room))) return std::nullopt;
+  if (is_confirmed && room) return std::nullopt;
   return Obstacle{.kind = Obstacle::Kind::older_waiter,
                   .key = seen.older,
                   .recheck_at = (is_confirmed ? now : stall_->since) + patience_behind(seen)};
@@ -101,7 +99,7 @@ Obstacle QueueBypass::wait_behind(Instant now, const Reading& seen) {
 }
 
 bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const {
-  if (limit.frozen || (!seen.first && CONCLAVE_PLANTED(refuse_behind_waiters))) return false;
+  if (limit.frozen) return false;
   Usage usage{.weight = seen.usage.weight, .zone_weight = seen.usage.zone_weight};
   for (const auto& [ticket, waiter] : seen.ahead) {
     usage.weight += waiter.weight;
@@ -150,8 +148,7 @@ bool HolderCache::needs_full_read(const Reading& seen) {
   if (!config_.cache) return false;
   std::shared_ptr<HolderTable>& cached = config_.cache->holders;
   const bool may_hide_room = seen.accuracy == Reading::Accuracy::too_high &&
-                             !bypass_.has_room_after_waiters(seen, seen.limit.value()) &&
-                             !CONCLAVE_PLANTED(trust_stale_holders);
+                             !bypass_.has_room_after_waiters(seen, seen.limit.value());
   if (may_hide_room || seen.accuracy == Reading::Accuracy::unusable) {
     cached.reset();
     return true;
@@ -172,7 +169,7 @@ bool HolderCache::needs_full_read(const Reading& seen) {
 
 void ReleaseShortcut::arm(const Reading& seen, const StoredLimit& limit) {
   // With a failure budget there is no shortcut: only a read shows whether the last holder failed.
-  if (limit.limit.failure_budget == 0 || CONCLAVE_PLANTED(admit_before_counting)) seen_ = seen;
+  if (limit.limit.failure_budget == 0) seen_ = seen;
 }
 
 std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::int64_t now_ms) {

@@ -5,7 +5,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/machine/wait_until.h"
-#include "conclave/session/planted_bugs.h"
 #include "conclave/store/caller_runs.h"
 #include "conclave/store/patience.h"
 
@@ -59,7 +58,7 @@ void SessionCore::vouch(Instant until) {
 SessionState SessionCore::state() const {
   if (ended_.load() || is_close_announced_.load()) return SessionState::lost;
   const Duration::rep now = executor().now().time_since_epoch().count();
-  if (now >= valid_until_ns_.load() && !CONCLAVE_PLANTED(ignore_expiry)) return SessionState::lost;
+  if (now >= valid_until_ns_.load()) return SessionState::lost;
   return now >= jeopardy_at_ns_.load() ? SessionState::jeopardy : SessionState::safe;
 }
 
@@ -238,7 +237,7 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> remove
   if (ended_) return;
   const std::uint64_t id = ++last_remover_;
   std::optional<RemoveKey> stray;
-  if (what.uncertain && !CONCLAVE_PLANTED(forget_strays)) stray = what;
+  if (what.uncertain) stray = what;
   auto done = machine::if_alive(*this, [this, id, stray = std::move(stray)] {
     if (stray) possible_strays_.insert_or_assign(stray->key, *stray);
     removers_.erase(id);

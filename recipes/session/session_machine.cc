@@ -11,7 +11,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
-#include "conclave/session/planted_bugs.h"
 
 namespace conclave::session {
 namespace {
@@ -81,7 +80,7 @@ void SessionMachine::send_renew(Instant now) {
 
 void SessionMachine::set_relaxed(Instant now, bool relaxed) {
   relaxed_ = relaxed;
-  if (relaxed || phase_ != Phase::open || CONCLAVE_PLANTED(new_holder_stays_relaxed)) return;
+  if (relaxed || phase_ != Phase::open) return;
   next_send_ = std::min(next_send_, renewal_due_);
   catching_up_ = renewal_due_ <= now;
 }
@@ -127,18 +126,17 @@ void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
 }
 
 void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
-  const Instant counted_from = CONCLAVE_PLANTED(validity_from_receipt) ? now : sent_at;
-  const Instant valid_until = counted_from + ttl - config_.margin;
+  const Instant valid_until = sent_at + ttl - config_.margin;
   // Answers may come out of order, and an older one must not shorten the validity.
   if (valid_until <= valid_until_) return;
   granted_ttl_ = ttl;
   valid_until_ = valid_until;
-  jeopardy_at_ = std::min(counted_from + ttl / 2, valid_until);
+  jeopardy_at_ = std::min(sent_at + ttl / 2, valid_until);
   const Duration interval = config_.renew_interval > 0s ? config_.renew_interval : ttl / 3;
-  renewal_due_ = counted_from + interval;
+  renewal_due_ = sent_at + interval;
   catching_up_ = false;
   last_error_.reason = ErrorReason::none;
-  next_send_ = std::min(relaxed_ ? counted_from + ttl / 3 : renewal_due_, valid_until);
+  next_send_ = std::min(relaxed_ ? sent_at + ttl / 3 : renewal_due_, valid_until);
   if (phase_ == Phase::opening) {
     if (now >= valid_until_) return send_renew(now);
     phase_ = Phase::open;
@@ -167,7 +165,7 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
 }
 
 bool SessionMachine::expire(Instant now) {
-  if (phase_ != Phase::open || now < valid_until() || CONCLAVE_PLANTED(ignore_expiry)) return false;
+  if (phase_ != Phase::open || now < valid_until()) return false;
   Error reason = overdue_renewal_error();
   if (last_error_.reason == ErrorReason::login_refused) {
     reason.message = "the cluster refuses the login that a renewal needs: " + last_error_.message;
@@ -258,8 +256,8 @@ std::vector<SessionAction> SessionMachine::take_actions() {
 Instant SessionMachine::timer() const {
   Instant at = next_send_;
   if (phase_ == Phase::opening) at = std::min(at, open_deadline_);
-  if (phase_ == Phase::open && !CONCLAVE_PLANTED(ignore_expiry)) at = std::min(at, valid_until());
   if (phase_ == Phase::open) {
+    at = std::min(at, valid_until());
     CONCLAVE_CHECK(!loss_, "a session that was lost stays lost");
     CONCLAVE_CHECK(next_send_ != Instant::max(), "an open session has a renewal scheduled");
     CONCLAVE_CHECK(at <= valid_until(), "an open session wakes up when its validity ends");

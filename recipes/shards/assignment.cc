@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <limits>
 #include <string_view>
 
 #include "conclave/base/digest.h"
-#include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
 namespace {
@@ -22,7 +20,6 @@ std::uint64_t rank_of(std::uint64_t hash, std::uint64_t shard) {
 
 // The most shards that assign() gives to one of `members`.
 std::size_t shards_max(std::size_t members, std::size_t shards) {
-  if (CONCLAVE_PLANTED(ignore_balance)) return std::numeric_limits<std::size_t>::max();
   return (5 * shards + 4 * members - 1) / (4 * members);
 }
 

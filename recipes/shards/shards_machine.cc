@@ -13,7 +13,6 @@
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
-#include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
 namespace {
@@ -174,11 +173,7 @@ void ShardsMachine::decide(Instant now) {
     }
   }
   for (auto& [number, mine] : mine_) {
-    if (share_.keeps(number)) {
-      mine.asked_for = false;
-    } else if (CONCLAVE_PLANTED(hand_over_when_full)) {
-      mine.asked_for = true;
-    }
+    if (share_.keeps(number)) mine.asked_for = false;
   }
   report();
 }
@@ -244,10 +239,10 @@ void ShardsMachine::enter(Instant now, Txn& txn) {
   } else {
     if (own->ready) return;
     if (ready_at_ == Instant::max()) ready_at_ = now + config_.join_delay;
-    if (now < ready_at_ && !CONCLAVE_PLANTED(join_undamped)) return;
+    if (now < ready_at_) return;
     fields.set("ready", 1);
     change.compares.push_back(modified_at(member_key_, own->mod_revision));
-    if (!has_counted_ && !CONCLAVE_PLANTED(join_beside_predecessor)) replace_predecessor(change);
+    if (!has_counted_) replace_predecessor(change);
   }
   change.success.emplace_back(
       Put{.key = member_key_, .value = fields.encode(), .lease = config_.lease});
@@ -280,8 +275,7 @@ Txn ShardsMachine::removal_of(std::int64_t shard) const {
 void ShardsMachine::give(Txn& txn) const {
   for (const auto& [shard, mine] : mine_) {
     if (txn.success.size() == kChangesMax) return;
-    const bool early = CONCLAVE_PLANTED(hand_over_early) && !share_.keeps(shard);
-    if (!mine.given_back && !early) continue;
+    if (!mine.given_back) continue;
     CONCLAVE_CHECK(!std::ranges::binary_search(reported_, shard, {}, &OwnedShard::number),
                    "the user has stopped working on a shard before its key is deleted");
     txn.success.emplace_back(removal_of(shard));
@@ -302,11 +296,9 @@ void ShardsMachine::take_free(Txn& txn) const {
       change = removal_of(shard);
       change.compares.push_back(modified_at(shard_key(shard), owner->second.stray_revision));
     } else {
-      if (!CONCLAVE_PLANTED(take_without_look)) change.compares.push_back(absent(shard_key(shard)));
+      change.compares.push_back(absent(shard_key(shard)));
       // Once this member has left, the request does nothing, however late it comes.
-      if (!CONCLAVE_PLANTED(take_after_leaving)) {
-        change.compares.push_back(modified_at(member_key_, own->mod_revision));
-      }
+      change.compares.push_back(modified_at(member_key_, own->mod_revision));
       change.success.emplace_back(
           Put{.key = shard_key(shard), .value = fields.encode(), .lease = config_.lease});
     }

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "conclave/shards/assignment.h"
-#include "conclave/shards/planted_bugs.h"
 
 namespace conclave::shards {
 
@@ -43,7 +42,7 @@ Instant Share::timer() const {
 
 void Share::plan_for_return() {
   after_return_.clear();
-  if (absent_until_.empty() || CONCLAVE_PLANTED(expect_nobody_back)) return;
+  if (absent_until_.empty()) return;
   std::map<std::string, std::string> all = ids_by_name_;
   for (const auto& [name, until] : absent_until_) all.emplace(name, "");
   after_return_ = shards_among(all);

@@ -7,8 +7,6 @@
 
 #include <sys/wait.h>
 
-#include "conclave/runner/planted_bugs.h"
-
 namespace conclave::runner {
 namespace {
 
@@ -38,9 +36,7 @@ struct ClassifiedEnd {
 
 ClassifiedEnd classify(const RunEnding& ending) {
   const CommandEnd& end = ending.end;
-  if (is_cut_off(end) && !CONCLAVE_PLANTED(free_after_outage)) {
-    return {EndKind::interrupted, "ended because the store was out of reach"};
-  }
+  if (is_cut_off(end)) return {EndKind::interrupted, "ended because the store was out of reach"};
   if (end.error_number == ENOENT) {
     return {EndKind::broken,
             "could not be started: the file or its #! interpreter is missing, or it has Windows "
@@ -55,7 +51,7 @@ ClassifiedEnd classify(const RunEnding& ending) {
   const std::string failure = failure_of(end.wait_status);
   const int fatal = fatal_signal(end.wait_status);
   // A command that handles the signal of a shutdown may exit with any status in mid-work, also 0.
-  const bool told = end.signal != 0 && !CONCLAVE_PLANTED(free_after_signal);
+  const bool told = end.signal != 0;
   if (asks_for_end(fatal) || (told && (ending.durable || !failure.empty()))) {
     return {EndKind::interrupted, failure};
   }

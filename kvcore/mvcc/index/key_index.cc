@@ -1,7 +1,5 @@
 #include "conclave/mvcc/index/key_index.h"
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::mvcc {
 
 const KeyIndex::Entry* KeyIndex::find_live(std::string_view key) const {
@@ -42,9 +40,7 @@ bool KeyIndex::prune(Entry& entry, std::int64_t compacted, std::size_t max,
   while (entry.older_count() > 0) {
     const KeyVersion version = entry.oldest();
     const bool can_go = version.is_deletion() ? version.modified.main < compacted
-                        : CONCLAVE_PLANTED(compaction_takes_visible)
-                            ? version.modified.main <= compacted
-                            : entry.second_oldest().modified.main <= compacted;
+                                              : entry.second_oldest().modified.main <= compacted;
     if (!can_go) return true;
     if (removed.size() >= max) return false;
     removed.push_back({version.modified, version.is_deletion()});
@@ -63,7 +59,6 @@ std::vector<KeyIndex::Removed> KeyIndex::remove_compacted(std::int64_t compacted
     superseded_.pop_front();
     ++turns;
   }
-  if (CONCLAVE_PLANTED(compaction_takes_deletion)) ++compacted;
   // Remove a deletion only after the versions before it: otherwise a crash in between would bring
   // the key back to life. Erase an entry only when nothing in superseded_ refers to it any more.
   while (turns < max && !deletions_.empty() && deletions_.front().revision.main < compacted) {

@@ -3,8 +3,6 @@
 #include <limits>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::mvcc {
 namespace {
 
@@ -166,9 +164,9 @@ class WriteWalk::Responder {
  private:
   ResponseWalk::Part& add_part() {
     ResponseWalk::Part& part = parts_.emplace_back();
-    part.revision = CONCLAVE_PLANTED(own_changes_unseen) ? before_ : visible_revision();
+    part.revision = visible_revision();
     const bool is_amid_changes = part.revision > before_ && changes_ < walk_.changes_.count();
-    if (is_amid_changes && !CONCLAVE_PLANTED(later_changes_seen)) part.changes_seen = changes_;
+    if (is_amid_changes) part.changes_seen = changes_;
     return part;
   }
 

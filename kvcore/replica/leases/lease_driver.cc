@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::replica {
@@ -55,8 +54,7 @@ void LeaseDriver::propose_expiries(Instant now) {
         now + std::chrono::milliseconds(std::min(*first_ms - passed_ms, kExpiryWaitMaxMs));
     return;
   }
-  const std::vector<std::int64_t> due = core_.state.lessor().due(
-      passed_ms, CONCLAVE_PLANTED(expires_one_by_one) ? 1 : kExpiriesPerEntry);
+  const std::vector<std::int64_t> due = core_.state.lessor().due(passed_ms, kExpiriesPerEntry);
   Proposal proposal;
   proposal.mutable_lease_expire()->mutable_ids()->Add(due.begin(), due.end());
   if (const auto sequence = proposals_.propose_own(std::move(proposal), now)) {
@@ -82,19 +80,12 @@ std::optional<Instant> LeaseDriver::next_deadline() const {
 }
 
 void LeaseDriver::leader_changed() {
-  const bool keeps_expiry = CONCLAVE_PLANTED(lost_expiry_awaited) && !keeper_.may_expire();
   keeper_.restart();
-  if (keeps_expiry) keeper_.begin_expiry(~std::uint64_t{0});
 }
 
 void LeaseDriver::begin_to_lead(Instant now) {
   logged_ms_ = 0;
   core_.clock.start_leading(time_before_leading(), now);
-  if (!CONCLAVE_PLANTED(election_renews_leases)) return;
-  Proposal renewal;
-  const std::vector<std::int64_t> all = core_.state.lessor().ids_by_expiry();
-  renewal.mutable_lease_renew()->mutable_ids()->Add(all.begin(), all.end());
-  proposals_.propose_own(std::move(renewal), now);
 }
 
 // Returns the cluster time at which this new leader resumes. It trusts a heartbeat's timestamp only
@@ -106,9 +97,7 @@ std::int64_t LeaseDriver::time_before_leading() const {
   raft::Index index = log.last_index();
   while (index > log.compacted().index && log.term_at(index) == core_.raft.term()) --index;
   const bool led_last = log.term_at(index) == leader_time_.term;
-  if ((led_last && !CONCLAVE_PLANTED(lease_time_lost)) || CONCLAVE_PLANTED(deposed_time_counts)) {
-    time_ms = std::max(time_ms, leader_time_.time_ms);
-  }
+  if (led_last) time_ms = std::max(time_ms, leader_time_.time_ms);
   // Timestamps grow along the log, so the last one is the highest.
   for (; index > core_.state.applied_index(); --index) {
     Proposal proposal;

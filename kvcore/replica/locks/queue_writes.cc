@@ -3,8 +3,6 @@
 #include <cstddef>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 
 // Each new record pays for checking two old ones, so that the records of keys that have gone are
@@ -50,7 +48,6 @@ void QueueWrites::write_to(SnapshotHead& head) const {
 }
 
 void QueueWrites::arrived(const SnapshotHead& head) {
-  if (CONCLAVE_PLANTED(turn_kept_after_snapshot)) return;
   arrived_.assign(head.queue_writes().begin(), head.queue_writes().end());
 }
 

@@ -3,8 +3,6 @@
 #include <array>
 #include <charconv>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 namespace {
 
@@ -104,12 +102,10 @@ TxnRequest read_request(std::string_view name, const Place& own, bool serializab
 
 TxnRequest leave_queue(const std::string& key, std::int64_t revision, const Place& ahead) {
   TxnRequest txn;
-  if (!CONCLAVE_PLANTED(turn_taken_back)) {
-    Compare& compare = *txn.add_compare();
-    compare.set_key(key);
-    compare.set_target(Compare::MOD);
-    compare.set_mod_revision(revision);
-  }
+  Compare& compare = *txn.add_compare();
+  compare.set_key(key);
+  compare.set_target(Compare::MOD);
+  compare.set_mod_revision(revision);
   if (!ahead.key.empty()) add_compare(txn, ahead.key, ahead.create_revision);
   txn.add_success()->mutable_request_delete_range()->set_key(key);
   return txn;

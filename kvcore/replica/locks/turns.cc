@@ -1,7 +1,6 @@
 #include "conclave/replica/locks/turns.h"
 
 #include "conclave/base/overloaded.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
 
@@ -250,10 +249,6 @@ void Turns::proceed(Instant now) {
       end(number, Refusal::stopped);  // without a quorum, the member must still come to an end
     } else if (!contender->is_awaited && (contender->made_key() || !contender->ahead.key.empty())) {
       leave(number, *contender, now);
-    } else if (contender->is_awaited && CONCLAVE_PLANTED(turn_taken_unseen)) {
-      etcdserverpb::ResponseHeader header;
-      core_.fill_current_header(&header);
-      take_turn(number, *contender, header);
     } else {
       read_queue(number, *contender, now, /*serializable=*/false);
     }
@@ -263,7 +258,7 @@ void Turns::proceed(Instant now) {
 void Turns::leave(Number number, Contender& contender, Instant now) {
   const bool made_key = contender.made_key();
   const bool may_hold = !made_key && contender.ahead.key.empty();
-  if (may_hold || CONCLAVE_PLANTED(turn_kept_by_nobody)) return end(number, Refusal::stopped);
+  if (may_hold) return end(number, Refusal::stopped);
   const auto then = [this, number, made_key](std::optional<Refusal> refusal,
                                              const TxnResponse& response, Instant) {
     Contender* found = find(number);
@@ -330,7 +325,6 @@ void Turns::drain() {
   }
   for (const Number number : parked) {
     send_away(number, contenders_.at(number), refusal_when_draining());
-    if (CONCLAVE_PLANTED(turn_kept_at_stop)) contenders_.erase(number);
   }
 }
 

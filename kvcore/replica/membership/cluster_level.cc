@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/mvcc/walks/walk.h"
 #include "conclave/replica/membership/cluster_start.h"
 
@@ -90,9 +89,7 @@ Level cluster_level(const StateMachine& state) {
 std::optional<api::Refusal> refuse_for_level(const Core& core, const Proposal& proposal) {
   if (!concerns_accounts(proposal) && !proposal.has_txn()) return std::nullopt;
   if (cluster_level(core.state) >= kAccountsLevel || !core.is_grouped()) return std::nullopt;
-  if (CONCLAVE_PLANTED(proposes_above_level) || blocking_members(core).empty()) {
-    return std::nullopt;
-  }
+  if (blocking_members(core).empty()) return std::nullopt;
   if (proposal.has_txn() && !has_costly_compares(core.state.store(), proposal.txn())) {
     return std::nullopt;
   }
@@ -153,9 +150,7 @@ Level LevelUpgrade::level_of_all() const {
   for (const auto* group : {&config.voters, &config.voters_outgoing, &config.learners}) {
     for (const raft::NodeId id : *group) {
       if (id == core_.options.self.id) continue;
-      const Level level = core_.peer_levels.present(id);
-      if (level == kUnknownLevel && CONCLAVE_PLANTED(level_ignores_absent)) continue;
-      lowest = std::min(lowest, level);
+      lowest = std::min(lowest, core_.peer_levels.present(id));
     }
   }
   return lowest;

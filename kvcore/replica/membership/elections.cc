@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 namespace {
 
@@ -111,7 +109,7 @@ Duration Elections::Wait::note(std::uint64_t oldest, Instant now) {
 // where all stores are slow, leaders would otherwise change at every tick, though they could serve.
 void Elections::hand_over_if_disk_hangs(std::uint64_t ready_number, std::uint64_t batch_number,
                                         Duration time_for_batch, Instant now) {
-  if (!core_.leads() || CONCLAVE_PLANTED(hung_store_keeps_leader)) batch_number = 0;
+  if (!core_.leads()) batch_number = 0;
   // A large batch is as large on every other member.
   const Duration longest = std::max(for_log_.note(ready_number, now),
                                     for_store_.note(batch_number, now) - time_for_batch);

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
 
@@ -31,8 +30,7 @@ std::string names_of_peers(const ListedPeers& peers, const Fits& fits) {
 bool has_no_history(const ClusterDescription& answer) {
   if (!answer.standing) return false;
   const Phase phase = answer.standing->phase;
-  return phase == Phase::empty || phase == Phase::founding ||
-         CONCLAVE_PLANTED(founds_despite_history);
+  return phase == Phase::empty || phase == Phase::founding;
 }
 
 bool holds_data(const ListedPeer& peer) {
@@ -41,7 +39,7 @@ bool holds_data(const ListedPeer& peer) {
 
 // The member's id is compared because an old answer of DNS may lead to another member.
 bool founds_same_cluster(const EmptyMember& member, const ListedPeer& peer) {
-  if (!peer.answer) return CONCLAVE_PLANTED(founds_despite_silence);
+  if (!peer.answer) return false;
   const ClusterDescription& answer = *peer.answer;
   return has_no_history(answer) && answer.cluster_id == member.cluster_id && answer.standing &&
          answer.standing->member == peer.founder.id;

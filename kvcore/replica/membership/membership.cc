@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/replica/peer_message.h"
 
@@ -79,7 +78,7 @@ bool Membership::accepts(std::uint64_t id, std::uint64_t data_incarnation) const
   if (removed(id)) return false;
   const Member* member = find(id);
   return member == nullptr || member->data_incarnation == 0 ||
-         CONCLAVE_PLANTED(wiped_member_heard) || member->data_incarnation == data_incarnation;
+         member->data_incarnation == data_incarnation;
 }
 
 void Membership::apply(const MemberChange& change, const raft::ConfigState& config) {
@@ -141,8 +140,7 @@ void Membership::changed() {
 }
 
 void Membership::take_over(Membership&& other) {
-  std::uint64_t version = std::max(version_, other.version_) + 1;
-  if (CONCLAVE_PLANTED(snapshot_members_unnoticed)) version = other.version_;
+  const std::uint64_t version = std::max(version_, other.version_) + 1;
   const Level level = level_;
   *this = std::move(other);
   version_ = version;

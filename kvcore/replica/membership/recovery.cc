@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 
 bool Recovery::accepts(const raft::Message& message, Instant now) {
@@ -32,11 +30,7 @@ void Recovery::proceed(Instant now) {
   // A member that the cluster refuses must stay without a vote, so that it can recover again.
   const Member& self = core_.options.self;
   if (!core_.state.membership().accepts(self.id, self.data_incarnation)) return;
-  const raft::Log& log = core_.raft.log();
-  const bool has_caught_up = log.applied() > 0 && log.applied() == log.committed();
-  if (own_entry_applied_ || (CONCLAVE_PLANTED(vote_back_too_early) && has_caught_up)) {
-    core_.raft.regain_vote();
-  }
+  if (own_entry_applied_) core_.raft.regain_vote();
 }
 
 void Recovery::propose_entry(Instant now) {

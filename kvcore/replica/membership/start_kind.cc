@@ -1,6 +1,5 @@
 #include "conclave/replica/membership/start_kind.h"
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
@@ -10,8 +9,7 @@ StartKind kind_of_start(const FoundParts& found) {
   if (!found.has_log) {
     if (has_store) return StartKind::lost_log;
     if (found.repairs) return StartKind::resume;
-    const bool is_new = !found.has_later_files || CONCLAVE_PLANTED(lost_parts_taken_for_new);
-    return is_new ? StartKind::first : StartKind::lost_log;
+    return found.has_later_files ? StartKind::lost_log : StartKind::first;
   }
   if (has_store) return StartKind::resume;
   if (found.installs) return StartKind::lost_store;

@@ -6,7 +6,6 @@
 #include "conclave/api/server_name.h"
 #include "conclave/base/costly_check.h"
 #include "conclave/base/overloaded.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
 
@@ -167,8 +166,7 @@ void Reads::begin_round(Instant now) {
 // Identifies a round of ReadIndex. It is never used again, not even after a restart: otherwise a
 // late answer to an earlier round could confirm a new one.
 std::string Reads::context() const {
-  const std::uint64_t round = CONCLAVE_PLANTED(read_ids_reused) ? 0 : round_;
-  return std::to_string(core_.options.incarnation) + "." + std::to_string(round);
+  return std::to_string(core_.options.incarnation) + "." + std::to_string(round_);
 }
 
 void Reads::leader_changed() {
@@ -187,8 +185,7 @@ void Reads::confirm(const std::vector<raft::ReadState>& states) {
 void Reads::serve_confirmed(Instant now) {
   // A client takes the answer as a sign that this member serves. So the reads wait until it does.
   if (confirmed_.empty() || !core_.has_data()) return;
-  while (!confirmed_.empty() && (confirmed_.begin()->first <= core_.state.applied_index() ||
-                                 CONCLAVE_PLANTED(reads_before_applied))) {
+  while (!confirmed_.empty() && confirmed_.begin()->first <= core_.state.applied_index()) {
     const Waiting read = confirmed_.begin()->second;
     confirmed_.erase(confirmed_.begin());
     waiting_bytes_ -= read.bytes;

@@ -4,8 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 
 std::uint64_t SnapshotExchange::begin(raft::NodeId to, raft::Term term) {
@@ -26,7 +24,7 @@ void SnapshotExchange::hand_out() {
   for (Sending& sending : sending_) {
     if (!sending.state) continue;
     const bool store_has_all = sending.batch <= checkpoints_.committed_count();
-    if (!store_has_all && !CONCLAVE_PLANTED(snapshot_before_store)) continue;
+    if (!store_has_all) continue;
     core_.output.snapshots.push_back({sending.number, sending.to, *std::move(sending.state)});
     sending.state.reset();
   }

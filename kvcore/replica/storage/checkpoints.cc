@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/storage/histories.h"
 
 namespace conclave::replica {
@@ -25,7 +24,6 @@ Duration time_to_commit(const mvcc::Batch& batch) {
 Checkpoints::Checkpoints(Core& core, const mvcc::Storage& storage, Instant now)
     : core_(core),
       since_(now),
-      applied_in_committed_(CONCLAVE_PLANTED(start_proves_commit) ? core.state.applied_index() : 0),
       size_bytes_(storage.size_bytes()),
       size_in_use_bytes_(storage.size_in_use_bytes()) {}
 
@@ -41,8 +39,7 @@ void Checkpoints::take_batch(Instant now) {
     flush_wanted_ = false;
     return;
   }
-  if (batch_out_ || paused_) return;
-  if (core_.state.is_amid_entry() && !CONCLAVE_PLANTED(half_entry_committed)) return;
+  if (batch_out_ || paused_ || core_.state.is_amid_entry()) return;
   const Options& options = core_.options;
   if (!flush_wanted_ && !releases_log && now - since_ < options.batch_age &&
       entry_count_ < options.batch_entries && pending.byte_count < options.batch_bytes) {
@@ -85,8 +82,7 @@ void Checkpoints::batch_committed(std::uint64_t size_bytes, std::uint64_t size_i
   // A power cut may still take back this commit, but not the one before it. The state that was
   // found at the start proves nothing: after a failed sync the page cache shows pages that are on
   // no disk.
-  raft::Index proven = std::exchange(applied_in_committed_, applied_in_batch_);
-  if (CONCLAVE_PLANTED(log_released_too_early)) proven = applied_in_committed_;
+  const raft::Index proven = std::exchange(applied_in_committed_, applied_in_batch_);
   raft::Index index = proven;
   if (core_.is_grouped()) {
     // The member keeps entries for the receivers of snapshots only while the log is within its

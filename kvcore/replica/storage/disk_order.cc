@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
 
@@ -35,8 +34,7 @@ void DiskOrder::exchanged() {
 }
 
 bool DiskOrder::log_must_wait() const {
-  return installation_ && installation_->stage != Stage::exchanged &&
-         !CONCLAVE_PLANTED(log_installed_first);
+  return installation_ && installation_->stage != Stage::exchanged;
 }
 
 bool DiskOrder::wants_sync() const {

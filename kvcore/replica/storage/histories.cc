@@ -4,7 +4,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/base/planted_bugs.h"
 
 namespace conclave::replica {
 namespace {
@@ -114,7 +113,7 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
   // A member that a restore or --force-new-cluster has left behind must not halt this cluster.
   const Member* sender = core_.state.membership().find(message.from);
   if (sender != nullptr && data_incarnation != 0 && sender->data_incarnation == data_incarnation) {
-    if (differs && !CONCLAVE_PLANTED(second_history_ignored)) node.halt();
+    if (differs) node.halt();
     if (seen.term() == message.term) kept_[sender->id] = std::max(kept_[sender->id], seen.index());
     has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
     landmarks_[sender->id] = seen;

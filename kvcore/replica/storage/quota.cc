@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 
 using api::Refusal;
@@ -23,7 +21,6 @@ bool Quota::has_room_for(std::uint64_t added_bytes) const {
   if (added_bytes == 0) return true;
   const std::uint64_t wanted = size_in_use() + added_bytes;
   const std::uint64_t quota = core_.options.quota_bytes;
-  if (CONCLAVE_PLANTED(quota_ignores_under_way)) return wanted < quota;
   // Usually there is room even for everything in memory, and the exact sum is not needed.
   const std::uint64_t most =
       core_.raft.log().payload_bytes() + proposals_.bytes() + proposals_.copies_under_way();
@@ -57,8 +54,7 @@ void Quota::watch(Instant now) {
   }
   const std::uint64_t self = core_.options.self.id;
   if (!alarms.raised(etcdserverpb::NOSPACE, self)) {
-    const bool full = size_in_use() >= core_.options.quota_bytes;
-    if (full && !CONCLAVE_PLANTED(quota_alarm_needs_a_request)) propose_alarm(self, true, now);
+    if (size_in_use() >= core_.options.quota_bytes) propose_alarm(self, true, now);
   } else if (alarms.raised_by_quota(self) && has_spare_room()) {
     propose_alarm(self, false, now);
   }

@@ -3,8 +3,6 @@
 #include <string>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 
 EntryWalk::EntryWalk(mvcc::Store& store, const Proposal& proposal,
@@ -88,9 +86,7 @@ std::span<const std::int64_t> expiring_leases(const Proposal& proposal) {
 
 void apply_lease_changes(const std::vector<mvcc::LeaseChange>& changes, lease::Lessor& lessor) {
   for (const mvcc::LeaseChange& change : changes) {
-    if (change.detached != 0 && !CONCLAVE_PLANTED(detach_forgotten)) {
-      lessor.detach(change.detached, change.key);
-    }
+    if (change.detached != 0) lessor.detach(change.detached, change.key);
     if (change.attached != 0) lessor.attach(change.attached, change.key);
   }
 }

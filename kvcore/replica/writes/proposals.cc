@@ -4,7 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/membership/cluster_level.h"
 
 namespace conclave::replica {
@@ -235,8 +234,7 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
   // in which it led. It ignores requests for other terms: their senders learn the outcome from the
   // next leader's first entry.
   if (forward.term != led_term_ ||
-      (!forwarded_once_.first(from, forward.incarnation, forward.sequence, forward.awaited) &&
-       !CONCLAVE_PLANTED(forward_appended_twice))) {
+      !forwarded_once_.first(from, forward.incarnation, forward.sequence, forward.awaited)) {
     return;
   }
   if (!core_.leads() || forward.term != core_.raft.term()) return refuse(Refusal::no_leader);
@@ -270,8 +268,7 @@ void Proposals::receive(const ForwardRefused& refused) {
 
 bool Proposals::is_own(const Proposal& proposal) const {
   return proposal.member() == core_.options.self.id &&
-         (proposal.incarnation() == core_.options.incarnation ||
-          CONCLAVE_PLANTED(entry_before_restart_answers));
+         proposal.incarnation() == core_.options.incarnation;
 }
 
 void Proposals::lose_before(raft::Term term) {
@@ -298,10 +295,8 @@ void Proposals::give_up(const google::protobuf::Message* response) {
 }
 
 void Proposals::expire(Instant now) {
-  const Refusal late =
-      CONCLAVE_PLANTED(timeout_reported_as_refusal) ? Refusal::no_leader : Refusal::timeout;
   const std::size_t waiting = callers();
-  for (const RequestId id : pending_.take_expired(now)) core_.answer(id, late);
+  for (const RequestId id : pending_.take_expired(now)) core_.answer(id, Refusal::timeout);
   for (const RequestId id : parked_.take_expired(now)) core_.answer(id, Refusal::no_leader);
   const Refusal busy = core_.has_leader() ? Refusal::too_many_requests : Refusal::no_leader;
   for (PendingCalls* queue : {&delayed_, &delayed_long_}) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/planted_bugs.h"
 #include "conclave/replica/answer.h"
 #include "conclave/replica/peer_message.h"
 
@@ -110,7 +109,6 @@ Result<void> StateMachine::load() {
                                               });
   if (!scanned) return scanned;
   if (!restored) return restored;
-  if (CONCLAVE_PLANTED(keys_lose_lease_at_start)) return {};
   store_->visit_attached(
       [this](std::int64_t id, std::string_view key) { lessor_.attach(id, key); });
   return {};
@@ -227,7 +225,7 @@ std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) c
 // The member that proposed the entry may not have known yet that authentication is on. Then the
 // entry names no user, and is refused.
 std::optional<api::Refusal> StateMachine::refuse_for_rights(const Proposal& proposal) const {
-  if (proposal.by_member() || CONCLAVE_PLANTED(entry_needs_no_right)) return std::nullopt;
+  if (proposal.by_member()) return std::nullopt;
   const std::optional<api::AnyCall> call = call_of(proposal);
   if (!call) return std::nullopt;
   const auth::Caller caller{proposal.caller().user(), proposal.caller().revision()};
@@ -360,10 +358,10 @@ SnapshotState StateMachine::snapshot_state(std::uint64_t cluster_id) const {
   state.head.set_compact_revision(store_->compact_revision());
   state.head.set_compaction_hashes(store_->compaction_hashes().encode());
   state.head.set_membership(membership_.encode());
-  if (!CONCLAVE_PLANTED(snapshot_lacks_accounts)) state.head.set_accounts(accounts_.encode());
+  state.head.set_accounts(accounts_.encode());
   state.head.set_alarms(alarms_.encode());
   state.head.set_revision_times(revision_times_.encode());
-  if (!CONCLAVE_PLANTED(snapshot_lacks_leases)) state.leases = lessor_.records();
+  state.leases = lessor_.records();
   return state;
 }
 
@@ -391,9 +389,6 @@ std::shared_ptr<const mvcc::Batch> StateMachine::take_batch() {
   add_if_changed(kMembersKey, membership_.take_write());
   for (lease::RecordWrite& write : lessor_.take_writes()) {
     store_->add_write({mvcc::Table::leases, std::move(write.key), std::move(write.value)});
-  }
-  if (!store_->pending_batch().writes.empty() && CONCLAVE_PLANTED(applied_index_apart)) {
-    return store_->take_batch();
   }
   store_->add_write({mvcc::Table::meta, std::string(kAppliedKey),
                      position(applied_index_, applied_term_, cluster_time_ms_)});

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "conclave/base/planted_bugs.h"
-
 namespace conclave::replica {
 namespace {
 
@@ -61,7 +59,7 @@ WriteCosts::Cost WriteCosts::of(const etcdserverpb::TxnRequest& txn, std::size_t
 
 // The value that is copied may be one that an entry ahead is still to put.
 WriteCosts::Cost WriteCosts::of(const etcdserverpb::PutRequest& put) {
-  if (!put.ignore_value() || CONCLAVE_PLANTED(copies_are_free)) return {};
+  if (!put.ignore_value()) return {};
   const std::uint64_t stored = core_.state.store().value_bytes({put.key(), {}});
   return {0, std::max(stored, value_bytes_under_way(put.key()))};
 }

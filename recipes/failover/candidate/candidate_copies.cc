@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
 
 namespace conclave::election {
@@ -26,7 +25,6 @@ bool is_failing(const Entry& replica) {
 // A replica that has caught up may be one that the leader's service does not wait for. If going on
 // alone ended because of such a replica, every write would hang.
 bool lacks_acknowledgers(const ServiceNotes& notes, std::int64_t copies) {
-  if (CONCLAVE_PLANTED(alone_ends_without_acknowledger)) return false;
   return notes.counts_acknowledgers && notes.acknowledgers + 1 < copies;
 }
 
@@ -39,7 +37,6 @@ bool CandidateCopies::leads() const {
 void CandidateCopies::load() {
   const auto record = memory_.records().find(context_.candidate);
   if (record == memory_.records().end()) return;
-  if (CONCLAVE_PLANTED(restart_forgets_unreplicated_writes)) return;
   facts_ = {.has_unreplicated_writes = has_unreplicated_writes(record->second),
             .may_be_lowered = record->second.alone.may_be_lowered};
 }
@@ -85,10 +82,7 @@ void CandidateCopies::advance(Instant now) {
     if (!is_goal_reached(now, *snapshot)) return;
   }
   if (snapshot->alone) return delete_request(now, *snapshot);
-  if (!facts_.has_unreplicated_writes || !has_enough) return;
-  bool is_replicated = is_goal_reached(now, *snapshot);
-  if (CONCLAVE_PLANTED(setting_ends_unreplicated_writes)) is_replicated = true;
-  if (!is_replicated) return;
+  if (!facts_.has_unreplicated_writes || !has_enough || !is_goal_reached(now, *snapshot)) return;
   facts_ = {};
   goal_.reset();
   context_.actions.emplace_back(Remark{"the replicas have every acknowledged write again"});
@@ -112,7 +106,6 @@ void CandidateCopies::note_request(Instant now, const Snapshot& snapshot) {
 // An operator gives --go-alone before rebooting a replica, so that no write has to wait. The
 // request must then outlast the time in which that replica is still there, and has caught up.
 bool CandidateCopies::expects_departure(Instant now, const Snapshot& snapshot) {
-  if (CONCLAVE_PLANTED(alone_ends_before_departure)) return false;
   if (term_id(snapshot.alone.value().key) != memory_.own_term()) return false;
   for (auto each = staying_.begin(); each != staying_.end();) {
     const Entry* replica = snapshot.entry_at(each->first);
@@ -152,7 +145,6 @@ void CandidateCopies::delete_request(Instant now, const Snapshot& snapshot) {
 void CandidateCopies::send_order(Instant now, bool is_entry_stored) {
   if (!leads() || !facts_.may_be_lowered || ordered_for_) return;
   if (context_.reader.snapshot() == nullptr || !memory_.is_current()) return;
-  if (CONCLAVE_PLANTED(goes_alone_unrecorded)) is_entry_stored = true;
   if (request_ != 0 && (facts_.confirmed_request == request_ || !is_entry_stored)) return;
   if (!role_.notes().can_set_copies) {
     // The hook was removed while the candidate was stopped. Only the service's reports count now.

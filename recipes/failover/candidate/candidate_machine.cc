@@ -7,7 +7,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/holders.h"
 
 namespace conclave::election {
@@ -73,9 +72,7 @@ void CandidateMachine::advance(Moment moment) {
   place_.set_leads_without_key(leads_without_key());
   // Revoke a lost session's lease only after the demotion, because our key on that lease stops
   // others from leading. In failsafe mode, do not wait if the others have promised not to lead.
-  bool may_revoke = role_.has_stopped() || failsafe_.needs_no_lease();
-  if (CONCLAVE_PLANTED(revokes_undemoted)) may_revoke = true;
-  if (may_revoke) session_.end_former_sessions(now);
+  if (role_.has_stopped() || failsafe_.needs_no_lease()) session_.end_former_sessions(now);
   shorten_outage(now);
 
   // Call want() before verdict(), because want() may discard an outdated snapshot.
@@ -134,14 +131,12 @@ void CandidateMachine::check_invariants(Moment moment) const {
 void CandidateMachine::shorten_outage(Instant now) {
   const Snapshot* snapshot = context_.reader.snapshot();
   if (!context_.config.is_remembered || snapshot == nullptr || !memory_.is_current()) return;
-  bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
-                    role_.reason() != Reason::demotion_fails;
-  if (CONCLAVE_PLANTED(revokes_predecessor_undemoted)) is_demoted = true;
+  const bool is_demoted = role_.state() == RoleState::idle && memory_.is_demoted() &&
+                          role_.reason() != Reason::demotion_fails;
   // The promises to a leader without a key would run out while it waited behind a restored key.
   if (is_demoted || leads_without_key()) {
     session_.end_sessions_of_predecessors(now, *snapshot, failsafe_.run());
   }
-  if (CONCLAVE_PLANTED(waits_although_all_report)) return;
   if (now < place_.may_enter_at() &&
       has_everybody_reported(*snapshot, memory_.view(), memory_.records())) {
     place_.end_requeue_delay();
@@ -174,7 +169,6 @@ void CandidateMachine::write_to_store(Instant now) {
     const Entry stand_in = stand_in_for(own, i);
     role.stand_ins[context_.keys.records + stand_in.candidate] = stand_in.encode();
   }
-  if (CONCLAVE_PLANTED(stores_no_stand_ins)) role.stand_ins.clear();
   session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), role,
                    place_.key_in_queue());
   memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
@@ -345,7 +339,6 @@ void CandidateMachine::prepare_hand_over(Instant now) {
 // Call this only while a hand-over is requested.
 bool CandidateMachine::awaits_preparation() const {
   const Snapshot& snapshot = *context_.reader.snapshot();
-  if (CONCLAVE_PLANTED(hands_over_unprepared)) return false;
   return context_.config.service.has_prepare_hook && !snapshot.pending_request()->force &&
          !role_.preparation().has_succeeded(snapshot.request_revision);
 }
@@ -400,9 +393,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   const Term* own = memory_.view().find(memory_.own_term());
   if (own != nullptr && own->is_disputed) return StopReason::lost;
   if (context_.is_out_of_time(failsafe_.with_promises(moment))) return StopReason::out_of_time;
-  bool is_unhealthy = !role_.is_healthy();
-  if (CONCLAVE_PLANTED(unhealthy_leader_stays)) is_unhealthy = false;
-  if (is_unhealthy) return StopReason::unhealthy;
+  if (!role_.is_healthy()) return StopReason::unhealthy;
   if (context_.ending) return StopReason::quit;
   if (role_.state() == RoleState::leading && !leads_without_key() && place_.is_asked() &&
       !awaits_preparation() && !awaits_successors_replay()) {
@@ -435,9 +426,7 @@ SnapshotReader::Interest CandidateMachine::interest() const {
 }
 
 PublishedRole CandidateMachine::published_role() const {
-  bool leads = role_.state() == RoleState::leading;
-  if (CONCLAVE_PLANTED(announces_unpromoted) && role_.state() == RoleState::promoting) leads = true;
-  if (leads && place_.state() == PlaceState::holding) {
+  if (role_.state() == RoleState::leading && place_.state() == PlaceState::holding) {
     return {PublishedRole::Kind::leader, place_.key(), place_.fence(), place_.ready().encode()};
   }
   // On --resume the leader is promoted again. It stays in the registry, so clients see no gap.

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 
 namespace conclave::election {
@@ -37,10 +36,9 @@ void CandidateMemory::update(session::Moment moment) {
   // leader is already promoted. If it is not yet promoted, it must campaign again, because it was
   // elected without knowing about the earlier term.
   const Term* head = snapshot->queue.empty() ? nullptr : view.find(snapshot->queue.front().term());
-  bool is_head_latest = head != nullptr && !head->has_ended() &&
-                        snapshot->memory.find(head->id) == nullptr &&
-                        (head->promoted || !context_.config.max_lag);
-  if (CONCLAVE_PLANTED(late_term_comes_last)) is_head_latest = false;
+  const bool is_head_latest = head != nullptr && !head->has_ended() &&
+                              snapshot->memory.find(head->id) == nullptr &&
+                              (head->promoted || !context_.config.max_lag);
   if (is_head_latest) view.make_latest(*head);
   std::map<std::string, Entry> records = snapshot->records;
   if (went_back_) {
@@ -74,7 +72,6 @@ void CandidateMemory::update(session::Moment moment) {
 }
 
 void CandidateMemory::on_leader_position(TermId term, std::int64_t position) {
-  if (CONCLAVE_PLANTED(trusts_stored_position)) return;
   if (std::exchange(reported_term_, term) != term) reported_position_.reset();
   reported_position_ = std::max(reported_position_, Rank(position));
   has_changed_ = true;
@@ -94,7 +91,6 @@ void CandidateMemory::add_reported_position() {
 // Whether the term that we attributed to our previous process was really led from a clone of this
 // host. A clone has the same candidate id, but listens on a different failsafe address.
 bool CandidateMemory::is_term_of_clone(const Snapshot& snapshot) const {
-  if (CONCLAVE_PLANTED(demotes_for_clone)) return false;
   const std::optional<Roster>& roster = snapshot.roster;
   const std::optional<FailsafeConfig>& failsafe = context_.config.failsafe;
   return is_inherited_ && failsafe && roster && roster->leader.candidate == context_.candidate &&
@@ -108,7 +104,6 @@ void CandidateMemory::on_session_changed() {
 }
 
 void CandidateMemory::note_unreplicated_writes(bool has_some, bool is_entry_stored) {
-  if (CONCLAVE_PLANTED(restore_hides_unreplicated_writes)) return;
   if (!has_some) {
     rewrite_ = Rewrite::not_needed;
   } else if (is_entry_stored && rewrite_ == Rewrite::not_needed) {
@@ -130,7 +125,6 @@ void CandidateMemory::inherit_term(std::int64_t now_ms) {
   }
   own_term_ = last->id;
   is_inherited_ = true;
-  if (CONCLAVE_PLANTED(forgets_predecessors_term)) return;
   if (demotion_ != Demotion::done) demotion_ = Demotion::owed;
 }
 
@@ -243,8 +237,7 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
   const Term* last = view_.last_promoted();
   std::vector<const Entry*> absent;
   for (const auto& [candidate, record] : records_) {
-    bool is_last_leader = last != nullptr && last->candidate == candidate;
-    if (CONCLAVE_PLANTED(prunes_last_leader)) is_last_leader = false;
+    const bool is_last_leader = last != nullptr && last->candidate == candidate;
     if (!is_last_leader && snapshot.entry_of(candidate) == nullptr) absent.push_back(&record);
   }
   std::ranges::sort(absent, std::ranges::greater(), &Entry::revision);
@@ -253,8 +246,7 @@ void CandidateMemory::add_pruning(const Snapshot& snapshot, Txn& txn) const {
     // not deleted merely for being old. An operator can delete the status with --forget.
     const bool is_old = view_.terms.size() >= Memory::kTermsMax &&
                         view_.find(absent[i]->seen) == nullptr && absent[i]->copies == 0;
-    bool is_surplus = i >= kRecordsMax;
-    if (CONCLAVE_PLANTED(keeps_all_records)) is_surplus = false;
+    const bool is_surplus = i >= kRecordsMax;
     if (is_old || is_surplus) txn.success.emplace_back(Delete{.key = absent[i]->key});
   }
 }

@@ -6,7 +6,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/digest.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
 
 namespace conclave::election {
@@ -188,9 +187,8 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
     clean_up();
     if (!role_.has_stopped()) return false;
   }
-  bool needs_guard = takes_back && config.service.has_guardian && config.service.cleans_up &&
-                     memory_.owes_demotion() && role_.state() == CandidateRole::State::idle;
-  if (CONCLAVE_PLANTED(resumes_unguarded)) needs_guard = false;
+  const bool needs_guard = takes_back && config.service.has_guardian && config.service.cleans_up &&
+                           memory_.owes_demotion() && role_.state() == CandidateRole::State::idle;
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});

@@ -7,7 +7,6 @@
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/failover/rules/eligibility.h"
@@ -132,7 +131,7 @@ void CandidatePlace::on_session_opened(Instant now) {
 void CandidatePlace::on_session_lost() {
   state_ = State::out;
   request_ = 0;
-  if (!CONCLAVE_PLANTED(requeues_at_once)) requeue_delay_ = context_.config.requeue_delay;
+  requeue_delay_ = context_.config.requeue_delay;
 }
 
 void CandidatePlace::enter() {
@@ -289,7 +288,6 @@ bool CandidatePlace::keeps_place_for_now(const Verdict& verdict) const {
 bool CandidatePlace::needs_catch_up() const {
   const Snapshot* snapshot = snapshot_as_head();
   const Signal* request = snapshot != nullptr ? snapshot->pending_request() : nullptr;
-  if (CONCLAVE_PLANTED(hands_over_at_once)) return false;
   return context_.config.max_lag && (request == nullptr || !request->force);
 }
 
@@ -365,9 +363,6 @@ void CandidatePlace::on_read_refused(Instant now) {
 
 void CandidatePlace::on_demotion_failed() {
   last_term_ = role_.stop_reason();
-  if (CONCLAVE_PLANTED(hands_over_undemoted) && last_term_ == StopReason::hand_over) {
-    state_ = State::handing_over;
-  }
 }
 
 void CandidatePlace::on_demoted(Instant now, bool had_failed) {
@@ -464,8 +459,7 @@ void CandidatePlace::preempt(Instant now, Preemption& preemption) {
   // To decide whether we outrank the leader, use our published priority, not our local value.
   const Place* own = snapshot->find(key_);
   const bool waits = state_ == State::waiting && !view.pause && own != nullptr && own->entry;
-  bool may_ask = waits && has_followed_last_term(view, own->entry.value());
-  if (CONCLAVE_PLANTED(preempts_out_of_sync)) may_ask = waits;
+  const bool may_ask = waits && has_followed_last_term(view, own->entry.value());
   const std::optional<Signal> request =
       preemption.consider(now, *snapshot, may_ask ? key_ : std::string());
   context_.wake_at(preemption.timer());
@@ -487,10 +481,6 @@ void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<Txn
       context_.warn(answer.error());
       // If the store refuses the hand-over, leave the queue, so that the next candidate can lead.
       if (is_giving() && !is_store_full_) leave();
-    }
-    if (CONCLAVE_PLANTED(leads_after_unanswered_pass) && state_ == State::passing) {
-      state_ = State::resuming;
-      ready_ = {.key = key_};
     }
   }
   context_.reader.refresh(now);

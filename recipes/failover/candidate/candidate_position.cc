@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
@@ -80,7 +79,6 @@ void CandidatePosition::on_position(Instant now, Rank position, std::uint64_t se
 // A follow hook that has succeeded, and has changed the service's history, has given the service
 // the leader's history. That holds even under a name that the leader has not reported yet.
 void CandidatePosition::note_followed_history(const Term* last) {
-  if (CONCLAVE_PLANTED(ignores_followed_history)) return;
   if (last == nullptr || last->id != facts_.synced || history_before_following_.empty()) return;
   if (facts_.provenance.history != history_before_following_ && is_of_other_history(*last, facts_))
     facts_.followed_history = last->new_history;
@@ -88,7 +86,6 @@ void CandidatePosition::note_followed_history(const Term* last) {
 
 void CandidatePosition::on_following(TermId term, bool succeeded) {
   has_follow_failed_ = !succeeded;
-  if (CONCLAVE_PLANTED(failed_follower_is_in_sync)) succeeded = true;
   has_just_followed_ = succeeded;
   if (succeeded) {
     facts_.synced = term;
@@ -118,13 +115,11 @@ bool CandidatePosition::record_upstream(const Snapshot& snapshot, const Place& l
   const Term* term = memory_.view().find(leader.term());
   const bool is_known = term != nullptr && !term->candidate.empty();
   const std::string upstream = is_known ? term->candidate : std::string(kAnyUpstream);
-  if (CONCLAVE_PLANTED(forgets_former_upstream)) facts_.upstreams.clear();
   std::erase(facts_.upstreams, upstream);
   facts_.upstreams.push_back(upstream);
   const auto record = snapshot.records.find(context_.candidate);
   // If we already follow this leader, continue even if somebody has deleted our stored status.
   const std::optional<Order>& order = role_.following().order();
-  if (CONCLAVE_PLANTED(follows_unrecorded)) return true;
   return (order && order->key == leader.kv.key) ||
          (record != snapshot.records.end() && !record->second.follower.is_detached &&
           std::ranges::count(record->second.upstreams, upstream) != 0);
@@ -250,7 +245,6 @@ void CandidatePosition::note_renumbering(const Term& own, bool names_history) {
   const Rank before = std::max(facts_.led.position, names_history ? own.position : Rank());
   // A converted position hides the drop.
   const bool counts_anew = facts_.position < before || before_promotion_.is_converted;
-  if (CONCLAVE_PLANTED(keeps_position_over_promotion)) return;
   if (!counts_anew) return;
   facts_.led = {.term = own.id,
                 .position = facts_.position,
@@ -281,9 +275,7 @@ void CandidatePosition::note_led_position(const Term& own) {
       (is_known || (leads && facts_.position >= facts_.led.position))) {
     rename_history(facts_.led, name);
   }
-  bool is_comparable = !is_of_other_history(own, facts_);
-  if (CONCLAVE_PLANTED(mixes_numberings)) is_comparable = true;
-  if (is_comparable) {
+  if (!is_of_other_history(own, facts_)) {
     facts_.led.position =
         context_.config.max_lag ? std::max(facts_.led.position, facts_.position) : facts_.position;
   }

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {
@@ -41,12 +40,9 @@ void CandidateRole::advance(Instant now) {
 }
 
 Reason CandidateRole::reason() const {
-  bool owes_demotion = leftover_ == Leftover::inherited;
-  if (CONCLAVE_PLANTED(ignores_inherited_demotion)) owes_demotion = false;
-  if (owes_demotion) return Reason::demotion_fails;
-  bool has_failed = state_ == State::demotion_failed;
-  if (CONCLAVE_PLANTED(campaigns_undemoted)) has_failed = false;
-  if (has_failed) return Reason::demotion_fails;
+  if (leftover_ == Leftover::inherited || state_ == State::demotion_failed) {
+    return Reason::demotion_fails;
+  }
   if (is_cleaning_up()) return Reason::demotes_leftover;
   if (!is_healthy()) return Reason::unhealthy;
   if (awaits_rank_) return Reason::priority_unknown;
@@ -82,7 +78,7 @@ Entry CandidateRole::entry(Entry entry) const {
 
 void CandidateRole::promote(const std::string& key, Fence fence) {
   const bool continues = state_ == State::leading && context_.config.failsafe;
-  CONCLAVE_CHECK(state_ == State::idle || continues || CONCLAVE_PLANTED(campaigns_undemoted),
+  CONCLAVE_CHECK(state_ == State::idle || continues,
                  "a service is promoted only after its last demotion has succeeded");
   state_ = State::promoting;
   preparation_.forget();
@@ -146,8 +142,7 @@ void CandidateRole::pause() {
 void CandidateRole::demote(Instant now, StopReason reason) {
   CONCLAVE_CHECK(state_ != State::idle, "only a service with a term or a demotion is stopped");
   if (state_ == State::promoting || state_ == State::leading) {
-    bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty();
-    if (CONCLAVE_PLANTED(demotes_announced)) is_announced = false;
+    const bool is_announced = state_ == State::leading && !context_.config.as_leader.key.empty();
     state_ = State::withdrawing;
     stop_reason_ = reason;
     withdraw_by_ = is_announced ? now + kWithdrawalTimeout : now;
@@ -199,7 +194,6 @@ void CandidateRole::on_report(Instant now, Report report) {
       if (state_ == State::idle || state_ == State::demotion_failed) return;
       state_ = State::demotion_failed;
       retries_until_ = now + context_.config.ttl;
-      if (CONCLAVE_PLANTED(leaves_at_first_failure)) retries_until_.reset();
       return;
     case Report::demoted:
     case Report::demotion_given_up:
@@ -258,7 +252,6 @@ const Place* CandidateRole::leader_to_follow(const Snapshot& snapshot, const Mem
 void CandidateRole::detach(Fence ended) {
   CONCLAVE_CHECK(state_ == State::idle, "a leader is demoted, not detached");
   if (!following_.detach(ended)) return;
-  if (CONCLAVE_PLANTED(reports_attached)) return following_.on_detached(ended);
   context_.actions.emplace_back(Order{.kind = Order::Kind::detach, .fence = ended});
 }
 

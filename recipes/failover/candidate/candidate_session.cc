@@ -3,7 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/session/session_machine.h"
 
 namespace conclave::election {
@@ -52,7 +51,6 @@ void CandidateSession::end_former_sessions(Instant now) {
   // election.
   if (!std::exchange(has_tried_revoking_, true) || is_connected()) {
     for (const LeaseId lease : lost_leases_) context_.revoke(now, lease);
-    if (CONCLAVE_PLANTED(waits_for_own_lease)) lost_leases_.clear();
     if (is_connected()) lost_leases_.clear();
   }
   if (is_rolled_back()) {
@@ -65,10 +63,8 @@ void CandidateSession::end_former_sessions(Instant now) {
 void CandidateSession::end_sessions_of_predecessors(Instant now, const Snapshot& snapshot,
                                                     std::int64_t own_run) {
   const CandidateConfig& config = context_.config;
-  if (CONCLAVE_PLANTED(waits_for_predecessors_lease)) return;
   if (!is_connected()) return;
   const auto is_own = [own_run](const Entry* entry) {
-    if (CONCLAVE_PLANTED(waits_for_restored_lease)) return false;
     return own_run != 0 && entry->failsafe.run == own_run;
   };
   std::vector<const Entry*> earlier = snapshot.running();

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
@@ -96,14 +95,12 @@ void PositionLag::note_replay(Instant now, std::int64_t request) {
 // and again when they recover. Each restart happens only once per failover, so the wait ends.
 void PositionLag::note_silence(const Entry& own) {
   const TermId ended = memory_.view().vacant_after();
-  if (CONCLAVE_PLANTED(unread_leads_at_once)) return;
   if (ended == 0) return;
   if (own.reading.is_missing && std::exchange(silent_after_, ended) != ended)
     first_ttl_ends_.reset();
   // Treat an unhealthy service as if its position queries had already recovered. That is safe,
   // because the restarted wait for a better candidate begins only once the health check passes.
-  bool comes_back = silent_after_ == ended && (!own.reading.is_missing || !role_.may_lead());
-  if (CONCLAVE_PLANTED(thawed_leads_at_once)) comes_back = false;
+  const bool comes_back = silent_after_ == ended && (!own.reading.is_missing || !role_.may_lead());
   if (comes_back && std::exchange(back_after_, ended) != ended) first_ttl_ends_.reset();
 }
 
@@ -127,9 +124,8 @@ void PositionLag::note_first_ttl(Instant now, const Entry& own, const Placement&
   // What has brought our service back may be bringing better ones back too. So a service that is
   // known to be behind waits for one TTL from its recovery, as it would from its start.
   const Memory& view = memory_.view();
-  bool waits_anew =
+  const bool waits_anew =
       view.vacant_after() != 0 && (own.position < view.leader_position() || !is_in_sync(view, own));
-  if (CONCLAVE_PLANTED(recovered_leads_at_once)) waits_anew = false;
   if (first_ttl_ends_ && waits_anew) {
     first_ttl_ends_ = std::max(
         *first_ttl_ends_, std::min(recovered_at_ + config.ttl, placement.deadline - kCampaignTime));

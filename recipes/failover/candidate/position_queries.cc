@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -59,7 +57,6 @@ void PositionQueries::on_answer(Instant now, std::uint64_t serial) {
 
 bool PositionQueries::is_outdated() const {
   const CandidateConfig& config = context_.config;
-  if (CONCLAVE_PLANTED(trusts_position_before_hook)) return false;
   return config.is_remembered && config.rank_changes &&
          (role_.runs_hook() || answered_serial_ < after_hook_serial_);
 }

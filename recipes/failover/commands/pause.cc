@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/failover/rules/verdict.h"
@@ -108,9 +107,7 @@ void PauseMachine::resume(Clocks clocks, const Snapshot& snapshot) {
       write(clocks, snapshot, asked);
     return;
   }
-  bool needs_leader = is_promoted && !config_.force;
-  if (CONCLAVE_PLANTED(resumes_without_leader)) needs_leader = false;
-  if (needs_leader) {
+  if (is_promoted && !config_.force) {
     if (pause->resuming) return write(clocks, snapshot, pause->with_resuming(false));
     return refuse(
         clocks.now, snapshot,

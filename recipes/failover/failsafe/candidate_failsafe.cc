@@ -168,7 +168,7 @@ void CandidateFailsafe::on_datagram(session::Moment moment, std::string_view byt
   }
   // Ignore answers that arrive after the leader's deadline, because the demotion is already due.
   if (context_.is_out_of_time(with_promises(moment))) return;
-  seeker_->on_answer(moment.now, bytes);
+  seeker_->on_answer(bytes);
   if (seeker_->promised_until() <= promised_until_) return;
   promised_until_ = seeker_->promised_until();
   context_.actions.emplace_back(ExtendDeadline{promised_until_});

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -25,7 +23,6 @@ bool is_roster_replaced(const Snapshot& snapshot) {
   if (roster.fault != FailsafeFault::none || roster.peers.empty()) return false;
   if (roster.term != snapshot.memory.terms.back().id) return false;
   if (!is_replaced(snapshot, roster.leader)) return false;
-  if (CONCLAVE_PLANTED(one_restart_suffices)) return true;
   return std::ranges::all_of(roster.peers,
                              [&](const Peer& peer) { return is_replaced(snapshot, peer); });
 }
@@ -40,7 +37,6 @@ Instant ColdStart::observe(Instant now, const Snapshot& snapshot) {
   if (std::exchange(roster_revision_, snapshot.roster_revision) != snapshot.roster_revision) {
     replaced_since_ = now;
   }
-  if (CONCLAVE_PLANTED(trusts_restarts_at_once)) return now;
   // A living leader puts new processes on its roster as soon as it sees them. It gets a tenth of
   // the TTL for that, which is also what it allows for the answer to a renewal.
   return replaced_since_ + snapshot.roster.value().ttl / 10;

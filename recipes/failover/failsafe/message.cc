@@ -9,7 +9,6 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/text/base64.h"
-#include "conclave/failover/planted_bugs.h"
 
 namespace conclave::election {
 namespace {
@@ -42,8 +41,8 @@ std::optional<FailsafeMessage> FailsafeMessage::open(std::string_view bytes,
   if (bytes.size() != kBytes) return std::nullopt;
   const std::string_view body = bytes.substr(0, kBytes - kHmacBytes);
   const std::string_view hmac = bytes.substr(body.size());
-  bool is_forged = ::CRYPTO_memcmp(hmac_of(body, secret).data(), hmac.data(), kHmacBytes) != 0;
-  if (CONCLAVE_PLANTED(trusts_any_message)) is_forged = false;
+  const bool is_forged =
+      ::CRYPTO_memcmp(hmac_of(body, secret).data(), hmac.data(), kHmacBytes) != 0;
   if (is_forged) return std::nullopt;
   ByteReader reader(body);
   if (reader.le<std::uint8_t>() != kMessageVersion) return std::nullopt;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -12,7 +10,6 @@ bool has_stopped_leading(const Memory& memory, TermId id) {
   const auto term = std::ranges::find(memory.terms, id, &Term::id);
   if (term == memory.terms.end()) return false;
   return term->demoted || std::any_of(term + 1, memory.terms.end(), [&](const Term& later) {
-           if (CONCLAVE_PLANTED(promise_ends_with_term)) return later.promoted;
            return later.promoted && (later.demoted || later.candidate != term->candidate);
          });
 }
@@ -42,9 +39,8 @@ bool has_listed_process(const Snapshot& snapshot, const Roster& roster) {
 
 void PromiseKeeper::observe(const Snapshot& snapshot, const Memory& memory) {
   const TermId stored = snapshot.roster ? snapshot.roster->term : 0;
-  bool is_roster_lost = roster_ && !roster_->peers.empty() && roster_->term != stored &&
-                        may_still_lead(memory, roster_->term);
-  if (CONCLAVE_PLANTED(forgets_lost_roster)) is_roster_lost = false;
+  const bool is_roster_lost = roster_ && !roster_->peers.empty() && roster_->term != stored &&
+                              may_still_lead(memory, roster_->term);
   if (is_roster_lost) lost_term_ = roster_->term;
   const Term* of_stored = memory.find(stored);
   if (!may_still_lead(memory, lost_term_) ||
@@ -62,16 +58,12 @@ std::optional<Datagram> PromiseKeeper::answer(Instant now, std::string_view byte
   std::optional<FailsafeMessage> message = FailsafeMessage::open(bytes, roster_->secret);
   if (!message || !message->is_question() || message->run != self_.run) return std::nullopt;
   const bool is_known_leader = std::exchange(asking_secret_, roster_->secret) == roster_->secret;
-  bool is_old = is_known_leader && message->asked_at <= last_asked_at_;
-  if (CONCLAVE_PLANTED(answers_old_question)) is_old = false;
-  if (is_old) return std::nullopt;
+  if (is_known_leader && message->asked_at <= last_asked_at_) return std::nullopt;
   last_asked_at_ = message->asked_at;
   // Once the leader's key is gone, give no new promise not to lead. Extending an unexpired promise
   // is still safe, because no other candidate can have led while that promise held.
-  bool has_ended =
+  const bool has_ended =
       has_seen_end() && (promised_secret_ != roster_->secret || now >= promised_until_);
-  if (CONCLAVE_PLANTED(promises_with_cluster)) reaches_cluster = false;
-  if (CONCLAVE_PLANTED(promises_after_term)) has_ended = false;
   const bool promises = message->kind == Kind::request && !reaches_cluster && !has_ended;
   if (promises) {
     promised_term_ = roster_->term;
@@ -95,9 +87,8 @@ Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
   using Kind = Clearance::Kind;
   // While the leader's key is first in the queue, the queue alone stops others from leading.
   const auto has_lost_turn = [&](TermId term) { return term != 0 && !has_turn(snapshot, term); };
-  bool is_bound = now < promised_until_ && has_lost_turn(promised_term_) &&
-                  !has_stopped_leading(memory, promised_term_);
-  if (CONCLAVE_PLANTED(breaks_promise)) is_bound = false;
+  const bool is_bound = now < promised_until_ && has_lost_turn(promised_term_) &&
+                        !has_stopped_leading(memory, promised_term_);
   if (is_bound) return {Kind::promised, promised_until_};
   if (has_lost_turn(lost_term_)) return {Kind::unlisted};
   if (!roster_ || roster_->peers.empty() || !has_lost_turn(roster_->term) ||
@@ -108,7 +99,6 @@ Clearance PromiseKeeper::clearance(Instant now, const Snapshot& snapshot,
     const Instant until = predecessor_promised_until();
     return now < until ? Clearance{Kind::promised, until} : Clearance{};
   }
-  if (CONCLAVE_PLANTED(unlisted_leads)) return {};
   return {has_listed_process(snapshot, *roster_) ? Kind::awaits_release : Kind::unlisted};
 }
 
@@ -118,14 +108,12 @@ std::int64_t PromiseKeeper::roster_to_release(const Memory& memory) const {
 }
 
 Instant PromiseKeeper::release_at() const {
-  if (CONCLAVE_PLANTED(releases_early)) return {};
   return std::max(promised_until_, predecessor_promised_until());
 }
 
 // A restarted process does not know which promises not to lead are in force. So assume that the
 // previous process gave or received such a promise just before this process started.
 Instant PromiseKeeper::predecessor_promised_until() const {
-  if (CONCLAVE_PLANTED(forgets_predecessors_promise)) return {};
   if (!roster_) return {};
   return started_at_ + roster_->ttl;
 }

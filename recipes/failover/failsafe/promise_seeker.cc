@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
 
 namespace conclave::election {
@@ -12,7 +11,6 @@ namespace {
 // Returns the name of a candidate that does not use failsafe mode, if there is one. Candidates that
 // seem to have stopped count too, because they may only be partitioned from the cluster.
 std::optional<std::string> candidate_without_failsafe(const Snapshot& snapshot) {
-  if (CONCLAVE_PLANTED(overlooks_missing_flag)) return std::nullopt;
   for (const Place& place : snapshot.queue) {
     if (!place.entry) return place.label();
   }
@@ -111,13 +109,9 @@ std::optional<Roster> PromiseSeeker::take_roster_to_write(Instant renewed_until)
   if (stored_ == wanted_) return std::nullopt;
   // Do not change the peer list while the peers' promises let us lead beyond our lease's expiry. A
   // new peer has not promised to wait, and could lead as soon as the lease expires.
-  bool outlasts_lease = renewed_until < promised_until_;
-  if (CONCLAVE_PLANTED(lists_beyond_lease)) outlasts_lease = false;
-  if (outlasts_lease) return std::nullopt;
-  if (!CONCLAVE_PLANTED(asks_stored_roster_only)) {
-    add_contacts(observed_at_, wanted_.peers);
-    may_record_nobody_ = may_record_nobody_ || wanted_.peers.empty();
-  }
+  if (renewed_until < promised_until_) return std::nullopt;
+  add_contacts(observed_at_, wanted_.peers);
+  may_record_nobody_ = may_record_nobody_ || wanted_.peers.empty();
   return wanted_;
 }
 
@@ -144,19 +138,15 @@ std::vector<Datagram> PromiseSeeker::report_position(Instant now, std::int64_t p
   return all;
 }
 
-void PromiseSeeker::on_answer(Instant now, std::string_view bytes) {
+void PromiseSeeker::on_answer(std::string_view bytes) {
   const std::optional<FailsafeMessage> answer = FailsafeMessage::open(bytes, wanted_.secret);
   if (!answer || answer->is_question() || !contacts_.contains(answer->run)) return;
   Contact& contact = contacts_.at(answer->run);
-  Instant asked_at = answer->asked_at;
-  if (CONCLAVE_PLANTED(promise_from_receipt)) asked_at = now;
-  contact.heard_at = std::max(contact.heard_at, asked_at);
+  contact.heard_at = std::max(contact.heard_at, answer->asked_at);
   if (answer->kind != FailsafeMessage::Kind::promise || !is_on()) return;
-  contact.promised_at = std::max(contact.promised_at, asked_at);
+  contact.promised_at = std::max(contact.promised_at, answer->asked_at);
   Instant all_since = contact.promised_at;
-  for (const auto& [run, other] : contacts_) {
-    if (!CONCLAVE_PLANTED(one_promise_suffices)) all_since = std::min(all_since, other.promised_at);
-  }
+  for (const auto& [run, other] : contacts_) all_since = std::min(all_since, other.promised_at);
   if (all_since == Instant{}) return;
   promised_until_ = std::max(promised_until_, all_since + wanted_.ttl - margin_);
 }

@@ -30,7 +30,7 @@ class PromiseSeeker {
   std::vector<Datagram> ask(Instant now, FailsafeMessage::Kind kind);
   std::vector<Datagram> report_position(Instant now, std::int64_t position) const;
   // Ignores bytes that are not a peer's answer. Do not call this after the leader's deadline.
-  void on_answer(Instant now, std::string_view bytes);
+  void on_answer(std::string_view bytes);
 
   // Whether the peers' promises not to lead stay valid after this leader's re-election. That is
   // false if any candidate runs release 0.4 or older.

@@ -4,7 +4,6 @@
 #include <ranges>
 #include <vector>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -37,7 +36,6 @@ bool has_unreplicated_writes(const Entry& entry) {
 bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory) {
   const Term* asked = snapshot.alone ? memory.find(term_id(snapshot.alone->key)) : nullptr;
   if (asked == nullptr) return false;
-  if (CONCLAVE_PLANTED(successor_goes_alone)) return true;
   return std::ranges::none_of(memory.terms, [asked](const Term& term) {
     return &term > asked && term.promoted && term.candidate != asked->candidate;
   });

@@ -4,7 +4,6 @@
 #include <ranges>
 #include <vector>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -44,8 +43,6 @@ std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, con
     case Occasion::resume:
       // Each fall is recorded during a pause, so a service that has not fallen has lost nothing.
       if (!fallen_from) return std::nullopt;
-      if (CONCLAVE_PLANTED(resumes_empty_without_follower) && !is_in_sync(memory, keeper))
-        return {};
       return Evidence{fallen_from, is_in_sync(memory, keeper)};
     case Occasion::upgrade:
       // A false alarm only delays the rollout, so any server with data counts as a keeper.
@@ -103,7 +100,6 @@ std::string why_restore_would_be_undone(const Snapshot& snapshot) {
 }  // namespace
 
 bool exceeds_max_lag(const Memory& memory, const Rank& position, const Rank& max_lag) {
-  if (CONCLAVE_PLANTED(ignores_max_lag)) return false;
   const Rank leaders = memory.leader_position();
   return max_lag && leaders && position && lag_of(*position, *leaders) > *max_lag;
 }
@@ -137,10 +133,8 @@ const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
 
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
-  if (CONCLAVE_PLANTED(resumes_emptied_leader) && !leader.has_max_lag) return false;
   if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
   if (keeper_of_lost_data(Occasion::resume, memory, records, leader.entry) != nullptr) return true;
-  if (CONCLAVE_PLANTED(resumes_behind_follower)) return false;
   // The number that a service reports is either a replication position or a fixed priority. It
   // measures data only if --max-lag is set, or if it has been seen to change.
   const bool is_position = leader.has_max_lag || leader.position_moves;
@@ -157,7 +151,6 @@ bool is_only_writer(const std::map<std::string, Entry>& records, const Memory& m
 }
 
 std::string why_data_would_be_lost(const Snapshot& snapshot) {
-  if (CONCLAVE_PLANTED(resumes_without_data)) return {};
   if (std::string why = why_restore_would_be_undone(snapshot); !why.empty()) return why;
   const Entry* best = nullptr;
   for (const Entry* entry : snapshot.running()) {
@@ -179,7 +172,6 @@ std::string why_data_would_be_lost(const Snapshot& snapshot) {
 }
 
 void find_disputes(Memory& merged, const Memory& stored, std::int64_t max_lag) {
-  if (CONCLAVE_PLANTED(stale_leader_stays)) return;
   std::vector<Term>& terms = merged.terms;
   const auto is_stored = [&](const Term& term) { return stored.find(term.id) != nullptr; };
   const auto lost = std::find_if(terms.rbegin(), terms.rend(), [&](const Term& term) {

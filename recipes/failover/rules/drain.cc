@@ -1,6 +1,5 @@
 #include "conclave/failover/rules/drain.h"
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/replay.h"
@@ -13,10 +12,8 @@ using DrainKind = DrainVerdict::Kind;
 
 // The checks are stricter than for a manual hand-over, since no operator is there to see a warning.
 bool can_take_over(const Memory& memory, const Entry& leader, const Entry& entry) {
-  if (entry.is_drained) return false;
-  if (CONCLAVE_PLANTED(drain_picks_anybody)) return true;
-  return entry.current_rank() && has_followed_last_term(memory, entry) && !entry.follow_runs() &&
-         (!leader.max_lag || entry.settings.rank_changes);
+  return !entry.is_drained && entry.current_rank() && has_followed_last_term(memory, entry) &&
+         !entry.follow_runs() && (!leader.max_lag || entry.settings.rank_changes);
 }
 
 const Place* successor_for_drain(const Snapshot& snapshot, const Memory& memory,
@@ -64,7 +61,6 @@ const Drain* drain_of_head(const Snapshot& snapshot) {
 
 DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
   const Drain* drain = drain_of_head(snapshot);
-  if (CONCLAVE_PLANTED(leader_ignores_drain)) return {};
   if (drain == nullptr) return {};
   const Entry& leader = *entry_of_head(snapshot);
   if (memory.pause) return {DrainKind::stay, "the election is paused"};
@@ -72,16 +68,14 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
     return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
   }
   const std::optional<Signal>& request = snapshot.request;
-  bool is_cancelled =
+  const bool is_cancelled =
       request && request->for_drain == drain->revision && snapshot.pending_request() == nullptr;
-  if (CONCLAVE_PLANTED(drain_retries_hand_over)) is_cancelled = false;
   if (is_cancelled) {
     return {DrainKind::failed, "its hand-over is cancelled: " + why_cancelled(request.value())};
   }
   if (snapshot.pending_request() != nullptr) return {DrainKind::wait, "a hand-over is under way"};
   if (!snapshot.ready) return {DrainKind::wait, "its role is changing"};
-  bool is_overruled = snapshot.ready->despite_drain == drain->revision;
-  if (CONCLAVE_PLANTED(drain_overrules_operator)) is_overruled = false;
+  const bool is_overruled = snapshot.ready->despite_drain == drain->revision;
   if (is_overruled) return {DrainKind::stay, "an operator has chosen it during the drain"};
   if (const Place* successor = successor_for_drain(snapshot, memory, leader)) {
     return {DrainKind::hand_over, "a hand-over is under way", successor};
@@ -102,8 +96,8 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memo
   if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
     return nullptr;
   }
-  bool is_alone = has_unreplicated_writes(*leader) || commits_with_too_few(*leader, leader->copies);
-  if (CONCLAVE_PLANTED(moves_lone_leader)) is_alone = false;
+  const bool is_alone =
+      has_unreplicated_writes(*leader) || commits_with_too_few(*leader, leader->copies);
   const Place* successor = is_alone ? nullptr : successor_for_drain(snapshot, memory, *leader);
   if (successor == nullptr || successor->entry.value().notes.is_last_resort) return nullptr;
   return successor;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -29,7 +27,6 @@ bool judges_positions(const Snapshot& snapshot) {
 
 Reason bar_to_leading(const Snapshot& snapshot, const Entry& entry) {
   if (is_bystander(snapshot, entry)) return Reason::no_service;
-  if (CONCLAVE_PLANTED(never_lead_leads)) return Reason::none;
   return entry.settings.never_leads ? Reason::never_leads : Reason::none;
 }
 
@@ -48,7 +45,6 @@ bool may_enter(const Snapshot& snapshot, std::string_view entry_key) {
 }
 
 bool is_bystander(const Snapshot& snapshot, const Entry& entry) {
-  if (CONCLAVE_PLANTED(bystander_leads)) return false;
   return entry.settings.has_no_service && judges_positions(snapshot);
 }
 

@@ -4,8 +4,6 @@
 #include <cstddef>
 #include <vector>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -23,20 +21,17 @@ const Renumbering& renumbering_of(const Term& term, const Entry& entry) {
 }
 
 bool is_of_other_history(const Term& term, const Entry& entry) {
-  if (CONCLAVE_PLANTED(ignores_histories)) return false;
   const std::string& latest = history_of(term, entry);
   if (latest.empty() || entry.provenance.history.empty()) return false;
   const auto is_leaders = [&](const std::string& name) {
     return name == latest || renumbering_of(term, entry).had_name(name);
   };
   if (is_leaders(entry.provenance.history) || is_leaders(entry.followed_history)) return false;
-  if (CONCLAVE_PLANTED(ignores_former_histories)) return true;
   return std::ranges::none_of(entry.provenance.former_histories, is_leaders);
 }
 
 bool has_old_numbering(const Term& term, const Entry& leader, const Rank& position,
                        const std::string& history) {
-  if (CONCLAVE_PLANTED(overlooks_old_numbering)) return false;
   const Renumbering& renumbering = renumbering_of(term, leader);
   if (renumbering.old_history.empty() || position < renumbering.old_position) return false;
   // A service that has restarted in its term may name no history until it has been demoted. The
@@ -50,7 +45,6 @@ void rename_history(Entry::LedTerm& led, const std::string& name) {
   std::vector<std::string>& earlier = led.renumbering.earlier_names;
   std::erase(earlier, name);
   if (!led.history.empty()) earlier.push_back(led.history);
-  if (CONCLAVE_PLANTED(forgets_earlier_names)) earlier.clear();
   if (earlier.size() > kEarlierNamesMax) earlier.erase(earlier.begin());
   led.history = name;
 }

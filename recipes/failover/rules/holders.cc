@@ -4,7 +4,6 @@
 #include <ranges>
 
 #include "conclave/base/check.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
@@ -37,7 +36,6 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
   for (const Term& term : std::views::reverse(memory.terms)) {
     terms.insert(term.id);
     if (!term.promoted) {
-      if (CONCLAVE_PLANTED(ignores_unnoticed_promotion)) continue;
       leaders_.insert(term.candidate);
       if (count_holders_of({term.candidate}, {}) >= copies) unnoticed_.push_back(&term);
       continue;
@@ -50,7 +48,6 @@ Holders::Holders(const Memory& memory, const std::map<std::string, Entry>& recor
     const bool was_forced = !term.chosen_at;
     const bool may_have_acknowledged = term.had_more_holders || may_have_led_alone(term) ||
                                        count_holders_of(promoted_leaders_, terms) >= copies;
-    if (CONCLAVE_PLANTED(last_term_always_decides)) break;
     // Also stop at a term in which the service reset its replication offsets. Positions from
     // earlier terms cannot be compared with positions after the reset.
     if (was_forced || may_have_acknowledged || !term.new_history.empty()) break;
@@ -144,7 +141,6 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
                                 holder.upstreams.back() == deciding_->candidate;
   const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
-  if (CONCLAVE_PLANTED(counts_lost_copy)) return is_ahead;
   return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
 }
 
@@ -162,7 +158,7 @@ std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
 
 bool Holders::may_have_led_alone(const Term& term) const {
   const auto record = records_.find(term.candidate);
-  if (record == records_.end() || CONCLAVE_PLANTED(ignores_unreplicated_writes)) return false;
+  if (record == records_.end()) return false;
   const Entry& leader = record->second;
   if (term.promoted) return has_unreplicated_writes(leader);
   // The winner of this term might have been promoted, and have died before it could record that.

@@ -4,8 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
-
 namespace conclave::election {
 namespace {
 
@@ -28,7 +26,6 @@ void ReplayPace::on_reading(Instant now, std::int64_t position, std::int64_t lag
     return;
   }
   has_lagged_ = true;
-  if (CONCLAVE_PLANTED(stores_every_replay_lag)) backlog_ = Backlog{position, {}};
   // The position falls when a service discards data, which then never has to be applied.
   if (!backlog_ || position < backlog_->position) {
     backlog_ = Backlog{position, now};
@@ -47,13 +44,11 @@ void ReplayPace::measure_anew() {
 }
 
 Entry ranked_by_replay(Entry entry) {
-  if (CONCLAVE_PLANTED(ignores_replay_lag)) return entry;
   if (entry.rank) entry.rank = applied_position(*entry.rank, entry.provenance.replay_lag);
   return entry;
 }
 
 bool awaits_replay(const Snapshot& snapshot) {
-  if (CONCLAVE_PLANTED(hands_over_before_replay)) return false;
   const Signal& request = *snapshot.pending_request();
   const Entry* successor = snapshot.holder_of(request.to);
   return !request.force && successor != nullptr && successor->follower.has_replay_lagged &&
@@ -61,7 +56,6 @@ bool awaits_replay(const Snapshot& snapshot) {
 }
 
 void ReplayWait::observe(Instant now, const Entry& successor, bool is_prepared) {
-  if (CONCLAVE_PLANTED(refuses_short_replay)) return;
   const std::int64_t lag = successor.provenance.replay_lag;
   if (lag <= 0 || !successor.position || successor.reading.is_missing) return sample_.reset();
   if (sample_ && now < sample_->at + kSampleInterval) return;

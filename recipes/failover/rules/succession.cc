@@ -4,7 +4,6 @@
 #include <limits>
 #include <utility>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/replay.h"
@@ -16,7 +15,6 @@ namespace {
 constexpr std::ptrdiff_t kDisplacedAtOnceMax = 100;
 
 bool is_native(const Place& place) {
-  if (CONCLAVE_PLANTED(displaces_foreigners)) return true;
   return place.entry.has_value();
 }
 
@@ -65,7 +63,6 @@ bool has_followed_last_term(const Memory& memory, const Entry& entry) {
 }
 
 bool is_in_sync(const Memory& memory, const Entry& entry) {
-  if (CONCLAVE_PLANTED(everybody_is_in_sync)) return true;
   if (has_followed_last_term(memory, entry)) return true;
   const Term* last = memory.last_promoted();
   if (last->has_ended() || entry.failed == last->id) return false;
@@ -81,25 +78,19 @@ Rank likely_position(const Memory& memory, const Entry& entry) {
 }
 
 Ranking Ranking::of(const Memory& memory, const Entry& entry) {
-  bool is_drained = entry.is_drained;
-  if (CONCLAVE_PLANTED(ranks_ignore_drain)) is_drained = false;
   Rank rank = entry.current_rank();
   if (rank && entry.follower.keeps_up && memory.vacant_after() == 0)
     rank = likely_position(memory, entry);
   // If a rollout is taking the candidate's host out of service, a fixed priority drops to the
   // lowest. A replication position is kept, because that candidate may have the most data.
-  if (is_drained && rank && !entry.settings.rank_changes)
+  if (entry.is_drained && rank && !entry.settings.rank_changes)
     rank = std::numeric_limits<std::int64_t>::min();
-  Ranking ranking{is_in_sync(memory, entry), rank, !is_drained && !entry.notes.is_last_resort,
-                  !entry.follow_runs(), -entry.provenance.replay_lag};
-  if (CONCLAVE_PLANTED(ignores_replay_lag)) ranking.negated_replay_lag = 0;
-  if (CONCLAVE_PLANTED(ignores_running_follow_hook)) ranking.is_idle = true;
-  return ranking;
+  return {is_in_sync(memory, entry), rank, !entry.is_drained && !entry.notes.is_last_resort,
+          !entry.follow_runs(), -entry.provenance.replay_lag};
 }
 
 const Place* better_than(const Snapshot& snapshot, const Memory& memory,
                          std::optional<Ranking> ranking) {
-  if (CONCLAVE_PLANTED(ignores_priority)) return nullptr;
   const Place* best = nullptr;
   for (std::size_t i = 1; i < snapshot.queue.size() && is_native(snapshot.queue[i]); ++i) {
     const std::optional<Entry>& entry = snapshot.queue[i].entry;
@@ -115,9 +106,7 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
   Snapshot in_service = snapshot;
   std::erase_if(in_service.queue, [&snapshot](const Place& place) {
     if (!place.entry || snapshot.is_head(place.kv.key)) return false;
-    if (!can_lead(snapshot, *place.entry, When::ever)) return true;
-    if (CONCLAVE_PLANTED(ranks_ignore_drain)) return false;
-    return place.entry->is_drained;
+    return !can_lead(snapshot, *place.entry, When::ever) || place.entry->is_drained;
   });
   for (Place& place : in_service.queue) {
     if (place.entry) place.entry = ranked_by_replay(*place.entry);
@@ -129,7 +118,6 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
   });
   const Place* best = better_than(preferred, memory, kAnyRanking);
   if (best == nullptr) best = better_than(in_service, memory, kAnyRanking);
-  if (CONCLAVE_PLANTED(steps_down_to_next)) best = nullptr;
   if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
   return best != nullptr ? snapshot.find(best->kv.key) : nullptr;
 }
@@ -165,12 +153,10 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   ask_at_ = Instant::max();
   const Place* own = snapshot.find(key);
   const Place* leader = snapshot.acting_leader();
-  bool is_outdated = own != nullptr && own->entry && own->entry->reading.is_outdated;
-  if (CONCLAVE_PLANTED(preempts_out_of_sync)) is_outdated = false;
   if (own == nullptr || leader == nullptr || own == leader || !own->entry || !leader->entry ||
       !snapshot.ready || leader->entry->reading.is_outdated ||
       would_hand_back(*own->entry, *leader->entry) || own->entry->provenance.replay_lag != 0 ||
-      is_outdated) {
+      own->entry->reading.is_outdated) {
     higher_since_.reset();
     return std::nullopt;
   }
@@ -189,16 +175,12 @@ std::optional<Signal> Preemption::consider(Instant now, const Snapshot& snapshot
   if (!higher_since_) higher_since_ = now;
 
   if (barred_ || obstacle_before(snapshot, key) != nullptr) return std::nullopt;
-  bool is_operators_choice = snapshot.ready->by_operator;
-  if (CONCLAVE_PLANTED(preempts_operators_choice)) is_operators_choice = false;
-  if (is_operators_choice) return std::nullopt;
+  if (snapshot.ready->by_operator) return std::nullopt;
   if (snapshot.request && snapshot.request->outcome() != RequestOutcome::refused)
     return std::nullopt;
   const bool changing = own->entry->settings.rank_changes || leader->entry->settings.rank_changes;
   const std::int64_t round = (was_stable_ ? 0 : snapshot.ready->round) + (changing ? 1 : 0);
-  bool is_exhausted = round > kRoundsMax;
-  if (CONCLAVE_PLANTED(preempts_without_end)) is_exhausted = false;
-  if (is_exhausted) return std::nullopt;
+  if (round > kRoundsMax) return std::nullopt;
   const Instant due =
       higher_since_.value() + std::max(penalty_, changing ? patience_ : Duration(0));
   if (now >= due) return Signal{.round = round};

@@ -10,7 +10,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/data_loss.h"
 #include "conclave/failover/rules/eligibility.h"
@@ -45,7 +44,6 @@ bool is_last_leader(const Memory& memory, const Entry& entry) {
 
 bool is_forced(const Situation& at) {
   const Signal* invitation = at.snapshot->invitation_for(at.own.key);
-  if (CONCLAVE_PLANTED(ignores_force)) return false;
   return invitation != nullptr && invitation->force;
 }
 
@@ -61,7 +59,6 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
 // Whether the candidate led the latest term without replicas, and has lost no data since. It must
 // not wait for those replicas, because they may have been down for the whole term.
 bool has_all_of_lone_term(const Situation& at) {
-  if (CONCLAVE_PLANTED(lone_leader_awaits_replicas)) return false;
   const auto record = at.records.find(at.own.candidate);
   return record != at.records.end() && has_unreplicated_writes(record->second) &&
          at.memory.terms.back().candidate == at.own.candidate &&
@@ -82,15 +79,12 @@ std::optional<Verdict> objection_by_copies(const Situation& at, const Holders& h
     return std::nullopt;
   }
   const std::vector<std::string> doubts = holders.possibly_ahead_of(at.own);
-  std::int64_t allowed = at.own.copies - 1;
-  if (CONCLAVE_PLANTED(needs_one_report_less)) ++allowed;
-  if (std::ssize(doubts) <= allowed) return std::nullopt;
+  if (std::ssize(doubts) < at.own.copies) return std::nullopt;
   return Verdict{Verdict::Kind::stay_out, Reason::may_lack_writes, joined(doubts, " and ")};
 }
 
 // A service that has restarted empty can be within the maximum lag, although it lacks everything.
 std::optional<Verdict> objection_to_empty_service(const Situation& at) {
-  if (CONCLAVE_PLANTED(empty_service_is_within_lag)) return std::nullopt;
   const Entry* keeper =
       keeper_of_lost_data(Occasion::election_within_lag, at.memory, at.records, at.own);
   if (keeper == nullptr) return std::nullopt;
@@ -112,9 +106,7 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
   }
   // Leave the queue if the replication position cannot be read, so as not to block the candidates
   // behind.
-  bool hangs = at.is_reading_overdue;
-  if (CONCLAVE_PLANTED(hung_reading_keeps_turn)) hangs = false;
-  if (at.own.reading.is_missing || hangs) return stay_out(Reason::no_position);
+  if (at.own.reading.is_missing || at.is_reading_overdue) return stay_out(Reason::no_position);
   if (at.is_behind) return stay_out(Reason::behind);
   return holders ? objection_by_copies(at, *holders) : objection_to_empty_service(at);
 }
@@ -123,7 +115,6 @@ std::optional<Verdict> objection_to_data(const Situation& at) {
 // is not running, is unhealthy, has no replication position or has not joined the queue. Returns
 // null if there is none.
 const Entry* better_absentee(const Situation& at) {
-  if (CONCLAVE_PLANTED(waits_for_nobody)) return nullptr;
   const bool positions_move = at.own.max_lag || at.position_moves;
   const Entry* best = nullptr;
   Ranking highest{is_in_sync(at.memory, at.own), at.own.current_rank()};
@@ -177,7 +168,6 @@ std::optional<Verdict> objection_while_silent(const Situation& at) {
   const Instant until = at.vacant_since + 2 * at.ttl;
   if (!at.own.reading.is_missing || at.memory.vacant_after() == 0 || at.now >= until)
     return std::nullopt;
-  if (CONCLAVE_PLANTED(silent_overtakes_starting)) return std::nullopt;
   const auto has_just_come_back = [&](const Entry* other) {
     return other->in_first_ttl && other->candidate != at.own.candidate;
   };
@@ -197,7 +187,6 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
   // checked that this candidate has every acknowledged write.
   if (at.own.copies != 0 && at.memory.last_promoted() != nullptr) return std::nullopt;
   if (const Entry* better = better_absentee(at)) return stay_out(Reason::better_absent, better);
-  if (CONCLAVE_PLANTED(trusts_empty_store)) return std::nullopt;
   // With max_lag, also wait if the store has no promoted term. It may have been wiped, and running
   // candidates need time to write their terms back.
   if (at.own.max_lag && at.memory.last_promoted() == nullptr) {
@@ -210,7 +199,6 @@ std::optional<Verdict> objection_after_return(const Situation& at) {
 // the only candidate in sync, and the replicas would copy it. So it stays out for up to two TTLs
 // while a candidate that has its data can lead. With max_lag, objection_to_data() decides.
 std::optional<Verdict> objection_to_leader_without_data(const Situation& at) {
-  if (CONCLAVE_PLANTED(emptied_leader_leads_again)) return std::nullopt;
   const Instant until = std::max(at.vacant_since, at.recovered_at) + 2 * at.ttl;
   if (at.own.max_lag || is_forced(at) || at.now >= until) return std::nullopt;
   if (!is_last_leader(at.memory, at.own) || !at.memory.last_promoted()->has_ended())
@@ -280,7 +268,6 @@ bool is_mixed(const Situation& at) {
 
 // Whether we must wait for `other` to publish how much data it had when the last term ended.
 bool owes_position(const Situation& at, const Entry& other) {
-  if (CONCLAVE_PLANTED(chooses_by_old_positions)) return false;
   const TermId ended = at.memory.vacant_after();
   if (ended == 0 || other.reading.after_term == ended) return false;
   if (!at.own.max_lag || !other.max_lag) {
@@ -301,7 +288,6 @@ bool is_known_complete(const Situation& at) {
 
 // Whether the positions that we have seen will let `other` into the queue, once it sees them too.
 bool will_meet_copies(const Situation& at, const Entry& other) {
-  if (CONCLAVE_PLANTED(awaits_blocked_candidate)) return true;
   if (other.copies == 0) return false;
   // Our stored record may not have our latest position yet.
   std::map<std::string, Entry> records = at.records;
@@ -343,11 +329,9 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
     });
     if (other.reading.is_missing || !misses_replica) return Reason::none;
   } else if (other.reading.after_term != ended || other.reading.is_missing) {
-    if (CONCLAVE_PLANTED(passes_over_unread)) return Reason::none;
     return Reason::position_awaited;
   }
   const bool is_ahead = other.reason == Reason::unhealthy && other.position > at.own.position;
-  if (CONCLAVE_PLANTED(passes_over_unhealthy)) return Reason::none;
   return is_ahead ? Reason::recovery_awaited : Reason::none;
 }
 
@@ -356,7 +340,6 @@ Reason reason_to_wait_for_data(const Situation& at, const Entry& other) {
 Instant end_of_comparison(const Situation& at) {
   const Instant latest =
       at.has_turn_since + (at.own.max_lag || is_mixed(at) ? at.ttl : kEnteringTimeout);
-  if (CONCLAVE_PLANTED(wait_restarts_with_turn)) return latest;
   if (!is_known_complete(at)) return latest;
   return std::min(latest, std::max(at.has_turn_since + kEnteringTimeout, at.vacant_since + at.ttl));
 }
@@ -371,7 +354,6 @@ Instant end_of_wait_for_position(const Situation& at, const Entry& other) {
   const auto stored = at.records.find(at.own.candidate);
   const bool is_overruled = stored != at.records.end() && stored->second.copies > at.own.copies;
   if (is_overruled && other.copies == 0 && other.reason == Reason::none) return Instant::max();
-  if (CONCLAVE_PLANTED(awaits_needless_report)) return until;
   const bool is_needless = is_known_complete(at) && other.reason == Reason::detaching &&
                            !is_last_leader(at.memory, other);
   return is_needless ? std::min(until, at.has_turn_since + kEnteringTimeout) : until;
@@ -397,7 +379,6 @@ std::optional<Verdict> wait_for_sign_of_life(const Situation& at) {
   if (at.own.max_lag || at.own.reading.after_term == at.memory.vacant_after()) return std::nullopt;
   const Instant until = at.has_turn_since + at.ttl;
   const bool is_awaited = is_mixed(at) || at.answered_at + kSuspiciousSilence < at.has_turn_since;
-  if (CONCLAVE_PLANTED(promotes_frozen)) return std::nullopt;
   if (!is_awaited || at.now >= until) return std::nullopt;
   return wait_for(Reason::own_position_stale, nullptr, until);
 }
@@ -456,19 +437,16 @@ const Place* returning_leader(const Snapshot& snapshot) {
 
 bool is_held_by_pause(const Snapshot& snapshot, const Memory& memory,
                       const std::string& queue_key) {
-  if (CONCLAVE_PLANTED(promotes_in_pause)) return false;
   return memory.pause && (snapshot.acting_leader() == nullptr || snapshot.is_head(queue_key));
 }
 
 bool has_fresh_position(const Memory& memory, const Entry& entry) {
-  if (CONCLAVE_PLANTED(chooses_by_old_positions)) return true;
   if (!entry.max_lag) return true;
   const TermId ended = memory.vacant_after();
   return !entry.reading.is_outdated && (ended == 0 || entry.reading.after_term == ended);
 }
 
 bool awaits_loading(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
-  if (CONCLAVE_PLANTED(overtakes_loading)) return false;
   if (snapshot.acting_leader() != nullptr) return false;
   const Ranking ranking{is_in_sync(memory, own), own.position};
   return std::ranges::any_of(snapshot.running(), [&](const Entry* other) {
@@ -503,7 +481,6 @@ const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, con
   if (const Place* leader = returning_leader(snapshot)) return leader;
   const Ranking ranking = Ranking::of(memory, own);
   const Place* better = better_than(snapshot, memory, ranking);
-  if (CONCLAVE_PLANTED(passes_given_turn)) return better;
   if (better == nullptr || !snapshot.given) return better;
   const bool yields =
       !snapshot.given->by_operator && !ranking.in_sync && is_in_sync(memory, better->entry.value());

@@ -8,7 +8,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -395,9 +394,7 @@ const Signal* Snapshot::pending_request() const {
 
 const Place* Snapshot::acting_leader() const {
   if (queue.empty()) return nullptr;
-  bool acts = ready || !queue.front().entry;
-  if (CONCLAVE_PLANTED(follows_unpromoted)) acts = true;
-  return acts ? &queue.front() : nullptr;
+  return ready || !queue.front().entry ? &queue.front() : nullptr;
 }
 
 const Entry* Snapshot::entry_of(std::string_view candidate) const {

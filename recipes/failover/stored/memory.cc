@@ -9,7 +9,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/digest.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -192,7 +191,6 @@ TermId Memory::vacant_after() const {
 
 bool Memory::merge(const Memory& known) {
   const bool went_back = serial < known.serial;
-  if (CONCLAVE_PLANTED(trusts_wiped_store) && went_back) return false;
   if (went_back) {
     serial = known.serial;
     pause = known.pause;

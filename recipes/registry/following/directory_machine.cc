@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "conclave/registry/planted_bugs.h"
-
 namespace conclave::registry {
 namespace {
 
@@ -34,7 +32,7 @@ machine::FollowOptions range_of(const DirectoryConfig& config,
   options.page_size = kPageSize;
   if (copy && copy->revision > 0) {
     options.after = copy->revision;
-    if (!CONCLAVE_PLANTED(trust_old_copy)) options.cluster_id = copy->cluster_id;
+    options.cluster_id = copy->cluster_id;
   }
   return options;
 }
@@ -70,7 +68,6 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
 // A restore to a higher revision looks like a compaction, unless some key has an older value again.
 // When starting from the cache file, a compaction is normal and is no reason for distrust.
 bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
-  if (CONCLAVE_PLANTED(believe_restore)) return false;
   if (live_) return !loaded.is_only_compacted || !state_.may_precede(loaded.revision, loaded.kvs);
   if (!begun_with_copy_) return false;
   const bool was_away = now > started_at_ + kOutage;

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "conclave/base/costly_check.h"
-#include "conclave/registry/planted_bugs.h"
 
 namespace conclave::registry {
 namespace {
@@ -25,8 +24,7 @@ constexpr Duration kDoubtTime = std::chrono::minutes(10);
 }  // namespace
 
 bool DirectoryState::Entry::is_taken_out() const {
-  return announced && !registry::gets_requests(Instance{}, decided) &&
-         !CONCLAVE_PLANTED(drain_spares_missing);
+  return announced && !registry::gets_requests(Instance{}, decided);
 }
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
@@ -48,7 +46,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const KeyValue& kv : kvs) present.insert(kv.key);
   std::vector<std::string> gone;
   for (const auto& [key, kv] : keys_) {
-    if (!present.contains(key) && !CONCLAVE_PLANTED(keep_after_gap)) gone.push_back(key);
+    if (!present.contains(key)) gone.push_back(key);
   }
   // In the store's order: an instance then goes before its override, which says how it left.
   std::ranges::sort(gone);
@@ -57,7 +55,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
     const auto old = keys_.find(kv.key);
     if (old != keys_.end() && old->second == kv) continue;
     const bool is_of_past = highest_revision_ > 0 && kv.mod_revision <= highest_revision_;
-    if (is_of_past && departures_.contains(kv) && !CONCLAVE_PLANTED(revive_departed)) {
+    if (is_of_past && departures_.contains(kv)) {
       if (old != keys_.end()) erase(now, kv.key);
       keys_[kv.key] = kv;
       ignored_.emplace_back(now + rule_.keep_for, kv);
@@ -144,10 +142,9 @@ std::vector<std::pair<std::string, std::string>> DirectoryState::missing_at(
 }
 
 bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
-  if (now < vanished.doubted_until && !CONCLAVE_PLANTED(revive_departed)) return false;
+  if (now < vanished.doubted_until) return false;
   const Instance& instance = vanished.announced.value();
   if (services_.at(instance.service).taken_out.contains(instance.address)) return false;
-  if (CONCLAVE_PLANTED(keep_reused_address)) return true;
   const Address& address = addresses_.at(instance.address);
   const Arrival& other =
       address.last.service == instance.service ? address.last_of_other_service : address.last;
@@ -158,8 +155,7 @@ bool DirectoryState::may_be_alive(Instant now, const Entry& vanished) const {
 void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) {
   const Instance& instance = entry.announced.value();
   for (const auto& [service, id] : missing_at(instance.address)) {
-    const bool takes = is_new && !CONCLAVE_PLANTED(keep_reused_address);
-    if (service == instance.service || takes) drop_missing(service, id);
+    if (service == instance.service || is_new) drop_missing(service, id);
   }
   if (!is_new) return;
   Address& address = addresses_.at(instance.address);
@@ -190,8 +186,7 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   const bool gets = entry.gets_requests();
   // Draining is believed: it lasts for seconds, so it is news rather than a part of the backup.
   const bool is_outdated = is_instance && origin.is_rolled_back && !gets && entry.announced &&
-                           entry.announced->status != InstanceStatus::draining &&
-                           !CONCLAVE_PLANTED(believe_backup);
+                           entry.announced->status != InstanceStatus::draining;
   const bool stays =
       before.announced && entry.announced && before.announced->address == entry.announced->address;
   if (entry.announced && !stays) ++addresses_[entry.announced->address].instances;
@@ -204,8 +199,7 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
                         service.available);
     missing_at_.emplace(before.announced->address, name.service, name.id);
     missing_since_.emplace(now, name.service, name.id);
-    if (now < keeps_missing_until_ && !CONCLAVE_PLANTED(believe_emptiness))
-      service.missing.keep(name.id);
+    if (now < keeps_missing_until_) service.missing.keep(name.id);
   } else if (got && !gets) {
     service.missing.one_has_left();
   }
@@ -251,7 +245,6 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
     if (name->kind == EntryName::Kind::instance) {
       entry.written = kv.mod_revision;
       read(decode_instance(*name, kv), entry.announced);
-      if (CONCLAVE_PLANTED(forget_override)) entry.decided.reset();
     } else {
       read(decode_override(kv), entry.decided);
       // load() brings an override after its instance, even if the override is older.
@@ -293,15 +286,12 @@ void DirectoryState::expire(Instant now) {
 
 Instant DirectoryState::next_expiry() const {
   const Instant ignored_until = ignored_.empty() ? Instant::max() : ignored_.front().first;
-  if (missing_since_.empty() || CONCLAVE_PLANTED(keep_for_ever)) return ignored_until;
+  if (missing_since_.empty()) return ignored_until;
   return std::min(ignored_until, std::get<Instant>(*missing_since_.begin()) + rule_.keep_for);
 }
 
 bool DirectoryState::keeps_missing(const Service& service) const {
-  if (service.missing.count() < std::max<std::int64_t>(rule_.min, 1) ||
-      CONCLAVE_PLANTED(believe_emptiness)) {
-    return false;
-  }
+  if (service.missing.count() < std::max<std::int64_t>(rule_.min, 1)) return false;
   return service.available * 100 <= (100 - rule_.percent) * service.missing.expected();
 }
 

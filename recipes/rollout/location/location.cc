@@ -5,7 +5,6 @@
 
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/stored/entries.h"
 
 namespace conclave::rollout {
@@ -17,7 +16,7 @@ Location Location::of_instance(const registry::EntryName& name, const KeyValue& 
   const registry::Origin origin = registry::origin_of(kv);
   const auto external = instance->metadata.find("external");
   const bool is_known = (external != instance->metadata.end() && external->second == "false") ||
-                        (instance->runs_at_announcer && !CONCLAVE_PLANTED(announcer_not_believed));
+                        instance->runs_at_announcer;
   // Only the entries of `conclave elect --register` have a fingerprint but name no announcer.
   const bool is_candidate = registry::announcer_of(kv) == registry::Announcer{};
   return {machine_of(*instance), origin, is_candidate || (is_known && !origin.has_address)};
@@ -56,20 +55,17 @@ Match match(const KnownMachine& machine, const Location& location) {
     const auto has_name = [&machine](const std::string& name) {
       return !name.empty() && std::ranges::count(machine.shared_names, name) > 0;
     };
-    const bool is_from_here =
-        is_same_network(machine.fingerprint, origin.fingerprint) ||
-        (has_name(network_in(origin.fingerprint)) && !CONCLAVE_PLANTED(container_is_stranger));
+    const bool is_from_here = is_same_network(machine.fingerprint, origin.fingerprint) ||
+                              has_name(network_in(origin.fingerprint));
     // A clone looks like the same machine after a reboot. So a record of another boot that has its
     // writer's own address counts only if that address is the machine's too.
     const bool is_alike =
         installation_in(machine.fingerprint) == installation_in(origin.fingerprint);
     const bool may_be_own = is_from_here || (is_alike && machine.may_have_rebooted);
-    const bool leads_here = has_name(location.host) && !CONCLAVE_PLANTED(forwarded_instance_missed);
+    const bool leads_here = has_name(location.host);
     if (may_be_own && (location.is_writer || leads_here)) return Match::yes;
     if (origin.has_address && is_from_here) return Match::yes;
-    if (origin.has_address && !may_be_own && !CONCLAVE_PLANTED(shared_address_counts)) {
-      return Match::no;
-    }
+    if (origin.has_address && !may_be_own) return Match::no;
   }
   if (std::ranges::count(machine.hosts, location.host) > 0) return Match::yes;
   const bool has_its_name = !location.host_name.empty() && location.host_name == machine.host_name;

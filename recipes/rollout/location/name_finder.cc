@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
@@ -107,9 +106,7 @@ void NameFinder::learn_forwarded_address(Entries foreign,
     has_evidence = has_evidence || is_stated || facts_.ports.contains(entry->port);
   }
   std::erase_if(foreign, [this](const Entry* entry) { return is_own(*entry); });
-  const auto is_explained = [&](const Entry* entry) {
-    return own_ports.contains(entry->port) && !CONCLAVE_PLANTED(explained_port_counts);
-  };
+  const auto is_explained = [&](const Entry* entry) { return own_ports.contains(entry->port); };
   if (common.empty() || !has_evidence || std::ranges::any_of(foreign, is_explained)) return;
   for (const Entry* entry : foreign) add_shared_name(entry->location.host);
   warn(foreign,

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
 #include "conclave/session/key_part.h"
@@ -176,7 +175,6 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
     case OrderKind::resume:
       plan.paused = false;
       plan.resumed_ms = std::max(now_ms, plan.approval() + 1);
-      if (CONCLAVE_PLANTED(resume_forgives)) change.failures() = {};
       break;
     case OrderKind::forgive:
       change.forgive();

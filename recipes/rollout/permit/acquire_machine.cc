@@ -6,7 +6,6 @@
 #include "conclave/base/check.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
 #include "conclave/semaphore/entries.h"
@@ -114,8 +113,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   // If the store was restored from a backup, give upgrading hosts time to recreate their lost
   // permits, as after an outage. This host may have been idle during the restore and seen no error.
   if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
-  if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty() &&
-      !CONCLAVE_PLANTED(waiter_goes_first)) {
+  if (std::exchange(had_outage_, false) && waits_ && !request_.machine.empty()) {
     grace_until_ = clocks.now + semaphore::kReinstatementGrace;
   }
   const std::size_t last = answer.results.size() - 1;
@@ -200,9 +198,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   }
   // Leave the queue if an operator has put the host on hold or its maintenance window is closed.
   // Otherwise it would block the hosts behind it, whose clocks or time zones may differ.
-  if ((reading.find(RolloutReason::window_closed) != nullptr &&
-       !CONCLAVE_PLANTED(closed_window_blocks)) ||
-      (snapshot.hold && !CONCLAVE_PLANTED(held_host_blocks))) {
+  if (reading.find(RolloutReason::window_closed) != nullptr || snapshot.hold) {
     drop_lease(clocks);
     return wait(clocks, reading, "", false);
   }
@@ -470,8 +466,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   Reading reading = std::exchange(surveyed_, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
   surveyed_round_ = reading.snapshot.round();
-  const bool was_away = std::exchange(
-      is_away_, !survey->left_drains().empty() && !CONCLAVE_PLANTED(away_host_waits_for_canary));
+  const bool was_away = std::exchange(is_away_, !survey->left_drains().empty());
   if (reading.only_asks_if_away || (was_away && !is_away_)) return read(clocks);
   // Instances under a new name were counted as another machine's, so keep_up must be judged again.
   // That takes no request, because a host with a short timeout has no time left for one.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "conclave/base/check.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
 
@@ -42,8 +41,7 @@ Result<RolloutKeeper::Evidence> RolloutKeeper::take_snapshot(machine::Clocks clo
   const bool is_pinned = !permit_.holder.machine.empty();
   return Evidence{.held = own != nullptr && own->token == permit_.holder.token && snapshot_.plan,
                   .receipt = snapshot_.receipt,
-                  .superseded = !is_pinned || is_held_elsewhere() || is_outdated() ||
-                                CONCLAVE_PLANTED(forgotten_permit)};
+                  .superseded = !is_pinned || is_held_elsewhere() || is_outdated()};
 }
 
 bool RolloutKeeper::is_held_elsewhere() const {
@@ -65,7 +63,6 @@ bool RolloutKeeper::has_later_admission() const {
 // Given that our permit is missing from the store, returns true if the permit has ended or the
 // rollout was deleted. Returns false if the store seems to have lost the permit in a restore.
 bool RolloutKeeper::is_outdated() const {
-  if (CONCLAVE_PLANTED(old_file_admits)) return false;
   const Holder& holder = permit_.holder;
   if (has_later_admission() || snapshot_.deleted_round >= holder.round) return true;
   if (holder.serial != 0) return snapshot_.latest_serial == holder.serial;
@@ -135,7 +132,7 @@ bool RolloutKeeper::lacks_result() const {
   // only a newer permit prevents the write.
   const bool is_pinned = !holder.machine.empty();
   if (is_pinned && (snapshot_.receipt ? has_later_admission() : is_outdated())) return false;
-  if (result_.kind == RolloutResult::Kind::success) return !CONCLAVE_PLANTED(forgotten_success);
+  if (result_.kind == RolloutResult::Kind::success) return true;
   return result_.kind == RolloutResult::Kind::failure && snapshot_.record.attempts < holder.attempt;
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "conclave/base/bytes.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 
 namespace conclave::rollout {
@@ -13,8 +12,7 @@ namespace conclave::rollout {
 // this prefix followed by digits, and higher keys go first. So a letter puts a host ahead of the
 // others with the same first digit, and "-" puts it behind them.
 std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
-  const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0 &&
-                      !CONCLAVE_PLANTED(canary_queues_last);
+  const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0;
   if (is_exempt) return canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
   if (yields) return canary ? "2-" : "0-";
   return canary ? "2" : (snapshot.record.begun ? "1" : "0");

@@ -13,7 +13,6 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/rollout/plan/time_zones.h"
-#include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
@@ -49,9 +48,8 @@ struct Window {
     const absl::CivilMinute shown = absl::ToCivilMinute(time, zone);
     const absl::CivilDay day(shown);
     const int minute = shown.hour() * 60 + shown.minute();
-    const absl::CivilDay eve = CONCLAVE_PLANTED(night_goes_by_next_day) ? day : day - 1;
     return (minute >= from_minute && minute < to_minute && opens_on(day)) ||
-           (minute + kMinutesOfDay < to_minute && opens_on(eve));
+           (minute + kMinutesOfDay < to_minute && opens_on(day - 1));
   }
   bool is_open(absl::Time time) const {
     return covers(time) && std::ranges::none_of(blackouts, [time](const auto& blackout) {

@@ -7,7 +7,6 @@
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/planted_bugs.h"
 
 namespace conclave::rollout {
 namespace {
@@ -71,7 +70,7 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
     if (name.empty()) unknown_holder_ = holder.id;
     for (Service& service : services_) {
       const auto found = service.machines.find(name);
-      if (found == service.machines.end() || CONCLAVE_PLANTED(holders_count_as_up)) continue;
+      if (found == service.machines.end()) continue;
       service.staying -= found->second.staying();
       found->second.has_permit = true;
     }
@@ -168,7 +167,6 @@ std::string Capacity::instance_on(const std::string& drain_host) const {
 // Compares each instance separately. One range compare over the service would miss a deleted
 // instance. It would also fail whenever any instance changes, which is constant in a large fleet.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
-  if (CONCLAVE_PLANTED(instances_not_compared)) return;
   const std::string own = machine_named(drain_host);
   for (const auto& [term, machines, all_up, staying] : services_) {
     std::int64_t needed = machines.contains(own) ? term.instances : 0;

@@ -4,7 +4,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 
 namespace conclave::rollout {
@@ -73,11 +72,9 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
   for (const Group::Member& member : group.members) {
     const auto is_its = [&](const Holder& permit) { return is_permit_of(permit, group, member); };
     if (member.is_own || std::ranges::any_of(permits, is_its)) continue;
-    bool stays = member.is_healthy;
-    if (CONCLAVE_PLANTED(dead_member_counts)) stays = true;
-    if (!stays || member.is_drained) unhealthy.push_back(member.name);
-    staying += stays ? 1 : 0;
-    has_leader = has_leader || (stays && member.may_lead && !member.is_drained);
+    if (!member.is_healthy || member.is_drained) unhealthy.push_back(member.name);
+    staying += member.is_healthy ? 1 : 0;
+    has_leader = has_leader || (member.is_healthy && member.may_lead && !member.is_drained);
   }
   if (staying >= group.needed && has_leader) return std::nullopt;
   if (busy) return busy;
@@ -173,7 +170,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                              const GroupSurvey& survey, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   // A reboot could leave a half-upgraded machine unable to start, and would repair nothing.
-  if (plan.is_standing() && survey.reboots && !CONCLAVE_PLANTED(away_host_is_rebooted)) {
+  if (plan.is_standing() && survey.reboots) {
     for (const Drain& drain : survey.left_drains()) {
       if (std::ranges::count(survey.other_plans, drain.rollout) == 0) continue;
       return RolloutRefusal{RolloutReason::group_busy,
@@ -184,8 +181,6 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
-  if (CONCLAVE_PLANTED(group_ignores_permits)) permits.clear();
-  if (CONCLAVE_PLANTED(other_rollouts_ignored)) permits = snapshot.holders;
   for (const Group& group : survey.groups) {
     std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
     if (!refusal) continue;
@@ -198,7 +193,6 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                " --ignore-groups";
     return refusal;
   }
-  if (CONCLAVE_PLANTED(service_is_no_group)) permits.clear();
   auto refusal = service_obstacle(survey.services, permits, survey.machine, snapshot.id);
   return refusal ? refusal : leader_cooldown(keys, snapshot, survey, now_ms);
 }

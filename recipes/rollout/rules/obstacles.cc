@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/rollout/planted_bugs.h"
-
 namespace conclave::rollout {
 namespace {
 
@@ -30,11 +28,9 @@ bool is_wave_at_work(const Snapshot& snapshot) {
 }
 
 bool is_soaking(const Snapshot& snapshot, const RolloutPlan& plan, std::int64_t now_ms) {
-  if (soak_of(plan).count() == 0 || CONCLAVE_PLANTED(soak_skipped)) return false;
   const std::int64_t soak_ms = soak_of(plan).count();
-  if (snapshot.soak_timer_ms == soak_ms && !CONCLAVE_PLANTED(soak_by_wall_clock)) {
-    return snapshot.soak_timer_running;
-  }
+  if (soak_ms == 0) return false;
+  if (snapshot.soak_timer_ms == soak_ms) return snapshot.soak_timer_running;
   // The store has no timer of the length that the plan sets for the wait between waves, so use the
   // wall clock. This happens if release 0.2.0, which starts no timers, began or changed the wait.
   const bool was_lengthened = snapshot.soak_timer_ms != 0 && snapshot.soak_timer_ms < soak_ms;
@@ -54,7 +50,6 @@ RolloutRefusal recheck_obstacle(const Snapshot& snapshot, const std::string& wav
 
 // Whether the stored result was written by a different machine that used the same host id.
 bool is_new_machine(const Record& record, const std::string& machine) {
-  if (CONCLAVE_PLANTED(new_machine_stays_done)) return false;
   return !machine.empty() && !record.machine.empty() && !is_same_machine(record.machine, machine);
 }
 
@@ -68,7 +63,7 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
   const std::string name = "wave " + std::to_string(present_wave(sizes, tally) + 1);
-  if (is_wave_at_work(snapshot) && !CONCLAVE_PLANTED(wave_opens_early)) {
+  if (is_wave_at_work(snapshot)) {
     return RolloutRefusal{Reason::wave_at_work, name + " is full, and still at work"};
   }
   if (!snapshot.record.begun && tally.begun >= sizes.back()) {
@@ -84,24 +79,18 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
     return RolloutRefusal{Reason::soaking, name + " soaks until " + windows.text(soaked_ms),
                           soaked_ms};
   }
-  if (!plan.recheck || snapshot.rechecks.empty() || CONCLAVE_PLANTED(recheck_ignored)) {
-    return std::nullopt;
-  }
+  if (!plan.recheck || snapshot.rechecks.empty()) return std::nullopt;
   return recheck_obstacle(snapshot, name);
 }
 
 void add_limits(const Snapshot& snapshot, const RolloutPlan& plan, const std::string& zone,
                 std::vector<RolloutRefusal>& found) {
   const std::int64_t limit = plan.limit.of(plan.fleet);
-  const std::int64_t held =
-      CONCLAVE_PLANTED(old_permits_ignored)
-          ? std::ranges::count(snapshot.holders, snapshot.round(), &Holder::round)
-          : std::ssize(snapshot.holders);
-  if (held >= limit) {
+  if (std::ssize(snapshot.holders) >= limit) {
     found.push_back(
         {Reason::full, "the limit of " + std::to_string(limit) + " at once is reached"});
   }
-  if (zone.empty() || !plan.zone_limit || CONCLAVE_PLANTED(zone_ignored)) return;
+  if (zone.empty() || !plan.zone_limit) return;
   const std::int64_t cap = plan.zone_limit->of(plan.fleet);
   if (std::ranges::count(snapshot.holders, zone, &Holder::zone) >= cap) {
     found.push_back(
@@ -129,7 +118,7 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
                                             ", but another machine uses its id too"};
   }
   if (own != nullptr) {
-    if (own->machine != request.machine && !CONCLAVE_PLANTED(any_machine_resumes)) {
+    if (own->machine != request.machine) {
       return RolloutRefusal{
           Reason::other_machine,
           with_reason("another machine holds the permit of " + snapshot.id, own->machine)};
@@ -148,8 +137,7 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
                           with_reason(keys.name + " was aborted", snapshot.plan->abort_reason)};
   }
   if (record.state == RolloutHost::State::failed) return failed_host(snapshot.id, record.reason);
-  if (snapshot.plan->has_list && !listed_zone(snapshot.list, snapshot.id) &&
-      !CONCLAVE_PLANTED(list_ignored)) {
+  if (snapshot.plan->has_list && !listed_zone(snapshot.list, snapshot.id)) {
     return RolloutRefusal{Reason::not_listed, snapshot.id + " is not in the list of hosts of " +
                                                   keys.name +
                                                   ": check the host's id, or set another list"};
@@ -183,7 +171,7 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   const StoredPlan& plan = snapshot.plan.value();
   std::vector<RolloutRefusal> found = stops(snapshot);
   const Windows::Span span = windows.at(now_ms);
-  if (!span.open && !CONCLAVE_PLANTED(window_ignored)) {
+  if (!span.open) {
     found.push_back({Reason::window_closed,
                      span.until_ms == 0 ? "no window opens in the next two years"
                                         : "the window opens " + windows.text(span.until_ms),
@@ -192,7 +180,7 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   const std::vector<std::string> canaries = canaries_due(snapshot);
   const bool goes_first =
       std::ranges::count(canaries, snapshot.id) > 0 || (is_away && !canaries.empty());
-  if (!canaries.empty() && !goes_first && !CONCLAVE_PLANTED(canaries_ignored)) {
+  if (!canaries.empty() && !goes_first) {
     std::string text = "canaries have to succeed first:";
     for (const std::string& canary : canaries) text.append(" ").append(canary);
     found.push_back({Reason::canaries_first, std::move(text)});
@@ -222,7 +210,7 @@ bool owes_recheck(const Snapshot& snapshot) {
 bool are_rechecks_due(const Snapshot& snapshot, std::int64_t now_ms) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   return is_wave_full(plan.wave_sizes(), snapshot.tally) && !is_wave_at_work(snapshot) &&
-         (!is_soaking(snapshot, plan, now_ms) || CONCLAVE_PLANTED(recheck_comes_early));
+         !is_soaking(snapshot, plan, now_ms);
 }
 
 bool are_rechecks_late(const Snapshot& snapshot, std::int64_t now_ms) {

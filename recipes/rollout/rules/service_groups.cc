@@ -7,7 +7,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/groups.h"
 
 namespace conclave::rollout {
@@ -127,7 +126,7 @@ std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& 
       return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
     }
     for (const Drain& drain : service.drains) {
-      if (drain.id == id || CONCLAVE_PLANTED(partner_ignores_left_drain)) continue;
+      if (drain.id == id) continue;
       text += drain.id + " is left drained by the rollout " + drain.rollout +
               "; repair that host, or use conclave override --host " + drain.host + " --clear";
       return RolloutRefusal{RolloutReason::group_busy, std::move(text)};

@@ -4,7 +4,6 @@
 
 #include "conclave/base/check.h"
 #include "conclave/machine/store_timer.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/session/fields.h"
 
@@ -179,16 +178,14 @@ void Change::apply_budget(std::int64_t budget, const std::string& latest) {
 // An attempt that misses its deadline and then fails is one failure. But if an operator has
 // forgiven the delay in between, the failure is new.
 void Change::count_failure(const Holder& holder, const std::string& why) {
-  const bool was_forgiven = std::erase(failures_.forgiven, holder.id) > 0 &&
-                            !CONCLAVE_PLANTED(forgive_covers_later_failure);
+  const bool was_forgiven = std::erase(failures_.forgiven, holder.id) > 0;
   if (!holder.failure.empty() || (holder.overdue && !was_forgiven)) return;
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
   // A host that goes ahead of the canaries has failed before, so it says little about the version.
   const bool always_stops =
-      is_canary(holder.id) || (holder.first_wave && canaries_due(snapshot_).empty() &&
-                               !CONCLAVE_PLANTED(first_wave_bears_failure));
+      is_canary(holder.id) || (holder.first_wave && canaries_due(snapshot_).empty());
   if (always_stops && failures_.stop.empty()) {
     failures_.stop = is_canary(holder.id)
                          ? "the canary " + holder.id + " has failed (" + why + ")"
@@ -252,7 +249,7 @@ void Change::free_permit(const Holder& holder, HostState state, const std::strin
     txn_.success.emplace_back(
         Delete{.key = Keys::of(keys_.deadline_timers, holder.id), .prev_kv = true});
   }
-  if (!is_current(holder) && !CONCLAVE_PLANTED(old_result_counts)) return;
+  if (!is_current(holder)) return;
   if (state != HostState::done && holder.first_wave && tally_.first > 0) --tally_.first;
   record(holder, state, reason);
 }
@@ -393,25 +390,21 @@ void Change::record_late(const Holder& holder, const RolloutResult& result) {
 
 Txn Change::txn() {
   const auto compare = [this](const std::string& key, std::int64_t revision,
-                              const std::string& value, bool planted) {
-    if (admits_ && planted) return;
+                              const std::string& value) {
     txn_.compares.push_back(modified_at(key, revision));
     if (admits_ && revision != 0) txn_.compares.push_back(value_is(key, value));
   };
-  compare(keys_.plan, snapshot_.plan_revision, snapshot_.plan_value,
-          CONCLAVE_PLANTED(plan_not_compared));
+  compare(keys_.plan, snapshot_.plan_revision, snapshot_.plan_value);
   if (!snapshot_.id.empty()) {
     txn_.compares.push_back(
         modified_at(Keys::of(keys_.records, snapshot_.id), snapshot_.record_revision));
   }
   if (rewrites_tally_ || tally_ != snapshot_.tally) {
-    compare(keys_.tally, snapshot_.tally_revision, snapshot_.tally_value,
-            CONCLAVE_PLANTED(tally_not_compared));
+    compare(keys_.tally, snapshot_.tally_revision, snapshot_.tally_value);
     put(keys_.tally, tally_.encode(round_));
   }
   if (admits_ || failures_ != snapshot_.failures) {
-    compare(keys_.failures, snapshot_.failures_revision, snapshot_.failures_value,
-            CONCLAVE_PLANTED(failures_not_compared));
+    compare(keys_.failures, snapshot_.failures_revision, snapshot_.failures_value);
   }
   if (failures_ != snapshot_.failures) put(keys_.failures, failures_.encode(round_));
   if (admits_) txn_.compares.push_back(modified_at(keys_.restored, snapshot_.restored_revision));

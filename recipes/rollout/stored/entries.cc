@@ -8,7 +8,6 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/rollout/plan/windows.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 
@@ -224,7 +223,7 @@ Failures Failures::decode(std::string_view value, std::int64_t round) {
 }
 
 bool Holder::is_late(std::int64_t now_ms) const {
-  if (!timer.empty() && !CONCLAVE_PLANTED(deadline_by_wall_clock)) return overdue || !timer_running;
+  if (!timer.empty()) return overdue || !timer_running;
   return deadline_ms != 0 && deadline_ms <= now_ms;
 }
 

@@ -4,7 +4,6 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/stored/entries.h"
 
 namespace conclave::rollout {
@@ -69,8 +68,7 @@ std::string why_restored(const Snapshot& snapshot) {
   // deleting the key that marks a restore. So obey that key only if it is no older than the plan.
   if (!recorded)
     return snapshot.restored_revision >= snapshot.plan_revision ? snapshot.restored : "";
-  if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster ||
-      CONCLAVE_PLANTED(other_cluster_ignored)) {
+  if (*recorded == 0 || snapshot.cluster == 0 || *recorded == snapshot.cluster) {
     return snapshot.restored;
   }
   return "the store was restored into another cluster, and may have forgotten a stop or a pause";
@@ -161,9 +159,7 @@ bool RestoreDetector::has_gone_back(const Snapshot& snapshot) const {
 
 std::optional<std::int64_t> RestoreDetector::lost_approval(const Snapshot& snapshot) {
   if (!snapshot.plan) return std::nullopt;
-  if (has_gone_back(snapshot) && !CONCLAVE_PLANTED(going_back_ignored)) {
-    lost_approval_ = std::max(approval_, lost_approval_.value_or(0));
-  }
+  if (has_gone_back(snapshot)) lost_approval_ = std::max(approval_, lost_approval_.value_or(0));
   revision_ = snapshot.revision;
   latest_change_ = std::max(snapshot.order_revision(), snapshot.tally_revision);
   approval_ = snapshot.plan->approval();

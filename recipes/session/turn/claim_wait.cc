@@ -8,7 +8,6 @@
 #include "conclave/base/check.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/await.h"
-#include "conclave/session/planted_bugs.h"
 
 namespace conclave::session {
 namespace {
@@ -49,7 +48,7 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
   }
 
   void cancel() {
-    if (started_ && !CONCLAVE_PLANTED(cancel_only_answers)) return claim_->cancel();
+    if (started_) return claim_->cancel();
     finish(Error{Errc::cancelled, "the wait was cancelled"});
   }
 

@@ -4,7 +4,6 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
-#include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::session {
@@ -42,7 +41,6 @@ Result<void> ContenderKeys::check_names() const {
 Get ContenderKeys::read_older_keys(const OwnKey& own, std::int64_t max_create_revision) const {
   Get get = read_queue(own.name, SortOrder::descending, page_size_);
   get.max_create_revision = own.skip_above != 0 ? own.skip_above : max_create_revision;
-  if (CONCLAVE_PLANTED(set_waits_for_younger) && size() > 1) get.max_create_revision = 0;
   return get;
 }
 
@@ -87,7 +85,7 @@ void ContenderKeys::note_create_error(const Error& error) {
 }
 
 bool ContenderKeys::remove_restored(const TxnResult& answer) {
-  if (!config_.is_lock() || CONCLAVE_PLANTED(adopts_earlier_key)) return false;
+  if (!config_.is_lock()) return false;
   bool found = false;
   for (const OpResult& own_key : reads_at(answer, 0)) {
     for (const KeyValue& kv : std::get<GetResult>(own_key).kvs) {
@@ -137,21 +135,14 @@ std::optional<KeyLoss> ContenderKeys::loss_shown_by(const OpResult& own_key) con
 // A writer waits for every older contender, and a reader only for older writers.
 bool ContenderKeys::must_wait_for(const OwnKey& own, const KeyValue& kv) const {
   if (kv.key == own.key) return false;
-  if (CONCLAVE_PLANTED(wait_for_strays) && is_directly_below(own.prefix, kv.key)) return true;
   if (!is_contender(own.prefix, kv.key, kv.lease)) return false;
-  if (!config_.shared) return true;
-  if (CONCLAVE_PLANTED(reader_passes_foreigners) && !has_our_tag(own.prefix, kv.key)) return false;
-  return !is_reader(own.prefix, kv);
+  return !config_.shared || !is_reader(own.prefix, kv);
 }
 
 std::optional<Predecessor> ContenderKeys::find_predecessor(Reads queues) {
-  for (std::size_t i = 0; i < (CONCLAVE_PLANTED(set_waits_for_first) ? 1 : size()); ++i) {
+  for (std::size_t i = 0; i < size(); ++i) {
     OwnKey& own = keys_[i];
     const auto& page = std::get<GetResult>(queues[i]);
-    if (CONCLAVE_PLANTED(reader_passes_waiting_writer) && config_.shared && !page.kvs.empty() &&
-        is_reader(own.prefix, page.kvs.back())) {
-      continue;
-    }
     const auto is_ahead = [&](const KeyValue& kv) { return must_wait_for(own, kv); };
     const auto ahead = std::ranges::find_if(page.kvs, is_ahead);
     if (ahead == page.kvs.end()) continue;
@@ -169,21 +160,21 @@ bool ContenderKeys::needs_another_read(Reads queues) {
     const auto debris = std::ranges::find_if(page.kvs, [&](const KeyValue& kv) {
       return kv.key != own.key && is_debris(own.prefix, kv.key, kv.lease);
     });
-    if (debris != page.kvs.end() && !CONCLAVE_PLANTED(pass_over_debris)) {
+    if (debris != page.kvs.end()) {
       debris_ = debris->key;
       return true;
     }
     if (config_.shared && !page.kvs.empty()) own.skip_above = page.kvs.back().create_revision;
     has_unread_keys = has_unread_keys || page.more;
   }
-  if (!has_unread_keys || (config_.shared && CONCLAVE_PLANTED(reader_reads_one_page))) return false;
+  if (!has_unread_keys) return false;
   page_size_ *= 8;
   return true;
 }
 
 bool ContenderKeys::predecessor_has_left(const std::vector<Event>& events) const {
   if (key_loss_in(events)) return true;
-  if (!config_.shared || events.empty() || CONCLAVE_PLANTED(reader_misses_downgrade)) return false;
+  if (!config_.shared || events.empty()) return false;
   // A reader need not wait for a writer that has downgraded to a reader.
   const KeyValue& kv = events.back().kv;
   return is_reader(std::string_view(kv.key).substr(0, kv.key.rfind('/') + 1), kv);
@@ -219,16 +210,15 @@ void ContenderKeys::remove() {
     if (own.state != OwnKey::State::lost) {
       actions_.emplace_back(RemoveKey{own.key, create_revision_, is_uncertain()});
     }
-    if (CONCLAVE_PLANTED(set_leaves_keys)) return;
   }
 }
 
 void ContenderKeys::remove_if_created() {
-  if (creation_ != Creation::not_created && !CONCLAVE_PLANTED(forget_cancelled_key)) remove();
+  if (creation_ != Creation::not_created) remove();
 }
 
 bool ContenderKeys::are_reusable() const {
-  return (!is_uncertain() && !keys_not_reusable_) || CONCLAVE_PLANTED(reuses_uncertain_key);
+  return !is_uncertain() && !keys_not_reusable_;
 }
 
 }  // namespace conclave::session

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/session/planted_bugs.h"
 
 namespace conclave::session {
 namespace {
@@ -31,10 +30,9 @@ bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
   // Only a reader needs put events, which tell it that the writer ahead has downgraded to a reader.
   Watch watch{.key = predecessor.key, .no_put = !config_.shared};
   state_ = State::following_predecessor;
-  const bool is_complete = !page.more || CONCLAVE_PLANTED(follows_part_of_queue);
   // For a reader, use the size of the whole queue, because its read skips the readers just ahead.
   const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
-  if (is_complete && ahead <= kMostQueueFollowers && keys_.size() == 1) {
+  if (!page.more && ahead <= kMostQueueFollowers && keys_.size() == 1) {
     watch.key = predecessor.own.prefix;
     watch.range_end = prefix_end(watch.key);
     std::get<GetResult>(older_keys_).kvs = page.kvs;
@@ -55,7 +53,7 @@ FastPath::Outcome FastPath::on_notice(Instant now, const WatchNotice& notice) {
   if (has_begun) {
     // Read the queue again if the watch started after our last read, since it has missed events.
     const bool has_gap = notice.revision > read_revision_;
-    return has_gap && !CONCLAVE_PLANTED(follower_overlooks_gap) ? NeedsRead() : Outcome();
+    return has_gap ? NeedsRead() : Outcome();
   }
   if (state_ == State::following_queue) return apply_queue_events(notice.events);
   read_revision_ = std::max(read_revision_, notice.revision);
@@ -79,12 +77,9 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
     if (known == older.end()) continue;
     if (event.type == Event::Type::put) {
       *known = event.kv;
-    } else if (known == older.begin() && CONCLAVE_PLANTED(predecessor_stands_for_all)) {
-      older.clear();
     } else {
       older.erase(known);
     }
-    if (older.empty() && CONCLAVE_PLANTED(judges_single_events)) break;
   }
   return Reads(&older_keys_, 1);
 }

@@ -6,8 +6,6 @@
 #include <optional>
 #include <utility>
 
-#include "conclave/session/planted_bugs.h"
-
 namespace conclave::session {
 namespace {
 
@@ -27,9 +25,8 @@ WatchNotice watch_began_at(std::int64_t revision) {
 // Drops events up to `after`. Keys are reused, so an old deletion could look like a new release.
 WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
   WatchNotice notice;
-  std::ranges::copy_if(events, std::back_inserter(notice.events), [after](const Event& event) {
-    return event.kv.mod_revision > after || CONCLAVE_PLANTED(follower_gets_old_events);
-  });
+  std::ranges::copy_if(events, std::back_inserter(notice.events),
+                       [after](const Event& event) { return event.kv.mod_revision > after; });
   if (!notice.events.empty()) notice.revision = notice.events.back().kv.mod_revision;
   return notice;
 }

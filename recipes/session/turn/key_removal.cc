@@ -2,19 +2,11 @@
 
 #include <utility>
 
-#include "conclave/base/bytes.h"
-#include "conclave/session/planted_bugs.h"
-
 namespace conclave::session {
 namespace {
 
 Txn removal_of(const RemoveKey& what) {
   Txn txn;
-  if (CONCLAVE_PLANTED(release_by_name)) {
-    const std::string name = what.key.substr(0, what.key.find('+'));
-    txn.success.emplace_back(Delete{name, prefix_end(name)});
-    return txn;
-  }
   const bool knows_revision = !what.uncertain && what.create_revision != 0;
   txn.compares.push_back(knows_revision ? created_at(what.key, what.create_revision)
                                         : exists(what.key));
@@ -54,7 +46,7 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
     acknowledged_ = true;
     actions_.emplace_back(Removed{answer->succeeded || maybe_removed_, request_ == 1});
   }
-  if (!what_.uncertain || CONCLAVE_PLANTED(forget_strays)) return finish();
+  if (!what_.uncertain) return finish();
   Watch watch;
   watch.key = what_.key;
   watch.start_revision = answer->revision + 1;

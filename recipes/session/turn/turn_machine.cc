@@ -10,8 +10,8 @@
 // contender that has seen no predecessor. The contender gets its turn at most once, and only while
 // its session is valid and it has lost none of its keys.
 //
-// These steps come first in this file, and the handling of failures follows. On a first reading,
-// skip `fast_path_`, which only saves requests, and CONCLAVE_PLANTED, which is only for tests.
+// These steps come first in this file, and the handling of failures follows. `fast_path_` only
+// saves requests.
 
 #include "conclave/session/turn/turn_machine.h"
 
@@ -20,7 +20,6 @@
 #include <variant>
 
 #include "conclave/base/check.h"
-#include "conclave/session/planted_bugs.h"
 #include "conclave/session/session_machine.h"
 
 namespace conclave::session {
@@ -67,7 +66,7 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   }
   if (keys_.needs_another_read(queues)) return reread_queue(moment.now);
   // If the lease has expired, the next contender may already hold the lock.
-  if (!moment.session_valid() && !CONCLAVE_PLANTED(ignore_expiry)) {
+  if (!moment.session_valid()) {
     return end({Errc::session_lost, "the session ran out while waiting"});
   }
   hold(moment.now);
@@ -96,11 +95,9 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   if (notice.kind == Kind::created || notice.kind == Kind::progress) return;
   if (notice.kind != Kind::events) return on_watch_ended(moment.now, watch, notice);
   if (OwnKey* own = keys_.watched_by(watch)) {
-    const auto loss = key_loss_in(notice.events);
-    if (loss && !CONCLAVE_PLANTED(wait_on_predecessor_only)) on_key_lost(moment, *own, *loss);
+    if (const auto loss = key_loss_in(notice.events)) on_key_lost(moment, *own, *loss);
   } else if (keys_.predecessor_has_left(notice.events)) {
     actions_.emplace_back(StopWatch{kPredecessor});
-    if (CONCLAVE_PLANTED(wait_on_predecessor_only)) return hold(moment.now);
     reread_queue(moment.now);
   }
 }
@@ -216,12 +213,10 @@ void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
   if (keys_.lost_count() == 1) {
     actions_.emplace_back(ClaimLost{has_expired ? overdue_renewal_error() : error});
   }
-  if (CONCLAVE_PLANTED(set_drops_all_on_loss)) release();
 }
 
 // The store deletes the keys with the lease, so nothing has to be removed here.
 void TurnMachine::on_session_lost(const Error& reason) {
-  if (CONCLAVE_PLANTED(wait_on_predecessor_only) && phase_ == Phase::waiting) return;
   const Error error{Errc::session_lost, reason.message, reason.reason};
   if (underway()) return end(error);
   if (std::exchange(phase_, Phase::ended) != Phase::holding) return;
@@ -288,7 +283,6 @@ void TurnMachine::leave_fast_path(Instant now) {
   if (replaces_read) return reread_queue(now);
   // If a request is in flight or about to be retried, its response will start the watches.
   if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
-  if (phase_ == Phase::holding && CONCLAVE_PLANTED(holder_never_watches)) return;
   if (needs_read) return reread_queue(now);
   watch_own_key(read_revision_);
   if (phase_ == Phase::waiting) watch_predecessor();

@@ -1,13 +1,12 @@
-# The bridges with their planted bugs, which the shipped program does not contain.
+conclave_use_planted_copies()
 file(GLOB bridge_sources CONFIGURE_DEPENDS
   ${CMAKE_SOURCE_DIR}/tools/bridges/mirror/*.cc ${CMAKE_SOURCE_DIR}/tools/bridges/render/*.cc)
 conclave_test(bridges_sim_test
   SOURCES mirror_cases_test.cc mirror_rig.cc mirror_sim_test.cc render_sim_test.cc ${bridge_sources}
-  LINKS conclave_registry recipe_process
+  LINKS bug_switches conclave_registry recipe_process
   LABELS sim
   TIMEOUT 300)
 target_include_directories(bridges_sim_test SYSTEM PRIVATE ${CONCLAVE_MUSTACHE_INCLUDE_DIR})
-target_compile_definitions(bridges_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 
 add_test(NAME bridges_sim_long COMMAND bridges_sim_test --gtest_filter=*HoldsUnderFaults)
 set_tests_properties(bridges_sim_long PROPERTIES TIMEOUT 3600 LABELS long
@@ -17,9 +16,8 @@ set(catalog ${CMAKE_SOURCE_DIR}/tools/bridges/catalog)
 conclave_test(agent_sim_test
   SOURCES agent_sim_test.cc ${catalog}/query.cc ${catalog}/agent/agent.cc ${catalog}/agent/definitions.cc
           ${catalog}/agent/routes.cc
-  LINKS conclave_http conclave_runner recipe_process OpenSSL::Crypto nlohmann_json::nlohmann_json
+  LINKS bug_switches conclave_http conclave_runner recipe_process OpenSSL::Crypto nlohmann_json::nlohmann_json
   LABELS sim)
-target_compile_definitions(agent_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 
 add_test(NAME agent_sim_long COMMAND agent_sim_test --gtest_filter=*HoldsUnderFaults)
 set_tests_properties(agent_sim_long PROPERTIES TIMEOUT 3600 LABELS long

@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/catalog/agent/planted_bugs.h"
 #include "conclave/catalog/agent/routes.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/model_disk.h"
 #include "tests/sim/recipes/seeds.h"
 

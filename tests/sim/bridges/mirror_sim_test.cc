@@ -7,8 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/mirror/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/bridges/mirror_rig.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"

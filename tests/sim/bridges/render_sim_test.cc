@@ -15,9 +15,9 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/following/directory_core.h"
 #include "conclave/render/followed_keys.h"
-#include "conclave/render/planted_bugs.h"
 #include "conclave/render/renderer.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"

@@ -1,4 +1,4 @@
-# One program for both: with every switch off, these sources do what the shipped ones do.
+conclave_use_planted_copies()
 file(GLOB machines CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/failover/*/*.cc
   ${CMAKE_SOURCE_DIR}/recipes/failover/leftovers.cc)
 list(FILTER machines EXCLUDE REGEX "/host/[^/]*$")
@@ -12,10 +12,9 @@ conclave_test(election_sim_test
           ${CMAKE_SOURCE_DIR}/tools/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/tools/runner/hooks/hook_machine.cc
           ${CMAKE_SOURCE_DIR}/tools/runner/guardian/message.cc ${CMAKE_SOURCE_DIR}/tools/runner/hooks/candidacy.cc
           ${CMAKE_SOURCE_DIR}/tools/runner/hooks/service_health.cc
-  LINKS recipe_process OpenSSL::Crypto
+  LINKS bug_switches recipe_process OpenSSL::Crypto
   LABELS sim core
   TIMEOUT 450)
-target_compile_definitions(election_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
   # Every FailsafeCase runs this many seeds too, and under a sanitizer each seed takes about a second.
   set_tests_properties(election_sim_test PROPERTIES

@@ -6,10 +6,9 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/failover/commands/hand_over.h"
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/machine/operation.h"
-#include "conclave/runner/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/election/candidate_process.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"
@@ -292,21 +291,21 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
   const auto run = [&](std::uint64_t seed) { return ElectionSimulation(seed, false).run(how); };
   expect_bugs_found(
       2000, run,
-      {{PLANTED_BUG(election, ignores_priority), "a better one waits"},
-       {PLANTED_BUG(election, passes_given_turn), "passes on a turn it was given"},
-       {PLANTED_BUG(election, displaces_foreigners), "though it takes no part"},
-       {PLANTED_BUG(election, preempts_operators_choice), "undoes an operator's hand-over"},
-       {PLANTED_BUG(election, preempts_without_end), "round and round"},
-       {PLANTED_BUG(election, hands_over_undemoted), "loses the turn before its demotion"},
-       {PLANTED_BUG(election, hands_over_unprepared), "hands over unprepared"},
-       {PLANTED_BUG(election, campaigns_undemoted), "stands before its demotion"},
-       {PLANTED_BUG(election, unhealthy_leader_stays), "goes on leading"},
-       {PLANTED_BUG(election, follows_unpromoted), "whose promotion has not succeeded"},
-       {PLANTED_BUG(election, announces_unpromoted), "announced before its promotion"},
-       {PLANTED_BUG(election, demotes_announced), "demoted while it is announced"},
-       {PLANTED_BUG(election, ignores_inherited_demotion), "an inherited demotion due"},
-       {PLANTED_BUG(election, revokes_undemoted), "revokes its lease"},
-       {PLANTED_BUG(election, requeues_at_once), "can have noticed the restore"},
+      {{PLANTED_BUG(failover, ignores_priority), "a better one waits"},
+       {PLANTED_BUG(failover, passes_given_turn), "passes on a turn it was given"},
+       {PLANTED_BUG(failover, displaces_foreigners), "though it takes no part"},
+       {PLANTED_BUG(failover, preempts_operators_choice), "undoes an operator's hand-over"},
+       {PLANTED_BUG(failover, preempts_without_end), "round and round"},
+       {PLANTED_BUG(failover, hands_over_undemoted), "loses the turn before its demotion"},
+       {PLANTED_BUG(failover, hands_over_unprepared), "hands over unprepared"},
+       {PLANTED_BUG(failover, campaigns_undemoted), "stands before its demotion"},
+       {PLANTED_BUG(failover, unhealthy_leader_stays), "goes on leading"},
+       {PLANTED_BUG(failover, follows_unpromoted), "whose promotion has not succeeded"},
+       {PLANTED_BUG(failover, announces_unpromoted), "announced before its promotion"},
+       {PLANTED_BUG(failover, demotes_announced), "demoted while it is announced"},
+       {PLANTED_BUG(failover, ignores_inherited_demotion), "an inherited demotion due"},
+       {PLANTED_BUG(failover, revokes_undemoted), "revokes its lease"},
+       {PLANTED_BUG(failover, requeues_at_once), "can have noticed the restore"},
        {PLANTED_BUG(runner, failed_demotion_counts), "skips a demotion"},
        {PLANTED_BUG(runner, forgets_failed_demotion), "exits as if"},
        {PLANTED_BUG(runner, demotes_on_order_only), "is too late"},
@@ -315,7 +314,7 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
   how.checks_ranks = false;
   expect_bugs_found(
       2000, run,
-      {{PLANTED_BUG(election, leads_after_unanswered_pass), "loses the turn before its demotion"}});
+      {{PLANTED_BUG(failover, leads_after_unanswered_pass), "loses the turn before its demotion"}});
 }
 
 }  // namespace

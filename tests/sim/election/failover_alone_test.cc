@@ -6,9 +6,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/holders.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -31,8 +31,8 @@ TEST(AloneSimulation, HoldsUnderFaults) {
 
 TEST(AloneSimulation, FindsEachPlantedBug) {
   expect_bugs_found(100, [](std::uint64_t seed) { return run_going_alone(seed, false, false); },
-                    {{PLANTED_BUG(election, ignores_unreplicated_writes), "write is lost"},
-                     {PLANTED_BUG(election, goes_alone_unrecorded), "before the store knows"}});
+                    {{PLANTED_BUG(failover, ignores_unreplicated_writes), "write is lost"},
+                     {PLANTED_BUG(failover, goes_alone_unrecorded), "before the store knows"}});
 }
 
 // The leader a, its replica b, and perhaps more replicas, with --copies 2.
@@ -101,7 +101,7 @@ TEST(AloneSimulation, NoReplicaLeadsHoweverTheSettingWasChanged) {
       site.expect(site.simulation.leader() == site.a, "the former leader does not lead");
       return site.simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, ignores_unreplicated_writes), "write is lost"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_unreplicated_writes), "write is lost"}});
   }
 }
 
@@ -124,8 +124,8 @@ TEST(AloneSimulation, WritesStayUnreplicatedThroughARestartWithTheRightSetting) 
     return site.simulation.report;
   };
   expect_rule_holds(run,
-                    {{PLANTED_BUG(election, restart_forgets_unreplicated_writes), "write is lost"},
-                     {PLANTED_BUG(election, setting_ends_unreplicated_writes), "write is lost"}});
+                    {{PLANTED_BUG(failover, restart_forgets_unreplicated_writes), "write is lost"},
+                     {PLANTED_BUG(failover, setting_ends_unreplicated_writes), "write is lost"}});
 }
 
 TEST(AloneSimulation, ALeaderThatCrashesAloneGoesOnAloneWithoutAnOperator) {
@@ -148,7 +148,7 @@ TEST(AloneSimulation, ALeaderThatCrashesAloneGoesOnAloneWithoutAnOperator) {
     return site.simulation.report;
   };
   expect_rule_holds(run,
-                    {{PLANTED_BUG(election, lone_leader_awaits_replicas), "after the restart"}});
+                    {{PLANTED_BUG(failover, lone_leader_awaits_replicas), "after the restart"}});
 }
 
 TEST(AloneSimulation, NobodyLeadsIfTheLoneLeaderComesBackWithLessData) {
@@ -183,7 +183,7 @@ TEST(AloneSimulation, ItGoesOnWhileOnlyAReplicaThatCannotAcknowledgeHasCaughtUp)
     site.expect(site.is_back_to_normal(*site.a), "it does not end");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, alone_ends_without_acknowledger), "too early"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, alone_ends_without_acknowledger), "too early"}});
 }
 
 TEST(AloneSimulation, AReplicaRemembersUnreplicatedWritesThroughARestoreWithinTheTerm) {
@@ -204,7 +204,7 @@ TEST(AloneSimulation, AReplicaRemembersUnreplicatedWritesThroughARestoreWithinTh
     return site.simulation.report;
   };
   expect_rule_holds(run,
-                    {{PLANTED_BUG(election, restore_hides_unreplicated_writes), "write is lost"}});
+                    {{PLANTED_BUG(failover, restore_hides_unreplicated_writes), "write is lost"}});
 }
 
 TEST(AloneSimulation, ASiteOfTwoRebootsBothMachinesWhileWritesGoOn) {
@@ -221,7 +221,7 @@ TEST(AloneSimulation, ASiteOfTwoRebootsBothMachinesWhileWritesGoOn) {
     site.expect(site.is_back_to_normal(*site.b), "it does not end after the second reboot");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, alone_ends_before_departure), "writes wait"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, alone_ends_before_departure), "writes wait"}});
 }
 
 TEST(AloneSimulation, ItEndsAfterAQuarterOfAnHourIfTheReplicaStays) {
@@ -249,7 +249,7 @@ TEST(AloneSimulation, ItOutlastsAPauseAndLapsesWithAHandOver) {
     site.expect(site.is_back_to_normal(*site.b), "the successor goes on alone");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, successor_goes_alone), "successor goes on"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, successor_goes_alone), "successor goes on"}});
 }
 
 // Release 0.5 takes every record for a candidate's, and judges by possibly_ahead_of() alone.
@@ -282,7 +282,7 @@ TEST(AloneSimulation, AReplicaOfRelease05IsHeldBackForAsLongAsANewOne) {
     site.expect(would_lead_in_release_05(site, other), "release 0.5 is held back for ever");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, stores_no_stand_ins), "would lead"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, stores_no_stand_ins), "would lead"}});
 }
 
 // Turns the machine into one that runs `conclave elect NAME VALUE`, and nothing else.
@@ -312,7 +312,7 @@ TEST(BystanderSimulation, ACandidateWithoutAServiceDoesNotWinAFailover) {
     if (!simulation.accepts_writes() || !says_why) simulation.fail("the bystander takes part");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, bystander_leads)}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, bystander_leads)}});
 }
 
 TEST(BystanderSimulation, AnElectionCanMoveToHooksOneMachineAtATime) {

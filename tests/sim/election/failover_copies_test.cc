@@ -6,8 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -30,10 +29,10 @@ TEST(CopiesSimulation, HoldsUnderFaults) {
 
 TEST(CopiesSimulation, FindsEachPlantedBug) {
   expect_bugs_found(200, [](std::uint64_t seed) { return run_with_copies(seed, false, false); },
-                    {{PLANTED_BUG(election, needs_one_report_less), "write is lost"},
-                     {PLANTED_BUG(election, reports_attached), "write is lost"},
-                     {PLANTED_BUG(election, follows_unrecorded), "unrecorded upstream"},
-                     {PLANTED_BUG(election, forgets_former_upstream), "unrecorded upstream"}});
+                    {{PLANTED_BUG(failover, needs_one_report_less), "write is lost"},
+                     {PLANTED_BUG(failover, reports_attached), "write is lost"},
+                     {PLANTED_BUG(failover, follows_unrecorded), "unrecorded upstream"},
+                     {PLANTED_BUG(failover, forgets_former_upstream), "unrecorded upstream"}});
 }
 
 // The leader a has two replicas, and only b has acknowledged the last writes.
@@ -75,7 +74,7 @@ TEST(CopiesSimulation, NobodyLeadsWhileBothCopiesOfAWriteAreOff) {
     EXPECT_EQ(simulation.leader(), site.b);
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, needs_one_report_less), "write is lost"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, needs_one_report_less), "write is lost"}});
 }
 
 TEST(CopiesSimulation, AStaleReplicaWithoutTheFlagDoesNotOvertakeOneThatHasIt) {
@@ -101,7 +100,7 @@ TEST(CopiesSimulation, AReplicaThatHasLostItsDataDoesNotCount) {
     EXPECT_EQ(simulation.leader(), site.a);
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, counts_lost_copy), "write is lost"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, counts_lost_copy), "write is lost"}});
 }
 
 // The last resort b is elected, because only b has the last writes. Then c catches up.
@@ -130,7 +129,7 @@ TEST(CopiesSimulation, ALastResortWithTooFewCopiesIsNotMoved) {
     if (site.simulation.leader() != site.b) site.simulation.fail("the leader is moved");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, moves_lone_leader), "is moved"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, moves_lone_leader), "is moved"}});
 }
 
 TEST(CopiesSimulation, ALeaderThatBecomesALastResortStaysAndCanBeReplaced) {
@@ -201,7 +200,7 @@ TEST(CopiesSimulation, NobodyWaitsForABetterCandidateThatMayLackWrites) {
     site.expect_prompt_leader(site.a);
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, awaits_blocked_candidate), "waits"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, awaits_blocked_candidate), "waits"}});
 }
 
 TEST(CopiesSimulation, NobodyWaitsLongForAReportThatIsNotNeeded) {
@@ -214,7 +213,7 @@ TEST(CopiesSimulation, NobodyWaitsLongForAReportThatIsNotNeeded) {
     site.expect_prompt_leader(site.b);
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, awaits_needless_report), "waits"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, awaits_needless_report), "waits"}});
 }
 
 TEST(CopiesSimulation, TheWaitForTheLastLeadersPositionCountsFromTheEndOfItsTerm) {
@@ -230,7 +229,7 @@ TEST(CopiesSimulation, TheWaitForTheLastLeadersPositionCountsFromTheEndOfItsTerm
     site.expect_prompt_leader(site.b);
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, wait_restarts_with_turn), "waits"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, wait_restarts_with_turn), "waits"}});
 }
 
 TEST(CopiesSimulation, AWaitForAHangingReadingOrADeadCandidateIsLogged) {
@@ -270,7 +269,7 @@ TEST(CopiesSimulation, ALeaderThatNobodyHasFollowedIsNotNeeded) {
     if (simulation.leader() != site.a) simulation.fail("nobody leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, last_term_always_decides), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, last_term_always_decides), "nobody leads"}});
 }
 
 // b has led before, and r still replicates b because r's candidate has not run since. So b gets
@@ -304,7 +303,7 @@ TEST(CopiesSimulation, APromotionThatTheClusterHasMissedMayHaveAcknowledgedWrite
     simulation.advance(15s);
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_unnoticed_promotion), "write is lost"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_unnoticed_promotion), "write is lost"}});
 }
 
 }  // namespace

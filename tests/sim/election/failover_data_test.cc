@@ -6,8 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -43,7 +42,7 @@ TEST(FailoverSimulation, ALeaderThatCountsAnewFromItsElectionHasASuccessor) {
     if (simulation.fail_over(5s) > 2s) simulation.fail("nobody leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, keeps_position_over_promotion), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, keeps_position_over_promotion), "nobody leads"}});
 }
 
 TEST(FailoverSimulation, AnOlderHistoryDoesNotLookAhead) {
@@ -61,7 +60,7 @@ TEST(FailoverSimulation, AnOlderHistoryDoesNotLookAhead) {
     if (simulation.leader() != &current) simulation.fail("the wrong one leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_histories), "the wrong one"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_histories), "the wrong one"}});
 }
 
 TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
@@ -83,7 +82,7 @@ TEST(FailoverSimulation, AnEmptyServiceWaitsForThoseThatAreLoading) {
     if (simulation.leader() == &empty) simulation.fail("the empty one leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, overtakes_loading), "the empty one"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, overtakes_loading), "the empty one"}});
 }
 
 // During a term, a replica is in sync if its follow hook hangs, but not if that hook fails.
@@ -119,7 +118,7 @@ TEST(FailoverSimulation, AnEmptyServiceDoesNotLeadHoweverLargeTheMaximumLagIs) {
     if (simulation.leader() == &restarted) simulation.fail("the data are lost");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, empty_service_is_within_lag), "data are lost"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, empty_service_is_within_lag), "data are lost"}});
 }
 
 TEST(FailoverSimulation, AnEmptyLeaderWithoutFollowersDoesNotGoOnAfterAPause) {
@@ -136,7 +135,7 @@ TEST(FailoverSimulation, AnEmptyLeaderWithoutFollowersDoesNotGoOnAfterAPause) {
     return simulation.report;
   };
   expect_rule_holds(run,
-                    {{PLANTED_BUG(election, resumes_empty_without_follower), "data are lost"}});
+                    {{PLANTED_BUG(failover, resumes_empty_without_follower), "data are lost"}});
 }
 
 TEST(FailoverSimulation, APauseDoesNotEndWhileThoseWithTheDataOfAnEmptyLeaderAreDown) {
@@ -171,7 +170,7 @@ TEST(FailoverSimulation, ALeaderThatLosesDataBeforeItsFirstReplicaDoesNotLeadAga
       if (simulation.leader() == &restarted) simulation.fail("the data are lost");
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, emptied_leader_leads_again), "data are lost"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, emptied_leader_leads_again), "data are lost"}});
   }
 }
 
@@ -209,7 +208,7 @@ TEST(FailoverSimulation, AHandOverWaitsForAReplicaThatWasJustRewound) {
     if (simulation.leader() != former) simulation.fail("the hand-over loses data");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "its last hook"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, trusts_position_before_hook), "its last hook"}});
 }
 
 TEST(FailoverSimulation, AnAbandonedPositionWinsNeitherAFailoverNorAStepDown) {
@@ -225,7 +224,7 @@ TEST(FailoverSimulation, AnAbandonedPositionWinsNeitherAFailoverNorAStepDown) {
       if (simulation.leader() != &best) simulation.fail("the best candidate does not lead");
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "does not lead"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, trusts_position_before_hook), "does not lead"}});
   }
 }
 
@@ -244,7 +243,7 @@ TEST(FailoverSimulation, AnAbandonedPositionDoesNotBecomeTheMarkOfAForcedLeader)
     }
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, trusts_position_before_hook), "too high"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, trusts_position_before_hook), "too high"}});
 }
 
 TEST(FailoverSimulation, AReplicaThatTookWritesInAPauseLeadsAfterIt) {
@@ -264,7 +263,7 @@ TEST(FailoverSimulation, AReplicaThatTookWritesInAPauseLeadsAfterIt) {
     if (simulation.leader() != &promoted) simulation.fail("the writes of the pause are lost");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, resumes_behind_follower), "are lost"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, resumes_behind_follower), "are lost"}});
 }
 
 // HoldsUnderFaults has this incident too, but on few of its seeds.
@@ -279,7 +278,7 @@ TEST(FailoverSimulation, HoldsWhenTheStoreIsLostAndCandidatesCrash) {
   };
   expect_no_violation(40, run, {"stores lost with crashes"});
   if (is_replay()) return;
-  expect_bugs_found(40, run, {{PLANTED_BUG(election, trusts_empty_store), "leads although"}});
+  expect_bugs_found(40, run, {{PLANTED_BUG(failover, trusts_empty_store), "leads although"}});
 }
 
 TEST(FailoverSimulation, ATermThatIsRecordedLateDoesNotEndTheRunningOne) {
@@ -301,7 +300,7 @@ TEST(FailoverSimulation, ATermThatIsRecordedLateDoesNotEndTheRunningOne) {
     }
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, late_term_comes_last), "not the latest"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, late_term_comes_last), "not the latest"}});
 }
 
 TEST(FailoverSimulation, ANewElectionWaitsOneTtlUnlessAnOperatorChooses) {
@@ -355,7 +354,7 @@ TEST(FailoverSimulation, AStaleLeaderOfAWipedStoreStepsDownAndAnOperatorChooses)
     EXPECT_EQ(stale.source, &best);
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, stale_leader_stays), "somebody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, stale_leader_stays), "somebody leads"}});
 }
 
 TEST(FailoverSimulation, AnUpToDateLeaderOfAWipedStoreStays) {

@@ -5,9 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/drain.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -43,7 +43,7 @@ TEST(FailoverSimulation, ADrainedLeaderHandsOverOnceACandidateIsInService) {
     simulation.advance(5s);
     if (simulation.leader() != &next) simulation.fail("the drained leader stays");
   });
-  expect_rule_holds(run, {{PLANTED_BUG(election, leader_ignores_drain), "leader stays"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, leader_ignores_drain), "leader stays"}});
 }
 
 TEST(FailoverSimulation, ADrainedLeaderWaitsUntilItsSuccessorIsReady) {
@@ -67,7 +67,7 @@ TEST(FailoverSimulation, ADrainedLeaderWaitsUntilItsSuccessorIsReady) {
       entry.follower.hook = election::Entry::FollowHook::retrying;
     });
   });
-  expect_rule_holds(run, {{PLANTED_BUG(election, drain_picks_anybody), "the wrong verdict"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, drain_picks_anybody), "the wrong verdict"}});
 }
 
 TEST(FailoverSimulation, AFailedHandOverIsNotRepeatedUnderTheSameDrain) {
@@ -86,7 +86,7 @@ TEST(FailoverSimulation, AFailedHandOverIsNotRepeatedUnderTheSameDrain) {
       }
     }
   });
-  expect_rule_holds(run, {{PLANTED_BUG(election, drain_retries_hand_over), "keeps stopping"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, drain_retries_hand_over), "keeps stopping"}});
 }
 
 TEST(FailoverSimulation, ADrainedCandidateWinsNoStepDownAndNoTie) {
@@ -103,7 +103,7 @@ TEST(FailoverSimulation, ADrainedCandidateWinsNoStepDownAndNoTie) {
       while (simulation.leader() == nullptr && !simulation.failed()) simulation.advance(10ms);
       if (simulation.leader() != &idle) simulation.fail("the drained candidate leads");
     });
-    expect_rule_holds(run, {{PLANTED_BUG(election, ranks_ignore_drain), "drained candidate"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, ranks_ignore_drain), "drained candidate"}});
   }
 }
 
@@ -120,7 +120,7 @@ TEST(FailoverSimulation, AnOperatorsChoiceOutlastsOnlyTheDrainThatItHasOverruled
     simulation.advance(5s);
     if (simulation.leader() == &chosen) simulation.fail("the drained leader stays");
   });
-  expect_rule_holds(run, {{PLANTED_BUG(election, drain_overrules_operator), "was undone"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, drain_overrules_operator), "was undone"}});
 }
 
 }  // namespace

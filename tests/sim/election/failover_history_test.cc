@@ -7,8 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -71,7 +70,7 @@ TEST(FailoverSimulation, ReplicasThatKeepAnEarlierNameOfTheHistoryAreInSync) {
     }
     return site.lose_leader();
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, forgets_earlier_names), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, forgets_earlier_names), "nobody leads"}});
 }
 
 // The first replica creates the backlog, and gets the new name with its full synchronization.
@@ -90,7 +89,7 @@ TEST(FailoverSimulation, AFollowerKnowsANameThatTheLeaderHadNoTimeToReport) {
       }
       return site.lose_leader();
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, ignores_followed_history), "nobody leads"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_followed_history), "nobody leads"}});
   }
 }
 
@@ -106,7 +105,7 @@ TEST(FailoverSimulation, AServiceThatReportsTheLeadersNameAsAFormerOneIsInSync) 
     }
     return site.lose_leader();
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_former_histories), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_former_histories), "nobody leads"}});
 }
 
 // A start from an append-only file, or from a dump, that knows nothing of the promotion.
@@ -125,7 +124,7 @@ TEST(FailoverSimulation, ALeaderThatRestartsBeforeItsFirstReplicaLeadsAgain) {
       }
       return site.simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, overlooks_old_numbering), "nobody leads"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, overlooks_old_numbering), "nobody leads"}});
   }
 }
 
@@ -154,7 +153,7 @@ TEST(FailoverSimulation, ALeaderThatReturnsWithAnotherHistoryDoesNotOutdoItsRepl
     if (site.simulation.leader() == site.leader) site.simulation.fail("the backup leads");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, mixes_numberings), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, mixes_numberings), "nobody leads"}});
 }
 
 // A start without data, from a dump without a name, or from the files of an earlier history.
@@ -173,7 +172,7 @@ TEST(FailoverSimulation, AFollowerThatRestartsWithAnotherHistoryIsOutOfSync) {
       if (site.simulation.leader() == &restarted) site.simulation.fail("the wrong one leads");
       return site.simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, ignores_histories), "the wrong one"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_histories), "the wrong one"}});
   }
 }
 

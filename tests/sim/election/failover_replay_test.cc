@@ -7,8 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -49,7 +48,7 @@ TEST(ReplaySimulation, APlannedHandOverChoosesTheReplicaWithLittleToReplay) {
       if (site.simulation.leader() != &c) site.simulation.fail("the slow replica is chosen");
       return site.simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, ignores_replay_lag), "slow replica"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_replay_lag), "slow replica"}});
   }
 }
 
@@ -68,7 +67,7 @@ TEST(ReplaySimulation, TheLeaderServesUntilItsSuccessorHasReplayed) {
     if (site.simulation.leader() != site.b) site.simulation.fail("the hand-over does not happen");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, hands_over_before_replay), "stopped early"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, hands_over_before_replay), "stopped early"}});
 }
 
 TEST(ReplaySimulation, AReplicaThatIsSteadilyALittleBehindTakesOver) {
@@ -81,7 +80,7 @@ TEST(ReplaySimulation, AReplicaThatIsSteadilyALittleBehindTakesOver) {
     if (site.simulation.leader() != site.b) site.simulation.fail("the hand-over does not happen");
     return site.simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, refuses_short_replay), "does not happen"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, refuses_short_replay), "does not happen"}});
 }
 
 TEST(ReplaySimulation, AReplayThatStandsStillIsAcceptedOnlyByTheHook) {
@@ -131,7 +130,7 @@ TEST(ReplaySimulation, AFailoverPrefersTheFasterReplicaOnlyAmongEquals) {
       return site.simulation.report;
     };
     expect_rule_holds(
-        run, are_equal ? std::vector<PlantedBug>{{PLANTED_BUG(election, ignores_replay_lag)}}
+        run, are_equal ? std::vector<PlantedBug>{{PLANTED_BUG(failover, ignores_replay_lag)}}
                        : std::vector<PlantedBug>{});
   }
 }
@@ -150,7 +149,7 @@ TEST(ReplaySimulation, ASmallLagCostsNoWrites) {
     if (revisions.size() > 20) simulation.fail("the replica writes in every round");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, stores_every_replay_lag), "every round"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, stores_every_replay_lag), "every round"}});
 }
 
 }  // namespace

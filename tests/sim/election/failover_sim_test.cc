@@ -5,10 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
 #include "conclave/failover/rules/succession.h"
-#include "conclave/runner/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -133,7 +132,7 @@ TEST(FailoverSimulation, AStaleFollowerThatBootsFirstWaitsForTheOthers) {
   };
   for (std::uint64_t seed = 1; seed <= 5; ++seed) EXPECT_TRUE(run(seed).violations.empty());
   expect_bugs_found(
-      20, run, {{PLANTED_BUG(election, waits_for_nobody), "does not wait for a better candidate"}});
+      20, run, {{PLANTED_BUG(failover, waits_for_nobody), "does not wait for a better candidate"}});
 }
 
 TEST(FailoverSimulation, AReadingCostsOneWriteAndNoRead) {
@@ -245,7 +244,7 @@ TEST(FailoverSimulation, TheGuardianHasADeadlineBeforeAPausedKeyIsTakenBack) {
     if (!process.is_guarded()) simulation.fail("the key can expire without a demotion");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, resumes_unguarded), "without a demotion"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, resumes_unguarded), "without a demotion"}});
 }
 
 TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies) {
@@ -311,7 +310,7 @@ TEST(FailoverSimulation, ForceOverridesTheMaximumLagAndSetsANewMark) {
       simulation.fail("the old mark stays");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_force), "does not lead"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_force), "does not lead"}});
 }
 
 TEST(FailoverSimulation, ALeaderStepsDownForTheBestOtherCandidate) {
@@ -326,7 +325,7 @@ TEST(FailoverSimulation, ALeaderStepsDownForTheBestOtherCandidate) {
     if (simulation.leader() != &best) simulation.fail("the best candidate does not lead");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, steps_down_to_next), "does not lead"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, steps_down_to_next), "does not lead"}});
 }
 
 TEST(FailoverSimulation, RemembersFiftyAbsentCandidatesAndTheLastLeader) {
@@ -351,8 +350,8 @@ TEST(FailoverSimulation, RemembersFiftyAbsentCandidatesAndTheLastLeader) {
     }
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, prunes_last_leader), "last leader"},
-                          {PLANTED_BUG(election, keeps_all_records), "newest 50"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, prunes_last_leader), "last leader"},
+                          {PLANTED_BUG(failover, keeps_all_records), "newest 50"}});
 }
 
 TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
@@ -377,7 +376,7 @@ TEST(FailoverSimulation, ARunningFollowHookBreaksATie) {
     if (simulation.leader() != &ready) simulation.fail("the busy follower wins the tie");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, ignores_running_follow_hook), "wins the tie"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, ignores_running_follow_hook), "wins the tie"}});
 }
 
 TEST(FailoverRules, TermsOfOtherReleasesKeepTheMarkAndTheirLeaderInSync) {
@@ -410,23 +409,23 @@ TEST(FailoverSimulation, FindsEachPlantedBug) {
     };
   };
   expect_bugs_found(200, under({Incident::stall, Incident::illness}),
-                    {{PLANTED_BUG(election, everybody_is_in_sync), "out of sync"},
-                     {PLANTED_BUG(election, ignores_max_lag), "too far behind"},
-                     {PLANTED_BUG(election, chooses_by_old_positions), "by an old position"},
-                     {PLANTED_BUG(election, failed_follower_is_in_sync), "out of sync"},
-                     {PLANTED_BUG(election, preempts_out_of_sync), "preempts before it is in sync"},
-                     {PLANTED_BUG(election, never_lead_leads), "must never lead"}});
+                    {{PLANTED_BUG(failover, everybody_is_in_sync), "out of sync"},
+                     {PLANTED_BUG(failover, ignores_max_lag), "too far behind"},
+                     {PLANTED_BUG(failover, chooses_by_old_positions), "by an old position"},
+                     {PLANTED_BUG(failover, failed_follower_is_in_sync), "out of sync"},
+                     {PLANTED_BUG(failover, preempts_out_of_sync), "preempts before it is in sync"},
+                     {PLANTED_BUG(failover, never_lead_leads), "must never lead"}});
   expect_bugs_found(200, under({Incident::step_down}),
-                    {{PLANTED_BUG(election, hands_over_at_once), "loses data"}});
+                    {{PLANTED_BUG(failover, hands_over_at_once), "loses data"}});
   expect_bugs_found(
       200, under({Incident::stall, Incident::stall, Incident::stall, Incident::cold_start}),
-      {{PLANTED_BUG(election, forgets_predecessors_term), "predecessor's demotion"}});
+      {{PLANTED_BUG(failover, forgets_predecessors_term), "predecessor's demotion"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::cold_start}),
-                    {{PLANTED_BUG(election, promotes_in_pause), "promoted in a pause"},
-                     {PLANTED_BUG(election, resumes_without_leader), "has no process"},
+                    {{PLANTED_BUG(failover, promotes_in_pause), "promoted in a pause"},
+                     {PLANTED_BUG(failover, resumes_without_leader), "has no process"},
                      {PLANTED_BUG(runner, keeps_deadline_in_pause), "demoted in a pause"}});
   expect_bugs_found(200, under({Incident::maintenance, Incident::wipe}),
-                    {{PLANTED_BUG(election, trusts_wiped_store), "in a pause"}});
+                    {{PLANTED_BUG(failover, trusts_wiped_store), "in a pause"}});
 }
 
 }  // namespace

@@ -7,8 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/failover/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -39,9 +38,9 @@ SimReport fail_over_to_busy_replica(std::uint64_t seed, bool reading_fails, Dura
 
 TEST(FailoverSimulation, WaitsForABusyReplicaThatMayHaveTheLastWrites) {
   expect_rule_holds([](std::uint64_t seed) { return fail_over_to_busy_replica(seed, false, 4s); },
-                    {{PLANTED_BUG(election, passes_over_unhealthy), "passed over"}});
+                    {{PLANTED_BUG(failover, passes_over_unhealthy), "passed over"}});
   expect_rule_holds([](std::uint64_t seed) { return fail_over_to_busy_replica(seed, true, 4s); },
-                    {{PLANTED_BUG(election, passes_over_unread), "passed over"}});
+                    {{PLANTED_BUG(failover, passes_over_unread), "passed over"}});
 }
 
 TEST(FailoverSimulation, WaitsForABusyReplicaOneTtlAtMost) {
@@ -69,7 +68,7 @@ TEST(FailoverSimulation, AReplicaWithoutAPositionLeavesOneTtlForABetterOne) {
       return simulation.report;
     };
     expect_rule_holds(
-        run, recovers ? std::vector<PlantedBug>{{PLANTED_BUG(election, unread_leads_at_once),
+        run, recovers ? std::vector<PlantedBug>{{PLANTED_BUG(failover, unread_leads_at_once),
                                                  "wrong leader"}}
                       : std::vector<PlantedBug>());
   }
@@ -114,13 +113,13 @@ SimReport thaw_stale_replica(std::uint64_t seed, Duration noticed_after, bool fa
 TEST(FailoverSimulation, AReplicaThatThawsLeavesOneTtlForABetterOne) {
   for (const bool fails_check : {true, false}) {
     expect_rule_holds([=](std::uint64_t seed) { return thaw_stale_replica(seed, 0s, fails_check); },
-                      {{PLANTED_BUG(election, thawed_leads_at_once), "stale replica"}});
+                      {{PLANTED_BUG(failover, thawed_leads_at_once), "stale replica"}});
   }
 }
 
 TEST(FailoverSimulation, AReplicaThatHasJustFrozenIsNotPromoted) {
   expect_rule_holds([](std::uint64_t seed) { return thaw_stale_replica(seed, 2s, true); },
-                    {{PLANTED_BUG(election, promotes_frozen), "stale replica"}});
+                    {{PLANTED_BUG(failover, promotes_frozen), "stale replica"}});
 }
 
 // A stale replica is unhealthy, or hangs without ever failing a check. The other two machines lose
@@ -162,7 +161,7 @@ TEST(FailoverSimulation, AReplicaThatIsBehindAndHasJustRecoveredLeavesOneTtlForA
     for (const bool is_early : {false, true}) {
       expect_rule_holds(
           [=](std::uint64_t seed) { return recover_stale_replica(seed, hangs, is_early, true); },
-          {{PLANTED_BUG(election, recovered_leads_at_once), "stale replica"}});
+          {{PLANTED_BUG(failover, recovered_leads_at_once), "stale replica"}});
     }
     expect_rule_holds(
         [=](std::uint64_t seed) { return recover_stale_replica(seed, hangs, false, false); }, {});
@@ -192,7 +191,7 @@ TEST(FailoverSimulation, ASilentReplicaWaitsForOthersThatAreJustStarting) {
     if (simulation.leader() == &silent) simulation.fail("the stale replica leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, silent_overtakes_starting), "stale replica"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, silent_overtakes_starting), "stale replica"}});
 }
 
 TEST(FailoverSimulation, AReadingThatHangsDoesNotHoldUpTheOthersForEver) {
@@ -206,7 +205,7 @@ TEST(FailoverSimulation, AReadingThatHangsDoesNotHoldUpTheOthersForEver) {
     if (simulation.leader() != &other) simulation.fail("nobody leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, hung_reading_keeps_turn), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, hung_reading_keeps_turn), "nobody leads"}});
 }
 
 TEST(FailoverSimulation, ALeaderThatRestartedEmptyInAPauseDoesNotLeadWithoutAMaximumLag) {
@@ -227,7 +226,7 @@ TEST(FailoverSimulation, ALeaderThatRestartedEmptyInAPauseDoesNotLeadWithoutAMax
       EXPECT_NE(simulation.leader(), nullptr);
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, resumes_emptied_leader), "empty server"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, resumes_emptied_leader), "empty server"}});
   }
 }
 
@@ -256,7 +255,7 @@ TEST(FailoverSimulation, APauseDoesNotEndWhileOnlyEmptyServersCouldLead) {
       EXPECT_EQ(simulation.leader(), &keeper);
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, resumes_without_data), "the pause ends"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, resumes_without_data), "the pause ends"}});
   }
 }
 
@@ -283,7 +282,7 @@ TEST(FailoverSimulation, ALeaderThatCountsAnewAfterAPauseHasASuccessor) {
     if (simulation.fail_over(5s) > 2s) simulation.fail("nobody leads");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, keeps_position_over_promotion), "nobody leads"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, keeps_position_over_promotion), "nobody leads"}});
 }
 
 TEST(FailoverSimulation, SomebodyLeadsAsSoonAsTheClusterIsBack) {
@@ -300,8 +299,8 @@ TEST(FailoverSimulation, SomebodyLeadsAsSoonAsTheClusterIsBack) {
       if (simulation.await_leader(1min) > 4s) simulation.fail("the election waits");
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, waits_for_own_lease), "waits"},
-                            {PLANTED_BUG(election, waits_although_all_report), "waits"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, waits_for_own_lease), "waits"},
+                            {PLANTED_BUG(failover, waits_although_all_report), "waits"}});
   }
 }
 
@@ -320,7 +319,7 @@ TEST(FailoverSimulation, SomebodyLeadsAsSoonAsAllAreBackFromAColdStart) {
       if (simulation.await_leader(1min) > 3s) simulation.fail("the election waits");
       return simulation.report;
     };
-    expect_rule_holds(run, {{PLANTED_BUG(election, waits_for_predecessors_lease), "waits"}});
+    expect_rule_holds(run, {{PLANTED_BUG(failover, waits_for_predecessors_lease), "waits"}});
   }
 }
 
@@ -340,7 +339,7 @@ TEST(FailoverSimulation, ANewProcessEndsItsPredecessorsTermOnlyAfterTheDemotion)
     EXPECT_FALSE(simulation.snapshot().is_head(key));
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(election, revokes_predecessor_undemoted), "before the"}});
+  expect_rule_holds(run, {{PLANTED_BUG(failover, revokes_predecessor_undemoted), "before the"}});
 }
 
 }  // namespace

@@ -7,8 +7,8 @@
 
 #include "conclave/failover/commands/hand_over.h"
 #include "conclave/failover/commands/pause.h"
-#include "conclave/failover/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/election/failsafe_site.h"
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
@@ -184,8 +184,8 @@ TEST(FailsafeSimulation, HoldsUnderFaults) {
 // The cases below find the other planted bugs, for which chance would need many seeds.
 TEST(FailsafeSimulation, FindsPlantedBugs) {
   expect_bugs_found(1000, run_random_failsafe,
-                    {{PLANTED_BUG(election, breaks_promise), "two leaders"},
-                     {PLANTED_BUG(election, unlisted_leads), "two leaders"}});
+                    {{PLANTED_BUG(failover, breaks_promise), "two leaders"},
+                     {PLANTED_BUG(failover, unlisted_leads), "two leaders"}});
 }
 
 // Three candidates without faults, for longer than a TTL. host-0 leads.
@@ -329,7 +329,7 @@ TEST(FailsafeCase, APromiseOutlastsAReElectionThatThePeerHasMissed) {
         site.advance(40s);
         site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
       },
-      {{PLANTED_BUG(election, promise_ends_with_term), "two leaders"}});
+      {{PLANTED_BUG(failover, promise_ends_with_term), "two leaders"}});
 }
 
 TEST(FailsafeCase, TheLagIncludesWhatTheLeaderWritesInAnOutage) {
@@ -347,7 +347,7 @@ TEST(FailsafeCase, TheLagIncludesWhatTheLeaderWritesInAnOutage) {
         site.advance(5s);
         site.expect(site.leader() == &site.hosts[2], "a current replica leads");
       },
-      {{PLANTED_BUG(election, trusts_stored_position), "no stale replica"}});
+      {{PLANTED_BUG(failover, trusts_stored_position), "no stale replica"}});
 }
 
 TEST(FailsafeCase, ACloneKeepsItsPromise) {
@@ -365,7 +365,7 @@ TEST(FailsafeCase, ACloneKeepsItsPromise) {
     return site.report;
   };
   expect_no_violation(4, run, {});
-  expect_bugs_found(4, run, {{PLANTED_BUG(election, demotes_for_clone), "two leaders"}});
+  expect_bugs_found(4, run, {{PLANTED_BUG(failover, demotes_for_clone), "two leaders"}});
 }
 
 TEST(FailsafeCase, AColdStartWaitsForNoLeaseAndNoPromise) {
@@ -407,13 +407,13 @@ SimReport run_with_twins(std::uint64_t seed, std::size_t copies, Duration leader
 TEST(FailsafeCase, ATwinOfTheLeaderIsNoColdStart) {
   const SeedRun run = [](std::uint64_t seed) { return run_with_twins(seed, 1, 60s); };
   expect_no_violation(4, run, {});
-  expect_bugs_found(4, run, {{PLANTED_BUG(election, one_restart_suffices), "without its key"}});
+  expect_bugs_found(4, run, {{PLANTED_BUG(failover, one_restart_suffices), "without its key"}});
 }
 
 TEST(FailsafeCase, TwinsOfAllHostsAreNoColdStartWhileTheLeaderLives) {
   const SeedRun run = [](std::uint64_t seed) { return run_with_twins(seed, 2, 0s); };
   expect_no_violation(4, run, {});
-  expect_bugs_found(4, run, {{PLANTED_BUG(election, trusts_restarts_at_once), "without its key"}});
+  expect_bugs_found(4, run, {{PLANTED_BUG(failover, trusts_restarts_at_once), "without its key"}});
 }
 
 TEST(FailsafeCase, TheSuccessorWaitsWhileADemotionIsRepeated) {
@@ -426,7 +426,7 @@ TEST(FailsafeCase, TheSuccessorWaitsWhileADemotionIsRepeated) {
           site.advance(8s);
           site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
         },
-        {{PLANTED_BUG(election, leaves_at_first_failure), "acts without its key"}});
+        {{PLANTED_BUG(failover, leaves_at_first_failure), "acts without its key"}});
   }
 }
 
@@ -470,7 +470,7 @@ TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeysOfEarlierSessions) {
     site.advance(60s);
     expect_leader_outlasts_restore(site, backup);
   };
-  expect_failsafe_case(play, {{PLANTED_BUG(election, waits_for_restored_lease), "it goes on"}});
+  expect_failsafe_case(play, {{PLANTED_BUG(failover, waits_for_restored_lease), "it goes on"}});
 }
 
 TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeysOfEarlierProcesses) {
@@ -483,7 +483,7 @@ TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeysOfEarlierProcesses) 
     }
     expect_leader_outlasts_restore(site, backup);
   };
-  expect_failsafe_case(play, {{PLANTED_BUG(election, waits_for_predecessors_lease), "it goes on"}});
+  expect_failsafe_case(play, {{PLANTED_BUG(failover, waits_for_predecessors_lease), "it goes on"}});
 }
 
 TEST(FailsafeCase, TheLeaderStaysIfARestoreBringsBackTheKeyOfAnEarlierLeader) {
@@ -536,8 +536,8 @@ TEST(FailsafeCase, ALeaderThatAloneIsCutOffFailsOverInTheUsualTime) {
         site.advance(CalmFailsafeSite::kTtl + 2s);
         site.expect(site.leader() != nullptr && site.leader() != &site.hosts[0], "another leads");
       },
-      {{PLANTED_BUG(election, promises_with_cluster)},
-       {PLANTED_BUG(election, trusts_any_message), "without a promise"}});
+      {{PLANTED_BUG(failover, promises_with_cluster)},
+       {PLANTED_BUG(failover, trusts_any_message), "without a promise"}});
 }
 
 TEST(FailsafeCase, TheLeaderIsDemotedIfOnePeerFallsSilent) {
@@ -553,7 +553,7 @@ TEST(FailsafeCase, TheLeaderIsDemotedIfOnePeerFallsSilent) {
         site.advance(30s);
         site.expect(site.leader() != nullptr, "somebody leads when the cluster is back");
       },
-      {{PLANTED_BUG(election, one_promise_suffices)}});
+      {{PLANTED_BUG(failover, one_promise_suffices)}});
 }
 
 TEST(FailsafeCase, ReplayedMessagesAchieveNothing) {
@@ -566,8 +566,8 @@ TEST(FailsafeCase, ReplayedMessagesAchieveNothing) {
         site.lose_for_good(site.hosts[1]);
         site.advance(20s);
       },
-      {{PLANTED_BUG(election, answers_old_question), "replayed"},
-       {PLANTED_BUG(election, promise_from_receipt), "without a promise"}});
+      {{PLANTED_BUG(failover, answers_old_question), "replayed"},
+       {PLANTED_BUG(failover, promise_from_receipt), "without a promise"}});
 }
 
 TEST(FailsafeCase, ANewProcessKeepsThePromiseOfItsPredecessor) {
@@ -581,7 +581,7 @@ TEST(FailsafeCase, ANewProcessKeepsThePromiseOfItsPredecessor) {
         site.advance(25s);
         site.expect(site.leader() == &site.hosts[1], "the new process leads in the end");
       },
-      {{PLANTED_BUG(election, forgets_predecessors_promise), "two leaders"}});
+      {{PLANTED_BUG(failover, forgets_predecessors_promise), "two leaders"}});
 }
 
 TEST(FailsafeCase, ALeaderWhoseKeyWasDeletedGetsNoPromise) {
@@ -597,7 +597,7 @@ TEST(FailsafeCase, ALeaderWhoseKeyWasDeletedGetsNoPromise) {
         site.advance(CalmFailsafeSite::kTtl);
         site.expect(site.leader() == nullptr, "it is demoted");
       },
-      {{PLANTED_BUG(election, promises_after_term)}});
+      {{PLANTED_BUG(failover, promises_after_term)}});
 }
 
 TEST(FailsafeCase, TheLeaderAlsoAsksWhomItMayJustHaveListed) {
@@ -613,7 +613,7 @@ TEST(FailsafeCase, TheLeaderAlsoAsksWhomItMayJustHaveListed) {
         site.advance(25s);
         site.expect(site.leader() == &site.hosts[2], "the newly listed one leads");
       },
-      {{PLANTED_BUG(election, asks_stored_roster_only)}});
+      {{PLANTED_BUG(failover, asks_stored_roster_only)}});
 }
 
 TEST(FailsafeCase, AnUnlistedCandidateWaitsUntilThePromisesHaveEnded) {
@@ -627,7 +627,7 @@ TEST(FailsafeCase, AnUnlistedCandidateWaitsUntilThePromisesHaveEnded) {
         site.advance(50s);
         site.expect(site.leader() == &site.hosts[2], "the unlisted one leads in the end");
       },
-      {{PLANTED_BUG(election, releases_early), "two leaders"}});
+      {{PLANTED_BUG(failover, releases_early), "two leaders"}});
 }
 
 TEST(FailsafeCase, TheModeIsOffWhileAnAbsentCandidateLacksIt) {
@@ -642,7 +642,7 @@ TEST(FailsafeCase, TheModeIsOffWhileAnAbsentCandidateLacksIt) {
         site.cut_from_store(site.hosts[1], 60s);
         site.advance(40s);
       },
-      {{PLANTED_BUG(election, overlooks_missing_flag), "two leaders"}});
+      {{PLANTED_BUG(failover, overlooks_missing_flag), "two leaders"}});
 }
 
 // The model of the store cannot take writes while it delays renewals, so this case has no store.
@@ -658,13 +658,13 @@ TEST(FailsafeCase, TheRosterChangesOnlyWhileTheLeaseOutlastsThePromises) {
     snapshot.ineligible.push_back({.failsafe = {.address = "c:1", .run = 2}});
     seeker.observe(now, snapshot);
     const election::FailsafeMessage promise{election::FailsafeMessage::Kind::promise, 1, now};
-    seeker.on_answer(now, promise.seal("secret"));
+    seeker.on_answer(promise.seal("secret"));
     SimReport report;
     if (seeker.take_roster_to_write(now + 8s)) report.violations.emplace_back("it lists c early");
     if (!seeker.take_roster_to_write(now + 9s)) report.violations.emplace_back("it never lists c");
     return report;
   };
-  expect_bugs_found(1, run, {{PLANTED_BUG(election, lists_beyond_lease), "early"}});
+  expect_bugs_found(1, run, {{PLANTED_BUG(failover, lists_beyond_lease), "early"}});
 }
 
 TEST(FailsafeCase, ForceDoesNotOverrideAPromise) {
@@ -719,7 +719,7 @@ TEST(FailsafeCase, ACandidateRemembersARosterThatTheStoreHasLost) {
         site.expect(site.hosts[0].demotions == 0, "the leader is not demoted");
         site.expect_followed();
       },
-      {{PLANTED_BUG(election, forgets_lost_roster), "two leaders"}});
+      {{PLANTED_BUG(failover, forgets_lost_roster), "two leaders"}});
 }
 
 TEST(FailsafeCase, TheRosterSaysWhyTheModeWouldFail) {

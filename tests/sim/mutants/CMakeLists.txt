@@ -1,15 +1,25 @@
-# The core with planted bugs, under the checks of the shipped one. Only sources ask for a planted bug,
-# never headers; so the sources that bugs.cc names are compiled once more, and stand before the rooms'
-# own, while all the rest, the tests too, is linked as it is.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS bugs.cc)
-file(STRINGS bugs.cc rows REGEX "\"[a-z_]+/[a-z_/]+\\.cc\"")
+# The core with planted bugs, under the checks of the shipped one. Only sources have planted bugs, never headers. So
+# the batches with such sources are compiled once more, and stand before the rooms' own, while all the rest, the tests
+# too, is linked as it is.
+conclave_use_planted_copies()
+get_property(sources GLOBAL PROPERTY CONCLAVE_PLANTED_SOURCES)
+set(rooms)
+foreach(source IN LISTS sources)
+  if(source MATCHES "^kvcore/([a-z_]+)/")
+    set(room ${CMAKE_MATCH_1})
+    conclave_batch_of(members conclave_${room} ${source})
+    list(APPEND sources_of_${room} ${members})
+    list(APPEND rooms ${room})
+  endif()
+endforeach()
+list(REMOVE_DUPLICATES rooms)
 set(planted)
-foreach(row IN LISTS rows)
-  string(REGEX MATCH "([a-z_]+)/[a-z_/]+\\.cc" source "${row}")
-  conclave_batch_of(compiled conclave_${CMAKE_MATCH_1} kvcore/${source})
+foreach(room IN LISTS rooms)
+  list(REMOVE_DUPLICATES sources_of_${room})
+  list(TRANSFORM sources_of_${room} PREPEND ${PROJECT_SOURCE_DIR}/)
+  conclave_batch(compiled planted_${room} ${sources_of_${room}})
   list(APPEND planted ${compiled})
 endforeach()
-list(REMOVE_DUPLICATES planted)
 
 # In the order in which they run.
 set(tests)
@@ -20,9 +30,8 @@ foreach(test known_bugs_test raft_test raft_scenarios_test lease_test replica_te
 endforeach()
 
 conclave_program(mutants
-  SOURCES bugs.cc checks.cc child.cc main.cc ${planted} ${tests}
-  LINKS conclave_sim conclave_test_member costly_checks GTest::gmock GTest::gtest)
-target_compile_definitions(mutants PRIVATE CONCLAVE_PLANTED_BUGS)
+  SOURCES checks.cc child.cc main.cc ${planted} ${tests}
+  LINKS bug_switches conclave_sim conclave_test_member costly_checks GTest::gmock GTest::gtest)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(mutants PRIVATE PkgConfig::JEMALLOC)
 endif()

@@ -29,7 +29,7 @@ std::string rest_of_line(std::string_view text, std::size_t at, std::string_view
 
 }  // namespace
 
-Child::Child(const Bug* bug, std::uint64_t sim_seeds) {
+Child::Child(const planted::Bug* bug, std::uint64_t sim_seeds) {
   std::array<int, 2> ends{};
   CONCLAVE_CHECK(::pipe(ends.data()) == 0, "no pipe");
   pid_ = ::fork();
@@ -40,7 +40,7 @@ Child::Child(const Bug* bug, std::uint64_t sim_seeds) {
     ::dup2(ends[1], STDERR_FILENO);
     ::close(ends[0]);
     ::close(ends[1]);
-    if (bug != nullptr) planted_bugs.*(bug->switched_on_by) = true;
+    if (bug != nullptr) *bug->is_on = true;
     ::_exit(run_checks(sim_seeds) ? 1 : 0);
   }
   ::close(ends[1]);

@@ -6,7 +6,7 @@
 
 #include <sys/types.h>
 
-#include "tests/sim/mutants/bugs.h"
+#include "planted_bugs.h"
 
 namespace conclave::mutants {
 
@@ -21,7 +21,7 @@ class Child {
   };
 
   // If `bug` is null, the core runs as it is.
-  Child(const Bug* bug, std::uint64_t sim_seeds);
+  Child(const planted::Bug* bug, std::uint64_t sim_seeds);
   Child(const Child&) = delete;
   Child& operator=(const Child&) = delete;
   ~Child();

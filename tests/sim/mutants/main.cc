@@ -12,14 +12,16 @@
 
 #include <poll.h>
 
-#include "tests/sim/mutants/bugs.h"
+#include "planted_bugs.h"
 #include "tests/sim/mutants/child.h"
 
 namespace {
 
-using conclave::mutants::all_bugs;
-using conclave::mutants::Bug;
 using conclave::mutants::Child;
+using conclave::planted::Bug;
+using conclave::planted::kBugs;
+
+constexpr std::string_view kServerFolder = "kvcore/";
 
 constexpr char kUsage[] =
     "mutants: which check finds which bug; status 1 if one finds none, or finds one where none is\n"
@@ -33,14 +35,19 @@ struct Arguments {
   std::vector<const Bug*> bugs;  // the first is null, which means the core as it is
 };
 
+// The other bugs are for the simulations of the recipes and the tools.
+bool is_in_server(const Bug& bug) {
+  return std::string_view(bug.source).starts_with(kServerFolder);
+}
+
 bool add_bugs(std::string_view names, std::vector<const Bug*>& bugs) {
   while (!names.empty()) {
     const std::string_view name = names.substr(0, names.find(','));
     names.remove_prefix(std::min(names.size(), name.size() + 1));
-    const auto found =
-        std::ranges::find_if(all_bugs(), [&](const Bug& b) { return b.name == name; });
-    if (found == all_bugs().end()) return false;
-    bugs.push_back(&*found);
+    const auto found = std::ranges::find_if(
+        kBugs, [&](const Bug& b) { return b.name == name && is_in_server(b); });
+    if (found == std::end(kBugs)) return false;
+    bugs.push_back(found);
   }
   return true;
 }
@@ -61,7 +68,9 @@ bool parse(int argc, char** argv, Arguments& arguments) {
     }
   }
   if (arguments.bugs.size() == 1) {
-    for (const Bug& bug : all_bugs()) arguments.bugs.push_back(&bug);
+    for (const Bug& bug : kBugs) {
+      if (is_in_server(bug)) arguments.bugs.push_back(&bug);
+    }
   }
   return argc % 2 == 1;
 }
@@ -113,7 +122,8 @@ class Runner {
       by = "SURVIVED";
     }
     std::printf("%-28s %-24s %7.1f  %.*s\n", bug == nullptr ? "none" : bug->name,
-                bug == nullptr ? "-" : bug->where, outcome.seconds, kColumns, by.c_str());
+                bug == nullptr ? "-" : bug->source + kServerFolder.size(), outcome.seconds,
+                kColumns, by.c_str());
     std::fflush(stdout);
   }
 

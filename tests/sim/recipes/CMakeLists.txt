@@ -3,29 +3,27 @@ conclave_test_library(recipe_process
   SOURCES recipe_process.cc seeds.cc simulation.cc
   LINKS conclave_session conclave_test_model GTest::gtest)
 
+conclave_use_planted_copies()
 conclave_test(recipes_sim_test
   SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
           no_origin.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
           semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
-  LINKS recipe_process conclave_plain_election
+  LINKS bug_switches recipe_process conclave_plain_election
   LABELS sim core
   TIMEOUT 600)
-target_compile_definitions(recipes_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
   # Each seed takes twenty times as long; the many seeds are for the checks, not for the memory.
   set_tests_properties(recipes_sim_test PROPERTIES
     ENVIRONMENT "CONCLAVE_SIM_SEEDS=200;GTEST_FILTER=*Simulation.*-*.FindsEachPlantedBug")
 endif()
 
-# plant_bugs(ROOM pattern …): the program gets these sources of recipes/ with their planted bugs, which the shipped
-# library does not contain. With every switch off, they do what the shipped ones do.
+# plant_bugs(ROOM pattern …): the program gets these sources of recipes/ with their planted bugs.
 function(plant_bugs room)
   list(TRANSFORM ARGN PREPEND ${CMAKE_SOURCE_DIR}/recipes/)
   file(GLOB files CONFIGURE_DEPENDS ${ARGN})
   conclave_batch(sources planted_${room} ${files})
   add_library(planted_${room} OBJECT ${sources})
-  target_compile_definitions(planted_${room} PRIVATE CONCLAVE_PLANTED_BUGS)
-  target_link_libraries(planted_${room} PRIVATE conclave_warnings conclave_base)
+  target_link_libraries(planted_${room} PRIVATE conclave_warnings conclave_base bug_switches)
   conclave_optimize_lightly(planted_${room})
   target_sources(recipes_sim_test PRIVATE $<TARGET_OBJECTS:planted_${room}>)
 endfunction()
@@ -58,7 +56,6 @@ set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
 if(CONCLAVE_CORE_ONLY)
   return()
 endif()
-# One program for both: with every switch off, these sources do what the shipped ones do.
 set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(runner_sim_test
   SOURCES runner_process.cc runner_sim_test.cc runner_simulation.cc supervised_process.cc wiped_lock_test.cc
@@ -66,10 +63,9 @@ conclave_test(runner_sim_test
           ${runner}/permit/pin_keeper.cc ${runner}/permit/pinned_host.cc ${runner}/permit/pinned_run.cc
           ${runner}/permit/semaphore_host.cc ${runner}/run_end.cc ${runner}/supervisor/queue_text.cc
           ${runner}/supervisor/wait_machine.cc
-  LINKS recipe_process conclave_lock conclave_semaphore
+  LINKS bug_switches recipe_process conclave_lock conclave_semaphore
   LABELS sim core
   TIMEOUT 300)
-target_compile_definitions(runner_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
 if(CONCLAVE_SANITIZE)
   # The search for planted bugs takes as many seeds as it needs, and is not for the memory either.
   set_tests_properties(runner_sim_test PROPERTIES

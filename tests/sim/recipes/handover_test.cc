@@ -17,9 +17,9 @@
 #include <gtest/gtest.h>
 
 #include "conclave/semaphore/permit_machine.h"
-#include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/lock_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"
@@ -262,7 +262,7 @@ TEST(Handover, AWaiterHasNoTurnInAStoreThatHasGoneBack) {
 
 TEST(Handover, AWriterDoesNotAdoptAReadersKeyFromABackup) {
   for (const bool planted : {false, true}) {
-    session::planted_bugs.adopts_earlier_key = planted;
+    planted::session::adopts_earlier_key = planted;
     Race race(1, 1);
     Racer& racer = race.racers.front();
     racer.lock({.name = "a", .value = "host=\nmode=shared\n", .shared = true});
@@ -273,7 +273,7 @@ TEST(Handover, AWriterDoesNotAdoptAReadersKeyFromABackup) {
     restore_store(race.server, backup, /*same_id=*/true);
     racer.lock();
     race.advance(500ms);
-    session::planted_bugs = {};
+    planted::session::adopts_earlier_key = false;
     ASSERT_TRUE(racer.holds());
     EXPECT_EQ(session::is_reader("a/", *race.server.store().find(racer.claim->key())), planted);
   }
@@ -296,7 +296,7 @@ TEST(Handover, ADetachedLockGetsANewKey) {
 
 TEST(Handover, WaitersFarBackRenewLessOftenAndCatchUp) {
   for (const bool planted : {false, true}) {
-    session::planted_bugs.new_holder_stays_relaxed = planted;
+    planted::session::new_holder_stays_relaxed = planted;
     Race race(1, 12);
     for (Racer& racer : race.racers) {
       racer.session->relax_while_waiting();
@@ -318,7 +318,7 @@ TEST(Handover, WaitersFarBackRenewLessOftenAndCatchUp) {
       racer.release();
       race.advance(10ms);
     }
-    session::planted_bugs = {};
+    planted::session::new_holder_stays_relaxed = false;
   }
 }
 

@@ -9,13 +9,11 @@
 
 #include "conclave/election/election.h"
 #include "conclave/lock/lock_token.h"
-#include "conclave/lock/planted_bugs.h"
-#include "conclave/machine/planted_bugs.h"
-#include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
 
@@ -324,10 +322,10 @@ TEST(LockModes, FindsEachPlantedBug) {
                      {PLANTED_BUG(session, set_leaves_keys)},
                      {PLANTED_BUG(session, set_drops_all_on_loss)},
                      {PLANTED_BUG(session, cancel_only_answers)},
-                     {PLANTED_BUG(locks, stale_token_takes_head)},
-                     {PLANTED_BUG(locks, detach_keeps_lease)},
-                     {PLANTED_BUG(locks, renew_ignores_missing)},
-                     {PLANTED_BUG(locks, rewrite_unguarded)},
+                     {PLANTED_BUG(lock, stale_token_takes_head)},
+                     {PLANTED_BUG(lock, detach_keeps_lease)},
+                     {PLANTED_BUG(lock, renew_ignores_missing)},
+                     {PLANTED_BUG(lock, rewrite_unguarded)},
                      {PLANTED_BUG(machine, wait_misses_earlier_change)},
                      {PLANTED_BUG(machine, failed_wait_stays)}});
 }

@@ -3,9 +3,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/session/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/lock_simulation.h"
 #include "tests/sim/recipes/seeds.h"
 

@@ -12,8 +12,8 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
-#include "conclave/registry/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/registry_process.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"

@@ -1,7 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "conclave/runner/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/recipes/runner_process.h"
 #include "tests/sim/recipes/runner_simulation.h"
 #include "tests/sim/recipes/seeds.h"

@@ -32,7 +32,7 @@ struct PlantedBug {
   std::string violation{};  // if set, a run counts only if its first violation has this text
 };
 // For a list of bugs: {PLANTED_BUG(session, ignore_expiry)}, or {PLANTED_BUG(…), "its violation"}.
-#define PLANTED_BUG(room, bug) #bug, &::conclave::room::planted_bugs.bug
+#define PLANTED_BUG(room, bug) #bug, &::conclave::planted::room::bug
 
 // Turns on each bug in turn, and fails the test unless one of the first `seeds_max` seeds finds it.
 // That seed must pass without the bug. A failed CONCLAVE_CHECK finds a bug too, whatever its

@@ -9,8 +9,8 @@
 #include <gtest/gtest.h>
 
 #include "conclave/semaphore/permit_machine.h"
-#include "conclave/semaphore/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/semaphore_process.h"
 #include "tests/sim/recipes/store_trace.h"
@@ -364,7 +364,7 @@ class TwoPermits final : public RecipeProcess {
 
 TEST(SemaphoreBugs, AdmitBeforeCounting) {
   for (const bool planted : {true, false}) {
-    semaphore::planted_bugs = {.admit_before_counting = planted};
+    planted::semaphore::admit_before_counting = planted;
     World world(1);
     ModelServer server(world);
     int sessions_lost = 0;

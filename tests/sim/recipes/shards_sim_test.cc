@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/shards/planted_bugs.h"
 #include "conclave/shards/shards_core.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"

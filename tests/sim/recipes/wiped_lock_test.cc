@@ -8,10 +8,10 @@
 #include <gtest/gtest.h>
 
 #include "conclave/runner/guardian/deadline.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/session/turn/turn.h"
 
+#include "planted_bugs.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/recipes/store_faults.h"
 #include "tests/sim/recipes/supervised_process.h"
@@ -108,12 +108,12 @@ TEST(WipedLock, WaitersLetTheForgottenHolderEnd) {
 }
 
 TEST(WipedLock, CommandsOverlapIfWaitersQueueAgainAtOnce) {
-  runner::planted_bugs.requeues_at_once = true;
+  planted::runner::requeues_at_once = true;
   bool found = false;
   for (std::uint64_t seed = 1; seed <= 500 && !found; ++seed) {
     found = wipe_under_lock(seed).most_commands > 1;
   }
-  runner::planted_bugs = {};
+  planted::runner::requeues_at_once = false;
   EXPECT_TRUE(found);
 }
 

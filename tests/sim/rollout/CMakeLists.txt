@@ -1,4 +1,4 @@
-# One program for both: with every switch off, these sources do what the shipped ones do.
+conclave_use_planted_copies()
 set(rollout ${CMAKE_SOURCE_DIR}/recipes/rollout)
 set(runner ${CMAKE_SOURCE_DIR}/tools/runner)
 conclave_test(rollout_sim_test
@@ -12,11 +12,11 @@ conclave_test(rollout_sim_test
           ${rollout}/location/location.cc ${rollout}/rules/service_groups.cc ${runner}/permit/election_group.cc
           ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
           ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
-  LINKS recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
+  LINKS bug_switches recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 900)
-target_sources(rollout_sim_test PRIVATE location_sim_test.cc ${rollout}/location/name_finder.cc)
-target_compile_definitions(rollout_sim_test PRIVATE CONCLAVE_PLANTED_BUGS)
+conclave_batch(name_finder name_finder ${rollout}/location/name_finder.cc)
+target_sources(rollout_sim_test PRIVATE location_sim_test.cc ${name_finder})
 # gcc 12 takes the unused alternatives of a variant within a variant for uninitialized values.
 target_compile_options(rollout_sim_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 

@@ -10,8 +10,8 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/runner/permit/drain_machine.h"
-#include "conclave/runner/planted_bugs.h"
 
+#include "planted_bugs.h"
 #include "tests/support/simulated/model_store.h"
 
 namespace conclave::runner {
@@ -202,9 +202,9 @@ TEST_F(NewIdsOfAFailedMachine, ASuccessorInheritsTheDrain) {
     EXPECT_EQ(rollout::without_drain(*store_.find("+svc/web/2/override"), failed_), "");
   }
   store_ = before;
-  planted_bugs.successor_escapes_drain = true;
+  planted::runner::successor_escapes_drain = true;
   EXPECT_EQ(overrides_after_reboot(false), Names{"web/1"});
-  planted_bugs.successor_escapes_drain = false;
+  planted::runner::successor_escapes_drain = false;
 }
 
 TEST_F(NewIdsOfAFailedMachine, ARetryPassesTheDrainOnFromAnInstanceThatWasNotAwaited) {

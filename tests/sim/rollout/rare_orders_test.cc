@@ -12,11 +12,11 @@
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/permit/acquire_machine.h"
-#include "conclave/rollout/planted_bugs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/change.h"
 
+#include "planted_bugs.h"
 #include "tests/support/simulated/model_store.h"
 
 namespace conclave::rollout {
@@ -156,7 +156,7 @@ TEST_F(RareRolloutOrders, AnOverdueHostThatFailsCountsAgainOnlyIfItsDelayWasForg
 }
 
 TEST_F(RareRolloutOrders, AnAdmissionDoesNotPassAFailureThatComesMeanwhile) {
-  expect_broken_only_by(planted_bugs.failures_not_compared, [this] {
+  expect_broken_only_by(planted::rollout::failures_not_compared, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .limit = {2}}})));
     EXPECT_TRUE(commit(admission({.id = "a"})));
     const Txn late = admission({.id = "b"});
@@ -263,7 +263,7 @@ TEST_F(RareRolloutOrders, AHostThatFindsTheWindowClosedHoldsNobodyUp) {
 }
 
 TEST_F(RareRolloutOrders, ARolloutDoesNotSucceedWhileAHostIsDue) {
-  expect_broken_only_by(planted_bugs.due_host_ignored, [this] {
+  expect_broken_only_by(planted::rollout::due_host_ignored, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .fleet = 1}})));
     EXPECT_TRUE(runs({.id = "a"}, {RolloutResult::Kind::postponed}));
     EXPECT_TRUE(runs({.id = "b"}));
@@ -275,7 +275,7 @@ TEST_F(RareRolloutOrders, ARolloutDoesNotSucceedWhileAHostIsDue) {
 }
 
 TEST_F(RareRolloutOrders, ACanaryThatDoesNotWaitPassesThoseWhoWaitForIt) {
-  expect_broken_only_by(planted_bugs.canary_queues_last, [this] {
+  expect_broken_only_by(planted::rollout::canary_queues_last, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1", .canaries = {"a"}}})));
     AcquireMachine waiter("r", {.id = "b", .zone = "z"}, true, 1);
     waiter.start({Instant(), kNowMs});
@@ -342,7 +342,7 @@ TEST_F(RareRolloutOrders, AnInstanceThatDiesJustBeforeAnAdmissionCounts) {
     store_ = before;
     if (admits) commit({.success = {Delete{.key = registry::instance_key("web", "b")}}});
   };
-  expect_broken_only_by(planted_bugs.instances_not_compared, [this] {
+  expect_broken_only_by(planted::rollout::instances_not_compared, [this] {
     for (const std::string id : {"a", "b"}) {
       EXPECT_TRUE(commit({.success = {Put{.key = registry::instance_key("web", id),
                                           .value = "address=" + id + ":80\nstatus=up\n"}}}));
@@ -355,7 +355,7 @@ TEST_F(RareRolloutOrders, AnInstanceThatDiesJustBeforeAnAdmissionCounts) {
 }
 
 TEST_F(RareRolloutOrders, ANewMachineIsDueButANewStateDirectoryIsNot) {
-  expect_broken_only_by(planted_bugs.new_machine_stays_done, [this] {
+  expect_broken_only_by(planted::rollout::new_machine_stays_done, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
     EXPECT_TRUE(runs({.id = "a", .machine = "a-11111111-000000000000000a"}));
     EXPECT_FALSE(runs({.id = "a", .machine = "a-11111111-000000000000000b"}));

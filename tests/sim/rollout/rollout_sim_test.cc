@@ -1,12 +1,12 @@
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 #include <vector>
 
 #include <gtest/gtest.h>
 
-#include "conclave/rollout/planted_bugs.h"
-#include "conclave/runner/planted_bugs.h"
-
+#include "planted_bugs.h"
 #include "tests/sim/recipes/seeds.h"
 #include "tests/sim/rollout/rollout_simulation.h"
 
@@ -149,7 +149,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
   constexpr std::size_t kInLocationSimTest = 3;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
                 bugs_after_a_bad_version().size() + kInRareOrdersTest + kInLocationSimTest,
-            sizeof(rollout::PlantedBugs) / sizeof(bool));
+            static_cast<std::size_t>(std::ranges::count(planted::kBugs, std::string_view("rollout"),
+                                                        &planted::Bug::room)));
   expect_bugs_found(1000, rollout_on(RolloutDay::faults), bugs);
   expect_bugs_found(1000, rollout_on(RolloutDay::calm), on_calm_days);
   expect_bugs_found(1000, rollout_on(RolloutDay::restores), after_restores);

@@ -5,7 +5,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/machine/actions.h"
-#include "conclave/mirror/planted_bugs.h"
 
 namespace conclave::mirror {
 namespace {
@@ -323,7 +322,6 @@ Result<void> Copier::probe() {
   if (!std::exchange(source_mismatched_, mismatches) && mismatches) good = {};
   if (!good) return good;
   target_.renew_leases();
-  if (CONCLAVE_PLANTED(never_look_at_target)) return {};
   const bool counts = process_.now() >= count_at_;
   if (counts) count_at_ = process_.now() + count_interval_;
   good = target_.check(counts);

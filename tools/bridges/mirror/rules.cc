@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "conclave/mirror/planted_bugs.h"
-
 namespace conclave::mirror {
 namespace {
 
@@ -79,7 +77,6 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
     return broken("the source has gone back from revision " + revision + " to " +
                   std::to_string(now.revision()));
   }
-  if (CONCLAVE_PLANTED(trust_revision)) return History::witnessed;
   const Error other = broken("the source was wiped or restored: its keys of revision " + revision +
                              " are not those that were copied");
   if (past != nullptr) {
@@ -94,7 +91,6 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
     if (key->digest != copied.digest && state.is_complete) return other;
     shares_key = shares_key || key->digest == copied.digest;
   }
-  if (CONCLAVE_PLANTED(trust_compaction)) return History::witnessed;
   if (state.has_kept && state.kept.empty()) return History::unknown;
   const bool has_witness = witnessed_revision(point, now, copy) != 0 ||
                            (point.lacks_witnesses && shows_no_restore(point, now, copy));
@@ -106,7 +102,6 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
 
 std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now,
                              const CopiedKeys& copy) {
-  if (CONCLAVE_PLANTED(trust_compaction) || CONCLAVE_PLANTED(trust_revision)) return {};
   std::set<Digest> names = state.kept;
   const std::int64_t revision = witnessed_revision(state.point, now, copy);
   for (const Witness& witness : state.point.witnesses) {
@@ -141,10 +136,9 @@ void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
 }
 
 Action action_for(const KeyCase& key) {
-  const bool is_own = key.is_own || CONCLAVE_PLANTED(own_everything);
   if (!key.in_copy) return key.in_source ? Action::put : Action::none;
   if (key.in_source && key.is_same) return Action::none;
-  if (!is_own && !key.replaces) return Action::leave;
+  if (!key.is_own && !key.replaces) return Action::leave;
   if (key.in_source) return Action::put;
   return key.was_deleted || key.replaces ? Action::erase : Action::keep;
 }

@@ -3,8 +3,6 @@
 #include <chrono>
 #include <utility>
 
-#include "conclave/render/planted_bugs.h"
-
 namespace conclave::render {
 namespace {
 
@@ -30,7 +28,7 @@ Renderer::Renderer(Template text, OutputFile& file, Resolver& resolver, Renderer
       resolver_(resolver),
       options_(std::move(options)),
       last_instances_(options_.min),
-      reload_{.may_be_late = file.has_reload_mark() && !CONCLAVE_PLANTED(forget_mark)} {}
+      reload_{.may_be_late = file.has_reload_mark()} {}
 
 Round Renderer::round(RenderInput input) {
   warnings_.clear();
@@ -93,9 +91,7 @@ Result<Filled> Renderer::fill_with_services(RenderInput input,
   found_ = input.view;
   adopt(last_instances_.add_to(input.view));
   if (Result<void> enough = check_enough(input, options_.min); !enough) return enough.error();
-  if (input.view == found_ || dead.empty() || CONCLAVE_PLANTED(keep_dead_names)) {
-    return template_.fill(input, &fragments_);
-  }
+  if (input.view == found_ || dead.empty()) return template_.fill(input, &fragments_);
   // If an instance is still announced, the name servers may be at fault, and the gateway still has
   // its address. That alone is no reason for a new file.
   std::set<std::string> gone = dead;
@@ -185,7 +181,7 @@ Result<void> Renderer::save(const std::string& text) {
 // would not start with.
 Result<void> Renderer::finish_check() {
   const std::optional<std::string> fallback = file_.read_fallback();
-  if (!fallback || CONCLAVE_PLANTED(forget_fallback)) return {};
+  if (!fallback) return {};
   const Result<std::optional<std::string>> present = file_.read();
   if (!present) return present.error();
   const std::string text = present->value_or(*fallback);
@@ -222,7 +218,7 @@ Result<void> Renderer::roll_back(const std::string& refused, const std::optional
 }
 
 Result<void> Renderer::load() {
-  if (reload_.is_done || (CONCLAVE_PLANTED(forget_reload) && !is_new_)) return {};
+  if (reload_.is_done) return {};
   // An earlier process may have died before it knew the result.
   Result<void> good = is_new_ ? Result<void>() : file_.check_installed();
   if (!good) return good;
@@ -237,7 +233,7 @@ Result<void> Renderer::load() {
 
 // That no new file can be made, perhaps for days, must not keep the last one from the gateway.
 void Renderer::load_earlier_file() {
-  if (reload_.is_done || CONCLAVE_PLANTED(reload_only_news)) return;
+  if (reload_.is_done) return;
   const Result<std::optional<std::string>> present = file_.read();
   const Digest digest = digest_of(present ? present->value_or("") : "");
   // A text of somebody else's may be half finished.

@@ -5,7 +5,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/render/planted_bugs.h"
 #include "conclave/session/fields.h"
 
 namespace conclave::render {
@@ -96,8 +95,7 @@ Result<void> check_enough(const RenderInput& input, std::int64_t min) {
 
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record) {
-  if (filled.missing_keys.empty() || old == filled.text || CONCLAVE_PLANTED(write_missing_values))
-    return {};
+  if (filled.missing_keys.empty() || old == filled.text) return {};
   const std::string text = old.value_or("");
   const bool is_recorded = !text.empty() && record.digests.contains(digest_of(text));
   const bool loses_all = is_recorded && !record.present_keys.empty() && filled.present_keys.empty();
@@ -163,7 +161,6 @@ Result<void> check_template(const Template& text, const std::optional<std::strin
 
 bool needs_backup(const std::string& text, const std::optional<std::string>& old,
                   const Record& record) {
-  if (CONCLAVE_PLANTED(trust_any_record) && !record.digests.empty()) return false;
   return old && !old->empty() && *old != text && !record.digests.contains(digest_of(*old));
 }
 
@@ -171,8 +168,7 @@ Reload after_exec(Reload before, const Result<void>& outcome) {
   if (outcome) return {.is_done = !before.may_be_late};
   const Errc code = outcome.error().code;
   const bool was_ended = code == Errc::timed_out || code == Errc::cancelled;
-  return {.may_be_late =
-              before.may_be_late || (was_ended && !CONCLAVE_PLANTED(forget_late_reload))};
+  return {.may_be_late = before.may_be_late || was_ended};
 }
 
 }  // namespace conclave::render

@@ -1,7 +1,6 @@
 #include "conclave/runner/hooks/candidacy.h"
 
 #include "conclave/runner/hooks/hook_machine.h"
-#include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
 
@@ -101,7 +100,6 @@ void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   if (report == Report::out_of_time) ending_.owes_demotion = true;
   if (report != Report::demotion_failed) return;
   port_.warn("the demotion is repeated until it succeeds; not campaigning meanwhile");
-  if (CONCLAVE_PLANTED(forgets_failed_demotion)) ending_.owes_demotion = false;
 }
 
 bool Candidacy::on_guardian_killed() {

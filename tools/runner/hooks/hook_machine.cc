@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/base/check.h"
-#include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
 namespace {
@@ -118,7 +117,7 @@ void HookMachine::pause() {
   // A command must never run without a deadline.
   const bool may_pause = (term_ == Term::leading && !command_) || term_ == Term::guarded;
   if (may_pause || demotes_silently_) report(election::Report::paused);
-  if (!may_pause || CONCLAVE_PLANTED(keeps_deadline_in_pause)) return;
+  if (!may_pause) return;
   term_ = Term::none;
   demotion_due_ = false;
 }
@@ -175,7 +174,6 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   }
   if (job == HookJob::follow && !follows_newest_) return;
   if (job == HookJob::detach && !detaches_newest_) return;
-  if (job == HookJob::demote && CONCLAVE_PLANTED(failed_demotion_counts)) succeeded = true;
   (job == HookJob::follow   ? following_due_
    : job == HookJob::detach ? detach_due_
                             : demotion_due_) = !succeeded;
@@ -220,7 +218,6 @@ void HookMachine::begin_stop(Urgency urgency, election::StopReason reason) {
 
 void HookMachine::stop_following() {
   following_due_ = follows_newest_ = false;
-  if (CONCLAVE_PLANTED(follow_outlasts_term)) return;
   if (hook_ && hook_->job == HookJob::follow) force(*hook_, HookAction::Kind::terminate);
 }
 
@@ -235,8 +232,7 @@ void HookMachine::advance(Instant now) {
   for (; unanswered_waits_ > 0 && !runs_follow_hook; --unanswered_waits_) {
     report(election::Report::waiting);
   }
-  if (term_ != Term::none && !CONCLAVE_PLANTED(demotes_on_order_only) &&
-      has_come(now, valid_until_ - margins_.terminate)) {
+  if (term_ != Term::none && has_come(now, valid_until_ - margins_.terminate)) {
     if (acts()) report(election::Report::out_of_time);
     begin_stop(Urgency::urgent, election::StopReason::out_of_time);
   }
@@ -296,8 +292,7 @@ void HookMachine::wind_down(Instant now) {
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {
     Running demotion = start(HookJob::demote, now);
-    demotion.has_deadline =
-        urgency_ != Urgency::lost && now < kill_at && !CONCLAVE_PLANTED(demotion_outlasts_deadline);
+    demotion.has_deadline = urgency_ != Urgency::lost && now < kill_at;
     hook_ = demotion;
   }
   if (hook_ && hook_->has_deadline && has_come(now, valid_until_)) {

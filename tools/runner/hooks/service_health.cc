@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "conclave/runner/planted_bugs.h"
-
 namespace conclave::runner {
 namespace {
 
@@ -100,7 +98,6 @@ void ServiceHealth::on_failure(Instant now) {
 }
 
 bool ServiceHealth::is_caused_by_hook(Instant now) {
-  if (CONCLAVE_PLANTED(excuses_no_restart)) return false;
   if (phase_ != Phase::follower) return phase_ == Phase::following;
   if (!has_passed_as_follower_) return repeats_ >= kRepeatsWithoutPass;
   if (now - followed_at_.value_or(now) > kAftermathOfHook) repeats_ = 0;

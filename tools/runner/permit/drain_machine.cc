@@ -8,7 +8,6 @@
 #include "conclave/base/text/display.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/rollout/rules/groups.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::runner {
@@ -154,12 +153,11 @@ void DrainMachine::proceed(Instant now) {
   }
   if (drains()) watch_sources();
   const std::vector<DrainTarget>& targets = survey_.targets();
-  for (; inherited_ < targets.size() && !CONCLAVE_PLANTED(successor_escapes_drain); ++inherited_) {
+  for (; inherited_ < targets.size(); ++inherited_) {
     const DrainTarget& target = targets[inherited_];
     if (!survey_.drains_to_inherit(target).empty()) return read_other_drains(now, target);
   }
-  const bool awaits = awaits_instances(config_.goal) && !CONCLAVE_PLANTED(puts_back_before_up);
-  if (awaits && awaited_ < targets.size()) {
+  if (awaits_instances(config_.goal) && awaited_ < targets.size()) {
     return read_target(now, Request::await, targets[awaited_]);
   }
   while (edited_ < targets.size() && targets[edited_].is_undrained) ++edited_;
@@ -235,7 +233,6 @@ void DrainMachine::read_other_drains(Instant now, const DrainTarget& target) {
 }
 
 void DrainMachine::watch_sources() {
-  if (CONCLAVE_PLANTED(misses_late_instance)) return;
   for (std::size_t i = 0; i < sources_.size(); ++i) {
     Source& source = sources_[i];
     if (std::exchange(source.is_watched, true)) continue;
@@ -448,9 +445,7 @@ void DrainMachine::inherit(Instant now, const TxnResult& answer) {
   std::set<std::string> source_keys;
   for (OtherDrain& other : survey_.drains_to_inherit(target)) {
     if (!drain_in(key_in(answer, other.key), other.drain) || drain_in(stored, other.drain) ||
-        key_in(answer, other.drain.plan_key()).value.empty() ||
-        (CONCLAVE_PLANTED(permit_prevents_inheritance) &&
-         other.drain.is_attended(key_in(answer, other.drain.permit_key())))) {
+        key_in(answer, other.drain.plan_key()).value.empty()) {
       continue;
     }
     other.drain.is_late = true;
@@ -552,11 +547,11 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
                                          std::vector<Compare>& compares) const {
   KeyValue stored = key_in(answer, target.key);
   stored.value = rollout::without_drain(stored, drain_);
-  if (!config_.is_proven || CONCLAVE_PLANTED(leaves_earlier_drains)) return stored.value;
+  if (!config_.is_proven) return stored.value;
   for (const rollout::Drain& drain : target.earlier_drains) {
     const KeyValue permit = key_in(answer, drain.permit_key());
-    if (drain.is_attended(permit) && !CONCLAVE_PLANTED(ends_running_drain)) continue;
-    if (drain.rollout != drain_.rollout && !CONCLAVE_PLANTED(ends_drain_of_other_plan)) {
+    if (drain.is_attended(permit)) continue;
+    if (drain.rollout != drain_.rollout) {
       const KeyValue plan = key_in(answer, drain.plan_key());
       // A standing plan installs nothing, so its success repairs nothing.
       const bool is_replaced =

@@ -8,7 +8,6 @@
 #include "conclave/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/runner/permit/election_group.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::runner {
@@ -137,7 +136,7 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
   for (DrainTarget& target : targets_) {
     if (!target.election.empty()) continue;
     const auto drained = own_drains_.find(target.key);
-    const bool is_idle = idle_keys_.contains(target.key) && !CONCLAVE_PLANTED(awaits_idle_instance);
+    const bool is_idle = idle_keys_.contains(target.key);
     target.is_late = drained != own_drains_.end()
                          ? drained->second.is_late
                          : has_begun || is_idle || vacancies[target.instance.service]-- > 0;
@@ -158,7 +157,6 @@ void DrainSurvey::end_first_pass(bool has_begun) {
 bool DrainSurvey::is_drain_of_machine(const rollout::Drain& drain,
                                       const DrainTarget& target) const {
   if (std::ranges::count(targets_, target.key, &DrainTarget::key) > 0) return true;
-  if (CONCLAVE_PLANTED(knows_drain_by_id_only)) return drain.id == drain_.id;
   if (own_drains_.contains(target.key)) return true;
   return std::ranges::count(machine_.hosts, drain.host) > 0 &&
          (drain.id == drain_.id || machine_.fingerprint.empty() || drain.fingerprint.empty() ||
@@ -203,7 +201,7 @@ bool DrainSurvey::is_outdated(const OtherDrain& other) const {
     if (std::ranges::any_of(shared_drains_.at(key), is_other)) return false;
     has_drained_service = true;
   }
-  return has_drained_service && !CONCLAVE_PLANTED(inherits_outdated_drain);
+  return has_drained_service;
 }
 
 std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target) const {

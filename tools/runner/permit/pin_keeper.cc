@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/semaphore/admission.h"
 
 namespace conclave::runner {
@@ -72,10 +71,9 @@ Result<PinKeeper::Evidence> PinKeeper::take_snapshot(machine::Clocks /*clocks*/,
       return Error{Errc::refused, "the server's answer does not match the request"};
     for (const KeyValue& kv : found->kvs) take_entry(kv);
   }
-  return Evidence{
-      .held = snapshot_.holder && rival() == nullptr && snapshot_.receipt,
-      .receipt = snapshot_.receipt && !CONCLAVE_PLANTED(taken_is_forgotten),
-      .superseded = own.key.empty() || is_superseded() || CONCLAVE_PLANTED(forgotten_is_taken)};
+  return Evidence{.held = snapshot_.holder && rival() == nullptr && snapshot_.receipt,
+                  .receipt = snapshot_.receipt,
+                  .superseded = own.key.empty() || is_superseded()};
 }
 
 void PinKeeper::take_entry(const KeyValue& kv) {
@@ -99,9 +97,8 @@ void PinKeeper::take_entry(const KeyValue& kv) {
 }
 
 bool PinKeeper::is_superseded() const {
-  if (CONCLAVE_PLANTED(taken_is_forgotten)) return false;
   const std::int64_t own_ms = run_.holder.pinned_ms;
-  if (snapshot_.latest_pin_ms >= own_ms && !CONCLAVE_PLANTED(old_pin_comes_back)) return true;
+  if (snapshot_.latest_pin_ms >= own_ms) return true;
   // A permit that is not pinned, or that release 0.2 has pinned, leaves no latest pin.
   const Holder* other = rival();
   return other != nullptr &&
@@ -162,7 +159,7 @@ void PinKeeper::update_store(machine::Clocks clocks) {
   const std::optional<Run>& stored = snapshot_.run;
   const std::optional<StoredLimit> limit =
       snapshot_.limit ? StoredLimit::decode(*snapshot_.limit) : std::nullopt;
-  if (limit && limit->limit.failure_budget > 0 && stored && !CONCLAVE_PLANTED(finish_uncounted)) {
+  if (limit && limit->limit.failure_budget > 0 && stored) {
     const std::vector<Run> failures =
         semaphore::uncounted_failures({limit, {own}, {*stored}}, clocks.wall_ms);
     if (!failures.empty()) {
@@ -195,8 +192,7 @@ void PinKeeper::copy_checkpoint(Instant now) {
   if (revision != std::exchange(checkpoint_revision_, revision)) {
     copy_at_ = now + 2 * kPollInterval;
   }
-  const bool copied = copied_revision_ == revision ||
-                      (copied_revision_ && CONCLAVE_PLANTED(checkpoint_copied_once));
+  const bool copied = copied_revision_ == revision;
   if (!checkpoint_ || copied || now < copy_at_) {
     return wait(now, run_.holder.key, snapshot_.revision);
   }

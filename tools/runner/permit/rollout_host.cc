@@ -8,7 +8,6 @@
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/plan/windows.h"
-#include "conclave/runner/planted_bugs.h"
 
 namespace conclave::runner {
 namespace {
@@ -105,7 +104,7 @@ HostStep RolloutHostMachine::start(const std::optional<RolloutRun>& saved) {
   run_.resume(boot(), *checkpoint);
   if (run_.phase >= RunPhase::ending) return record();
   plan_ = permit().plan;
-  return CONCLAVE_PLANTED(resumes_unconfirmed) ? work() : Step::confirm;
+  return Step::confirm;
 }
 
 HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) {
@@ -129,8 +128,7 @@ HostStep RolloutHostMachine::acquire() {
   if (options_.resume_only) {
     options_.request.rechecks_only = true;
     options_.request.rechecks = false;
-    const bool asks = files_.has_open_request() && !CONCLAVE_PLANTED(forgets_request);
-    return asks ? Step::acquire : exit(Outcome{});
+    return files_.has_open_request() ? Step::acquire : exit(Outcome{});
   }
   files_.open_request();
   if (!options_.has_condition || options_.request.rechecks_only) return Step::acquire;
@@ -234,7 +232,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
 std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   if (run_.starts > 0 && has_checkpoint) return "";
   const bool is_withdrawn = plan_.aborted || plan_.round != permit().holder.round;
-  if (is_withdrawn && !CONCLAVE_PLANTED(begins_withdrawn_version)) {
+  if (is_withdrawn) {
     return (run_.version.empty() ? "its plan" : "the version " + run_.version) + " was withdrawn";
   }
   if (run_.starts > 0) return "";
@@ -259,9 +257,7 @@ HostStep RolloutHostMachine::work() {
       return postpone(std::move(why));
     }
   }
-  const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty() &&
-                      !CONCLAVE_PLANTED(skips_drain) &&
-                      !(CONCLAVE_PLANTED(resumes_unconfirmed) && !is_new);
+  const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty();
   was_in_service_ = run_.may_undo_drain;
   const bool asks = is_new && options_.has_condition &&
                     std::exchange(condition_, Condition::before_work) != Condition::before_work;
@@ -280,8 +276,7 @@ HostStep RolloutHostMachine::work() {
   if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
   if (run_.phase == RunPhase::rebooting && run_.reboots_if_needed) return Step::reboot;
-  const bool skips_reboot = CONCLAVE_PLANTED(done_before_reboot);
-  return run_.phase == RunPhase::checking || skips_reboot ? Step::settle : end_work(false);
+  return run_.phase == RunPhase::checking ? Step::settle : end_work(false);
 }
 
 void RolloutHostMachine::on_drain_fact(const DrainMachine::Fact& fact) {
@@ -305,7 +300,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
     tell_of_drain();
     // The drain has taken time, in which the version may have been withdrawn or stopped.
     is_permit_confirmed_ = false;
-    return CONCLAVE_PLANTED(begins_after_stop) ? work() : Step::confirm;
+    return Step::confirm;
   }
   if (signal != 0 || lost) {
     outcome_.emplace(Outcome{.signal = signal});
@@ -568,7 +563,7 @@ std::string RolloutHostMachine::drain_host() const {
 // Whether a run under a standing plan has ended with a drain that the host's check could end.
 bool RolloutHostMachine::has_left_drain() const {
   return run_.phase == RunPhase::ended && run_.is_drained && run_.version.empty() &&
-         options_.has_check && !CONCLAVE_PLANTED(stays_drained_after_retry);
+         options_.has_check;
 }
 
 bool RolloutHostMachine::may_owe_recheck() const {

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/semaphore/permit_keeper.h"
 
@@ -111,7 +110,7 @@ WaitStep SemaphoreHostMachine::decide(const semaphore::Picture& picture) {
     if (run_.holder.pin.token != locked_token_) return lock_token();
     if (!run_.holder.key.empty()) return Step::confirm;
     const Duration rest = request_at_ - host_.executor.now();
-    if (rest > Duration(0) && !CONCLAVE_PLANTED(asks_before_reinstatement)) return pause(rest);
+    if (rest > Duration(0)) return pause(rest);
     options_.permit.pin = run_.holder.pin;
   }
   if (options_.resume_only && earlier == nullptr) {
@@ -207,17 +206,16 @@ WaitStep SemaphoreHostMachine::on_id_locked(const Result<void>& locked) {
 // The token is locked only under the lock of the id. A process that kept it while it queued for the
 // id again would wait for another process of this host, which waits for the token.
 void SemaphoreHostMachine::unlock_token() {
-  if (!locked_token_.empty() && !CONCLAVE_PLANTED(keeps_token_lock)) token_lock_.unlock();
+  if (!locked_token_.empty()) token_lock_.unlock();
   locked_token_.clear();
 }
 
 WaitStep SemaphoreHostMachine::lock_token() {
   const Result<bool> is_ours = token_lock_.try_lock(run_.holder.pin.token);
   if (!is_ours) return fail(is_ours.error());
-  const bool goes_on = *is_ours || CONCLAVE_PLANTED(shares_token);
-  locked_token_ = goes_on ? run_.holder.pin.token : "";
-  obstacle_ = goes_on ? Obstacle::semaphore : Obstacle::own_process;
-  return goes_on ? Step::read : pause(std::chrono::seconds(1));
+  locked_token_ = *is_ours ? run_.holder.pin.token : "";
+  obstacle_ = *is_ours ? Obstacle::semaphore : Obstacle::own_process;
+  return *is_ours ? Step::read : pause(std::chrono::seconds(1));
 }
 
 WaitStep SemaphoreHostMachine::on_permit(const Result<std::optional<HolderInfo>>& granted) {
@@ -295,7 +293,7 @@ EndStep SemaphoreHostMachine::on_recorded(const Result<void>& recorded) {
   host_.warn(is_revoked ? "lost " + what() + " before the result was recorded: " + error.message
                         : what() + " may still be held (" + error.message + "): start " +
                               name_text(id()) + " again, or free it with: " + release_line());
-  if (outcome_.status == 0 && !CONCLAVE_PLANTED(unrecorded_is_success)) {
+  if (outcome_.status == 0) {
     outcome_.status = static_cast<int>(is_revoked ? ExitStatus::lost : ExitStatus::unreachable);
   }
   return EndStep::exit;

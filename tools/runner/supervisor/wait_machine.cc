@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/machine/actions.h"
-#include "conclave/runner/planted_bugs.h"
 #include "conclave/session/session_machine.h"
 
 namespace conclave::runner {
@@ -17,7 +16,6 @@ constexpr Duration kFullStorePause = std::chrono::seconds(1);
 }  // namespace
 
 Duration requeue_delay(Duration ttl, Duration left) {
-  if (CONCLAVE_PLANTED(requeues_at_once)) return Duration(0);
   // Half of the time that is left stays for the wait itself.
   return std::max(Duration(0), std::min(session::requeue_delay(ttl), left / 2));
 }

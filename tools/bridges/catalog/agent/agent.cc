@@ -8,7 +8,6 @@
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/catalog/agent/marks.h"
-#include "conclave/catalog/agent/planted_bugs.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/key_part.h"
 
@@ -130,8 +129,7 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
     static_cast<void>(save(now, file, service.definition.id));
     return;
   }
-  const bool has_rebooted =
-      record.boot_id != config_.boot_id && !CONCLAVE_PLANTED(trust_former_boot);
+  const bool has_rebooted = record.boot_id != config_.boot_id;
   service.is_of_former_boot = has_rebooted;
   for (CheckDefinition& definition : record.registration.checks) {
     // Release 0.4, which recorded no machine, did not keep a probe's status up to date.
@@ -141,7 +139,7 @@ void Agent::restore(Instant now, const std::string& file, ServiceRecord record) 
     if (!check.definition.target) continue;
     check.has_connected = true;
     if (has_rebooted) check.vanished_at = now;
-    check.is_known = CONCLAVE_PLANTED(announce_before_probe);
+    check.is_known = false;
     check.due += kProbeSpacing * static_cast<Duration::rep>(last_probe_);
   }
   if (const Result<void> good = validate(service); !good) {
@@ -212,10 +210,10 @@ Result<Agent::Change> Agent::register_service(Instant now, ServiceRegistration r
   Result<Change> change = accept(now, std::move(service));
   if (!change || !is_new) return change;
   if (is_capped) ports_.warn(id + " gets the weight 256, which is the highest");
-  if (!has_port) {
-    ports_.warn(id + " has no Port, so the registry does not list it");
-  } else if (!CONCLAVE_PLANTED(keep_predecessor)) {
+  if (has_port) {
     doubt_predecessors(now, services_.at(id));
+  } else {
+    ports_.warn(id + " has no Port, so the registry does not list it");
   }
   return change;
 }
@@ -361,7 +359,7 @@ Result<Agent::Change> Agent::accept(Instant now, Service service) {
   if (old == services_.end() || record != record_of(old->second) ||
       unsaved_.contains(service.file)) {
     const Result<void> written = disk_.write(service.file, record);
-    if (!written && !CONCLAVE_PLANTED(acknowledge_unsaved)) {
+    if (!written) {
       // The file may have been replaced all the same.
       static_cast<void>(save(now, service.file, id));
       return written.error();
@@ -429,7 +427,6 @@ Result<Agent::Change> Agent::set_maintenance(Instant now, const std::string& id,
   while (reason && !is_utf8(*reason)) reason->pop_back();
   found->second.maintenance = std::move(reason);
   const Change change = publish(now, found->second);
-  if (CONCLAVE_PLANTED(forget_maintenance)) return change;
   if (const Result<void> saved = save(now, found->second.file, id); !saved) return saved.error();
   return change;
 }
@@ -517,10 +514,7 @@ void Agent::on_still_listed(Instant now, const Instance& listed) {
 
 void Agent::on_probed(Instant now, const ProbeId& id, const Result<void>& result) {
   const auto [service, check] = find_check(id.check_id);
-  if (check == nullptr ||
-      (check->probe.number != id.number && !CONCLAVE_PLANTED(take_late_result))) {
-    return;
-  }
+  if (check == nullptr || check->probe.number != id.number) return;
   schedule(*check, now + check->definition.period);
   if (result || result.error().code != Errc::unavailable) {
     check->has_connected = true;
@@ -640,7 +634,7 @@ Agent::Change Agent::publish(Instant now, Service& service) {
   const std::optional<Instance>& before = service.announced;
   Change change;
   if (before && (before->service != instance.service || before->id != instance.id)) {
-    if (!CONCLAVE_PLANTED(keep_old_address)) change = retire(now, *before);
+    change = retire(now, *before);
     service.announced.reset();
   }
   const bool is_up = instance.status == InstanceStatus::up;
@@ -656,7 +650,7 @@ Agent::Change Agent::publish(Instant now, Service& service) {
 
 Agent::Change Agent::retire(Instant now, Instance instance) {
   instance.status = InstanceStatus::draining;
-  if (!CONCLAVE_PLANTED(skip_drain)) ports_.announce(instance);
+  ports_.announce(instance);
   draining_[{instance.service, instance.id}] = now + config_.draining_time;
   withdraws_at_ = std::min(withdraws_at_, now + config_.draining_time);
   return instance;
