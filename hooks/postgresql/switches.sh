@@ -7,26 +7,29 @@
 # A position must never fall. So the note `has-led` has the position up to which this server's switches count in any case.
 
 # Whether the WAL between the positions $1 and $2 has a record that makes the switch before it count. If in doubt, it has.
+# $3 is the size of a segment.
 ends_discount() {
-  local records
+  local records has_failed=no
   (($1 < $2)) || return 1
-  records=$(LC_ALL=C run "$bin/pg_waldump" -s "$(lsn_of "$1")" -e "$(lsn_of "$2")" "$(wal_file_at "$1")" 2> /dev/null) || return 0
-  # After a planned shutdown, the replicas have its checkpoint, and this server must not seem to be behind them.
-  [[ $records == *'rmgr: Transaction'* || ($records == *CHECKPOINT_SHUTDOWN* && ! -e $state/has-failed) ]]
+  records=$(LC_ALL=C run "$bin/pg_waldump" -s "$(lsn_of "$1")" -e "$(lsn_of "$2")" "$(wal_file_at "$1" "$3")" 2> /dev/null) || return 0
+  if [[ -e $state/has-failed ]]; then has_failed=yes; fi
+  makes_switch_count "$records" "$has_failed"
 }
 
 # May lower `position`. $1 is the most that any replica has received. Call read_control first.
 discount_switches() {
-  local size=${control[Bytes per WAL segment]} start counted
-  while start=$((position & -size)) && ((position - start < 8192)); do
-    read -r counted 2> /dev/null < "$state/has-led" && [[ $counted =~ ^[0-9]+$ ]] && ((counted < start)) || return 0
-    # The header of a file takes 40 bytes.
-    if (($1 >= start)) || ends_discount $((start + 40)) "$position" ||
-      [[ ! $(last_record_in "$(wal_file_at $((start - 1)))") =~ lsn:\ ([0-9A-F/]+),.*desc:\ SWITCH ]]; then
+  local size=${control[Bytes per WAL segment]} start counted plan before_switch
+  while may_follow_switch "$position" "$size"; do
+    read -r counted 2> /dev/null < "$state/has-led" || return 0
+    start=$((position & -size))
+    plan=$(plan_switch "$start" "$counted" "$1")
+    [[ $plan != keep ]] || return 0
+    if [[ $plan == count ]] || ends_discount $((start + FIRST_PAGE_HEADER_SIZE)) "$position" "$size" ||
+      ! before_switch=$(switch_start "$(last_record_in "$(wal_file_at $((start - 1)) "$size")")"); then
       write_file "$state/has-led" <<< "$start" 2> /dev/null || true
       return 0
     fi
-    position=$(bytes_of "${BASH_REMATCH[1]}")
+    position=$before_switch
   done
 }
 

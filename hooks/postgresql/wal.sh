@@ -1,19 +1,11 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
 # Reads the write-ahead log (WAL) on disk, which also works while the server is stopped.
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/positions.sh"
 
-# Turns a position such as 1/6B374D48 into a number of bytes.
-bytes_of() {
-  [[ $1 =~ ^([0-9A-F]{1,8})/([0-9A-F]{1,8})$ ]] || fail "${1@Q} is not a position in the WAL"
-  echo $((16#${BASH_REMATCH[1]} << 32 | 16#${BASH_REMATCH[2]}))
-}
-
-lsn_of() { printf '%X/%X\n' $(($1 >> 32)) $(($1 & 0xFFFFFFFF)); }
-
-# Prints the path of the latest timeline's file with the position $1. Call read_control first.
+# Prints the path of the latest timeline's file with the position $1. $2 is the size of a segment.
 wal_file_at() {
-  local name files size=${control[Bytes per WAL segment]}
-  printf -v name %08X%08X $(($1 >> 32)) $((($1 & 0xFFFFFFFF) / size))
-  files=("$data"/pg_wal/????????"$name")
+  local files=("$data"/pg_wal/????????"$(segment_name "$1" "$2")")
   echo "${files[-1]}"
 }
 
@@ -27,37 +19,22 @@ near_end() {
 # Prints the last record of the WAL file $1. Further arguments are for pg_waldump, and may name an earlier file to begin with.
 last_record_in() { LC_ALL=C run "$bin/pg_waldump" "${@:2}" "$1" 2> /dev/null | tail -n 1 || true; }
 
-# Sets `last_start` and `last_end` from $1, if that is a record as pg_waldump prints it.
-parse_record() {
-  local length pattern='tot\): *[0-9]+/ *([0-9]+),.* lsn: ([0-9A-F]+)/([0-9A-F]+), prev'
-  [[ $1 =~ $pattern ]] || return 1
-  length=${BASH_REMATCH[1]} last_start=$((16#${BASH_REMATCH[2]} << 32 | 16#${BASH_REMATCH[3]}))
-  # Each further page of 8 kB begins with a header of 24 bytes, or of 40 in a new file. Records are padded to 8 bytes.
-  last_end=$last_start
-  while ((last_end % 8192 + length > 8192)); do
-    length=$((length - (8192 - last_end % 8192))) last_end=$(((last_end | 8191) + 1))
-    last_end=$((last_end + (last_end % segment_size == 0 ? 40 : 24)))
-  done
-  last_end=$(((last_end + length + 7) & ~7))
-  if [[ $1 == *'desc: SWITCH'* ]]; then last_end=$(((last_end + segment_size - 1) & -segment_size)); fi
-}
-
 # May lower `position`. A running server often writes its WAL up to the end of a page, in the middle of a record. A crash discards
 # such a torn record, and the election would take the lower position for lost data. So only complete records count.
 # Call read_control first.
 discount_torn_record() {
   local segment_size=${control[Bytes per WAL segment]} span=16384 from file start last_start last_end
-  ((position % 8192 == 0)) || return 0
-  file=$(wal_file_at $((position - 1))) start=$(((position - 1) & -segment_size))
+  may_be_torn "$position" || return 0
+  file=$(wal_file_at $((position - 1)) "$segment_size") start=$(((position - 1) & -segment_size))
   file=${file##*/}
   [[ $file != '?'* ]] || return 0
   # No record is longer than 1 GiB.
   while ((span <= 1 << 30)); do
     from=$((position > span ? position - span : 0))
     # pg_waldump would wait 5 s for a file that is missing.
-    [[ $(wal_file_at "$from") == */"${file:0:8}"[0-9A-F]* ]] || from=$start span=$((1 << 30))
+    [[ $(wal_file_at "$from" "$segment_size") == */"${file:0:8}"[0-9A-F]* ]] || from=$start span=$((1 << 30))
     if parse_record "$(LC_ALL=C run "$bin/pg_waldump" -p "$data/pg_wal" -t "$((16#${file:0:8}))" -s "$(lsn_of "$from")" \
-      -e "$(lsn_of "$position")" 2> /dev/null | tail -n 1)"; then
+      -e "$(lsn_of "$position")" 2> /dev/null | tail -n 1)" "$segment_size"; then
       position=$last_end
       return
     fi
@@ -65,23 +42,22 @@ discount_torn_record() {
   done
 }
 
-# After an orderly shutdown of a primary, the control file points at the last record.
+# After an orderly shutdown of a primary, the control file points at the last record. $1 is the size of a segment.
 read_shutdown_record() {
   local records
   had_state '^shut down$' || return 1
   timeline=${control["Latest checkpoint's TimeLineID"]}
   records=$(LC_ALL=C exec "${as_owner[@]}" "$bin/pg_waldump" -p "$data/pg_wal" -t "$timeline" -n 2 \
     -s "${control[Latest checkpoint location]}" 2> /dev/null) || true
-  [[ $records != *$'\n'* ]] && parse_record "$records"
+  [[ $records != *$'\n'* ]] && parse_record "$records" "$1"
 }
 
-# Sets `timeline`, `last_start` and `last_end` from the last complete record, and `segment_size`. Call read_control first.
+# Sets `timeline`, `last_start` and `last_end` from the last complete record. Call read_control first.
 # shellcheck disable=SC2120  # The argument counts its own retries.
 read_last_record() {
-  local files=() pages=() i name start newest=''
-  segment_size=${control[Bytes per WAL segment]:-}
+  local files=() pages=() i name start newest='' segment_size=${control[Bytes per WAL segment]:-}
   [[ $segment_size =~ ^[0-9]+$ ]] || return 1
-  if read_shutdown_record; then return; fi
+  if read_shutdown_record "$segment_size"; then return; fi
   # A clone or a rewind may move the directory away meanwhile. The caller reports the failure in its own words.
   for name in "$data"/pg_wal/????????????????????????; do
     if [[ ${name: -24} != *[!0-9A-F]* && -s $name ]]; then files+=("$name"); fi
@@ -94,12 +70,12 @@ read_last_record() {
   start=$(near_end)
   for ((i = ${#pages[@]} - 1; i >= 0; i--)); do
     name=${files[i]##*/}
-    ((${pages[i]##* } == (16#${name:8:8} << 32) + 16#${name:16} * segment_size)) || continue
+    file_begins_at "$name" "${pages[i]##* }" "$segment_size" || continue
     # A whole file takes some tenths of a second to decode, and a failover waits for that.
     # The last record may end in a later file, in which no record begins.
     [[ $newest == */"${name:0:8}"???????????????? ]] || newest=${files[i]}
-    parse_record "$(last_record_in "$newest" --start "$start" "${files[i]}")" ||
-      parse_record "$(last_record_in "$newest" "${files[i]}")" || continue
+    parse_record "$(last_record_in "$newest" --start "$start" "${files[i]}")" "$segment_size" ||
+      parse_record "$(last_record_in "$newest" "${files[i]}")" "$segment_size" || continue
     timeline=$((16#${name:0:8}))
     return 0
   done
@@ -109,11 +85,7 @@ read_last_record() {
 # Sets `position`, `replay_lag`, and `received` for discount_switches, without asking the server. Call read_control first.
 read_position_on_disk() {
   read_last_record || return
-  position=$last_end received=0 replay_lag=0
-  if had_state 'recovery$'; then received=$position; fi
-  # A start replays everything since the last checkpoint.
-  had_state '^shut down$' || replay_lag=$((position - $(bytes_of "${control["Latest checkpoint's REDO location"]}")))
-  ((replay_lag > 0)) || replay_lag=0
+  derive_position "$last_end" "${control[Database cluster state]:-}" "${control["Latest checkpoint's REDO location"]:-}"
 }
 
 # Whether a transaction has ended at or after the position $1 on our timeline. If the WAL cannot tell, the answer is yes.
@@ -171,11 +143,10 @@ POSITION="CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn()
 REPLAY_LAG="CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn(), 0) ELSE 0 END"
 
 # Whether the timeline $1 branches off, at the position $2, right after the checkpoint of a shutdown. Its first file begins
-# with a copy of that WAL. The record is shorter than 200 bytes. Call read_control first.
+# with a copy of that WAL. Call read_control first.
 follows_shutdown() {
-  local fork from size=${control[Bytes per WAL segment]}
+  local fork from
   fork=$(bytes_of "$2")
-  from=$((fork & -size))
-  if ((from < fork - 200)); then from=$((fork - 200)); fi
-  [[ $(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$(lsn_of "$from")" -e "$2" 2> /dev/null | tail -n 1) == *CHECKPOINT_SHUTDOWN* ]]
+  from=$(checkpoint_search_start "$fork" "${control[Bytes per WAL segment]}")
+  [[ $(run "$bin/pg_waldump" -p "$data/pg_wal" -t "$1" -s "$from" -e "$2" 2> /dev/null | tail -n 1) == *CHECKPOINT_SHUTDOWN* ]]
 }

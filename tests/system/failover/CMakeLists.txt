@@ -1,5 +1,5 @@
 # The hooks that we ship, with real PostgreSQL servers and real network interfaces.
-conclave_python_test(failover_plans processes plans_test)
+conclave_python_test(failover_plans processes plans_test positions_test)
 conclave_python_test(failover_postgresql processes hooks_test.Refusals)
 conclave_python_test(failover_virtual_ip processes virtual_ip_test.VirtualIp)
 conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
