@@ -1,0 +1,22 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "conclave/session/fence.h"
+#include "conclave/store/types.h"
+
+namespace conclave {
+
+// The leader of an election, as others see it.
+struct Leader {
+  std::string key;
+  std::string value;
+  Fence fence;
+  LeaseId lease = 0;
+  std::int64_t mod_revision = 0;  // of its last proclamation
+
+  friend bool operator==(const Leader&, const Leader&) = default;
+};
+
+}  // namespace conclave
