@@ -107,6 +107,30 @@ TEST_F(WatchHubTest, OneStreamForAllWatches) {
   EXPECT_EQ(second->revisions(), (std::vector<std::int64_t>{4}));
 }
 
+TEST_F(WatchHubTest, AWatchThatReplacesAnotherBeforeTheConnectionGetsOneStream) {
+  network_.disconnect("a:1");
+  open({"a:1"});
+  core_->watch({.key = "x"}, [](const WatchNotice&) {}).reset();
+  const auto watched = watch("y");
+  network_.answer_dial("a:1");
+  executor_.run();
+  EXPECT_EQ(network_.streams().size(), 1U);
+  create(0, 5);
+  EXPECT_EQ(watched->count(Kind::created), 1);
+  core_->close();
+  EXPECT_EQ(executor_.timers(), 0U) << "a timer would use the destroyed hub";
+}
+
+TEST_F(WatchHubTest, AWatchThatReplacesAnotherDuringAFailingLoginLeavesNoTimer) {
+  open({"a:1"}, {.user = "u", .password = "p"});
+  watch("x").reset();
+  const auto watched = watch("y");
+  network_.take_call().answer(etcdserverpb::AuthenticateResponse());
+  executor_.run();
+  core_->close();
+  EXPECT_EQ(executor_.timers(), 0U) << "a timer would use the destroyed stream";
+}
+
 // Replays a fixed history to a watch, and breaks the stream before the n-th reply, for every n. In
 // each case every event must arrive once and in order, and `created` must be reported once.
 TEST_F(WatchHubTest, LosesNothingWhereverTheStreamIsLost) {
