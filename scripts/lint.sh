@@ -44,7 +44,20 @@ run_by() {
 }
 xargs() { command xargs -d '\n' "$@"; }
 
-{ ending_in 'sh|postinst|prerm|postrm'; run_by 'sh|bash'; } | xargs -r shellcheck
+shell_scripts() { ending_in 'sh|postinst|prerm|postrm'; run_by 'sh|bash'; }
+# The hooks share variables with their libraries, so a library is checked as a part of the hooks in its folder.
+hooks() {
+  local file
+  shell_scripts | while read -r file; do
+    case $file in
+      hooks/*.sh) find "${file%/*}" -type f -perm -u+x ! -name '*.sh' ;;
+      hooks/*) echo "$file" ;;
+    esac
+  done | sort -u
+}
+
+shell_scripts | sed '/^hooks\//d' | xargs -r shellcheck
+hooks | xargs -r -n 1 -P "${JOBS:-$(nproc)}" shellcheck --external-sources --check-sourced --enable=check-unassigned-uppercase
 { ending_in py; run_by python3; } | xargs -r pyflakes3
 ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
 if ending_in py | grep '^python/' > /dev/null; then

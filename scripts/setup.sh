@@ -58,6 +58,7 @@ case "$what" in
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
     packages+=(python3-pip python3-venv python3-pytest) # for the Python package
     optional+=(python3-etcd3gw) # for the manual
+    packages+=(shellcheck) # for the test of scripts/lint.sh
     packages+=(universal-ctags) # to compare the public headers with those of the releases
     command -v node >/dev/null || optional+=(nodejs)
     optional+=(chromium chromium-driver fonts-inter) # for the console

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Lets the primary commit without a replica for the rest of its term, and puts the operator's own setting back.
 #
 # The line below is added to postgresql.auto.conf, which overrides all other files. The capitals mark the line as the hooks' own.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Keeps the WAL archive whole when the primary changes, or reports that it is not. Under `archive_mode = on` a standby
 # archives nothing, so a file that the primary has not archived by the end of its term would be missing for good.
 
@@ -72,17 +72,17 @@ note_archive_doubt() {
 }
 
 # Whether the leader has left the timeline of the file $1 before that file's end. The archive needs no such file, and a
-# standby that restores it would go astray.
+# standby that restores it would go astray. $2 is the leader's history.
 is_abandoned() {
   local fork size=${control[Bytes per WAL segment]}
   [[ $1 =~ ^[0-9A-F]{24}$ ]] || return 1
-  fork=$(awk -v timeline=$((16#${1:0:8})) '$1 == timeline { print $2 }' <<< "$leader_history")
+  fork=$(awk -v timeline=$((16#${1:0:8})) '$1 == timeline { print $2 }' <<< "$2")
   [[ -z $fork ]] || (((16#${1:8:8} << 32) + (16#${1:16} + 1) * size > $(bytes_of "$fork")))
 }
 
 # For on-follower. Archives what this server has left as a primary, before a rewind or a restartpoint removes it.
 complete_archive() {
-  local file
+  local leader_history=$1 file
   read_control && was_primary || return 0
   if is_archiving; then
     # An archiver that is killed may leave half a file in the archive.
@@ -94,7 +94,7 @@ complete_archive() {
     fi
     list_unarchived
     for file in "${unarchived[@]}"; do
-      if is_abandoned "$file"; then continue; fi
+      if is_abandoned "$file" "$leader_history"; then continue; fi
       if ! archive_file "$file"; then
         note_archive_gap "the archive has a gap from $file on" archive-gap
         break

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Carries out the plan `clone`; see plan.sh.
 
 # Sets `mappings`, the flags with which pg_basebackup puts each tablespace beside its directory. Ours then stay whole

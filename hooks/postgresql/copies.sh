@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034  # The callers use the variables.
+# shellcheck shell=bash
 # Compares the N of --copies with what the server's settings really do. Pure.
 
 # Sets `named_replicas` to the number of replicas that synchronous_standby_names ($2) asks for, and `copies` to the number of

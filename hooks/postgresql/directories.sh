@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Moves data directories with their tablespaces and settings, for a clone or a rewind. No data are deleted here.
 
 # Prints the directories of the tablespaces that the data directory $1 links to.

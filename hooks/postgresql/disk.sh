@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Notices a disk that is full or hangs. PostgreSQL goes on answering queries from its cache then, but commits nothing.
 
 # A disk that completes no write for this long has failed. The freeze for a snapshot is shorter.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Gathers the facts for plan.sh, as lines NAME=VALUE. Nothing here changes a server or its data.
 
 # Returns at once, so that the caller can do other work during the login. `identify_leader` reads the answer.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2016,SC2154  # server.sh sets the variables, and scripts expand their own.
+# shellcheck shell=bash disable=SC2016  # The scripts expand their own variables.
 # Lets only the elected server start as a primary.
 #
 # Every other server has the file standby.signal. The primary cannot keep it, because PostgreSQL reads it again after

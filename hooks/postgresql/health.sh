@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2153,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # What `check` and `monitor` ask a running server, and how they judge its answers.
 # shellcheck source-path=SCRIPTDIR
 {
@@ -101,11 +101,24 @@ list_future_acknowledgers() {
 # Whether the primary's commits wait in vain. Call read_state and read_details first.
 lacks_acknowledgers() { [[ $in_recovery == f && -n $standby_names ]] && ((synchronous_count < ${CONCLAVE_COPIES:-1} - 1)); }
 
+# A replica whose name is not in the leader's synchronous_standby_names acknowledges no commit. Whoever sets PGAPPNAME has chosen
+# the name, and may want that. Call read_state and read_details first.
+may_be_left_out() {
+  ((${CONCLAVE_COPIES:-1} > 1)) && [[ -z ${PGAPPNAME:-} && -n $replica_name ]] && ! names_replica "$standby_names" "$replica_name"
+}
+
+# dpkg restarts only a server that Debian's unit has started. Any other primary makes way, if that loses no commit and leaves
+# enough copies. Call read_state and read_details first.
+should_make_way() {
+  [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
+    ! is_alone "$standby_names" && [[ -z $(judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names") ]]
+}
+
 # Prints the report's lines about --copies. A server that does not answer is judged by its files. The running server may have
-# other settings than its files, so the files can only show that there are too few copies. $1 is an upper limit for the number.
-# shellcheck disable=SC2120  # The monitor gives the argument.
+# other settings than its files, so the files can only show that there are too few copies.
+# $2, if given, is an upper limit for the number.
 list_copies() {
-  local wanted=${CONCLAVE_COPIES:-1} level=${commit_level:-} names=${standby_names:-} copies named_replicas
+  local role=$1 wanted=${CONCLAVE_COPIES:-1} level=${commit_level:-} names=${standby_names:-} copies named_replicas
   if [[ -z $level ]]; then
     ((wanted > 1)) && level=$(setting synchronous_commit) && [[ -n $level ]] || return 0
     names=$(setting synchronous_standby_names)
@@ -130,7 +143,7 @@ list_copies() {
     fi
   fi
   if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
-    echo "copies $((copies < ${1:-copies} ? copies : ${1:-copies}))"
+    echo "copies $((copies < ${2:-copies} ? copies : ${2:-copies}))"
   fi
   ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone "$names" || return 0
   local had_patroni=no
@@ -187,10 +200,10 @@ end_archive_doubts() {
 # Sets `obstacles` to whatever would keep a later hook from working, apart from errors in the configuration files.
 obstacles=()
 find_obstacles() {
-  local name line unit=postgresql@${cluster/\//-}.service names=(primary_conninfo primary_slot_name)
+  local name line unit=postgresql@${cluster/\//-}.service changed=(primary_conninfo primary_slot_name)
   obstacles=()
-  if ((${CONCLAVE_COPIES:-1} > 1)); then names+=(synchronous_standby_names); fi
-  for name in "${names[@]}"; do
+  if ((${CONCLAVE_COPIES:-1} > 1)); then changed+=(synchronous_standby_names); fi
+  for name in "${changed[@]}"; do
     if is_on_command_line "$name"; then obstacles+=("$name is on the server's command line, where the hooks cannot change it; move it to a file"); fi
   done
   # For root, only an immutable file or a read-only mount fails this test.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154  # server.sh sets the variables.
+# shellcheck shell=bash
 # Connects to the leader's server. First call parse_leader, and set `connection_options` from list_connection_options.
 
 on_leader() { PGHOST=$leader_host PGPORT=$leader_port PGAPPNAME=conclave PGOPTIONS=$SESSION_OPTIONS run "$bin/$1" "${@:2}"; }
@@ -25,13 +25,9 @@ parameter() {
   if [[ -n $value ]]; then printf " %s='%s'" "$1" "${value//\'/\\\'}"; fi
 }
 
-# A replica whose name is not in the leader's synchronous_standby_names acknowledges no commit. The checks repeat this note as a
-# warning. Whoever sets PGAPPNAME has chosen the name, and may want that. Call read_state and read_details first.
-may_be_left_out() {
-  ((${CONCLAVE_COPIES:-1} > 1)) && [[ -z ${PGAPPNAME:-} && -n $replica_name ]] && ! names_replica "$standby_names" "$replica_name"
-}
+# Notes whether the leader's synchronous_standby_names lacks this replica; see may_be_left_out. The checks repeat the note as a warning.
 note_if_left_out() {
-  local names=
+  local replica_name=$1 names=
   if may_be_left_out; then names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || return 0; fi
   if [[ -n $names ]] && ! names_replica "${names//[$'\t\n']/ }" "$replica_name"; then
     [[ -e $state/left-out ]] || write_file "$state/left-out" <<< "acknowledges no commit, because the primary's\

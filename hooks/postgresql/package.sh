@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Gets along with the package manager. dpkg stops the server, replaces its files, and starts it again. A server that is
 # started in between runs the old program, which may be unable to load the new libraries.
 
@@ -25,11 +25,4 @@ stop_if_replaced() {
   is_running && runs_replaced_program && ! is_primary || return 0
   say "restarts, because its program has been replaced"
   stop_server
-}
-
-# dpkg restarts only a server that Debian's unit has started. Any other primary makes way, if that loses no commit and leaves
-# enough copies. Call read_state and read_details first.
-should_make_way() {
-  [[ -n $is_replaced ]] && ((${CONCLAVE_COPIES:-1} >= 2 && senders >= CONCLAVE_COPIES)) && ! is_being_installed &&
-    ! is_alone "$standby_names" && [[ -z $(judge_copies "$CONCLAVE_COPIES" "$commit_level" "$standby_names") ]]
 }

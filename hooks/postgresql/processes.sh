@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Looks at the server's processes, which also works while the server answers no query.
 
 # Sets `name`, `letter` (the state, as ps shows it) and `parent` of the process $1.

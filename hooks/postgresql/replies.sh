@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Tells a live replica from a dead one. The connection of a dead replica stays for a minute, but a live one replies every 10 s.
 #
 # A reply carries the time of the replica's clock, which may be wrong by any amount. So that time only serves as the reply's name,

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Carries out the plan `rewind`; see plan.sh.
 
 # A rewind undoes the transactions that the leader lacks. Somebody may need them.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Keeps one connection to the local server, because starting psql costs many times as much as a query.
 
 session='' session_server=''

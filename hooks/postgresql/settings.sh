@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Reads the server's settings, and writes the few that the hooks need into postgresql.auto.conf.
 
 # Prints the value that the configuration files give the setting $1. A running server may have another.

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154  # server.sh and on-follower set the variables.
+# shellcheck shell=bash
 # Replication slots exist on one server only, so they have to follow the primary. The hooks use a slot only if the operator
 # has set primary_slot_name.
 

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Starts and stops the server.
 
 # These are about the postmaster that was told to shut down. A service manager may have started another one since.

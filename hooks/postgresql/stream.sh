@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Carries out the plan `stream`, which also follows each other plan; see plan.sh.
 
 # The streaming has failed if no WAL arrives for this long.

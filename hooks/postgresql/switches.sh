@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2153,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash
 # Keeps a switch to the next WAL file out of the primary's position, for as long as no replica has it and no commit follows it.
 #
 # A switch skips up to 16 MiB, which is more than the usual --max-lag. With archiving, every shutdown and every

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # server.sh sets some variables, and the hooks use the others.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Reads the write-ahead log (WAL) on disk, which also works while the server is stopped.
 # shellcheck source-path=SCRIPTDIR
 . "${BASH_SOURCE[0]%/*}/positions.sh"

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with common.sh and the hooks.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Judges the health of Redis, for `check` and `monitor`. The functions that fail set `problem`.
 
 # After read_theirs has failed: whether a client would get nowhere either. A Redis that is full does not count.
@@ -101,7 +101,7 @@ is_listening() {
 # With the argument `thoroughly`, it asks the leader even while the link to it seems to work.
 examine_follower() {
   is_leader_unreachable=
-  problem="is not a replica of $CONCLAVE_LEADER"
+  problem="is not a replica of ${CONCLAVE_LEADER?}"
   parse_address "$CONCLAVE_LEADER" && { follows "$host" "$port" || follows 127.0.0.1 0; } || return 1
   # After lost packets, a link can stay up and carry nothing until repl-timeout. A master sends at least its pings.
   if ((${ours[master_last_io_seconds_ago]:-0} >= 10)) && read_setting repl-ping-replica-period &&

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with common.sh and the hooks.
+# shellcheck shell=bash
 # Keeps track of the names that Redis gives to its history, which are its replication IDs.
 #
 # These are the moments at which Redis 6.2 to 8 and Valkey change or forget the ID. The class Histories in

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with common.sh and the hooks.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Finds out how much data Redis has.
 #
 # That is its replication offset, except after a start from an append-only file, which does not keep the offset. But the
@@ -162,7 +162,7 @@ find_position() {
     writer=
   fi
   if [[ ${ours[aof_enabled]} == 1 ]]; then
-    size=$((ours[aof_current_size] + ours[aof_buffer_length]))
+    size=$((${ours[aof_current_size]:-0} + ${ours[aof_buffer_length]:-0}))
     if [[ ${ours[repl_backlog_active]} == 0 ]]; then
       # Redis has not replicated since its start. As a master it begins a new history, whose offsets count from now on.
       if [[ ${ours[role]} != master ]]; then

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2034,SC2154  # The variables are shared with common.sh and the hooks.
+# shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Tells the neighbours which machine has the addresses. A neighbour can miss an announcement, and then keep the old machine
 # for hours. So the leader repeats it.
 ANNOUNCE_EVERY_S=5

@@ -53,6 +53,16 @@ class NewFiles(unittest.TestCase):
                 self.assertFalse(self.lint_passes())
             (self.tree / name).unlink()
 
+    def test_a_mistyped_variable_in_a_library_of_the_hooks_fails(self) -> None:
+        """This takes the real ShellCheck."""
+        (self.tree / "build/shellcheck").unlink()
+        self.write("hooks/db/check", '#!/bin/bash\n# shellcheck source-path=SCRIPTDIR\n. "${0%/*}/show.sh"\nexport size=1 LIMIT=2\nshow\n')
+        for variable, passes in [("size", True), ("LIMIT", True), ("sise", False), ("MAXIMUM", False)]:
+            self.write("hooks/db/show.sh", f'# shellcheck shell=bash\nshow() {{ echo "${variable}"; }}\n')
+            for files in [], ["hooks/db/show.sh"], ["hooks/db/check"]:
+                with self.subTest(variable, files=files):
+                    self.assertEqual(self.lint_passes(*files), passes)
+
     def test_a_failure_of_git_fails(self) -> None:
         self.write("build/git", f'#!/bin/sh\n[ "$1" != diff ] && exec {shutil.which("git")} "$@"\n')
         self.assertFalse(self.lint_passes())
