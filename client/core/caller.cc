@@ -5,6 +5,7 @@
 
 #include "conclave/api/auth.pb.h"
 #include "conclave/api/errors.h"
+#include "conclave/base/check.h"
 #include "conclave/base/timeout.h"
 #include "conclave/client/core/failure_text.h"
 
@@ -146,6 +147,8 @@ void Caller::send(CallId id, Endpoints::Index endpoint) {
   Call& call = calls_.at(id);
   // Another call may have found the token invalid while this one was waiting.
   if (!call.authenticates && needs_token()) return prepare(id);
+  CONCLAVE_CHECK(!call.may_have_written, "a write is sent again only if it has had no effect");
+  call.may_have_written = call.request.kind == CallKind::write;
   const std::size_t number = ++call.attempts;
   const std::string token = call.authenticates ? std::string() : token_;
   // A call that names its endpoint asks about one member, so another member would be of no use.
@@ -221,6 +224,9 @@ void Caller::answered(CallId id, std::size_t number, const CallStatus& status,
   call.under_way.erase(sent);
   if (call.request.last_status) *call.request.last_status = status;
   const Verdict verdict = judge(status);
+  if (verdict.fate != Fate::succeeded && verdict.fate != Fate::unknown) {
+    call.may_have_written = false;
+  }
   const Endpoints::Index endpoint = attempt.connection.endpoint;
   call.failed_endpoint = endpoint;
   call.failure = status.message;
@@ -327,7 +333,10 @@ void Caller::deadline_passed(CallId id) {
 
 void Caller::finish(CallId id, Result<std::string> result) {
   const auto node = calls_.extract(id);
+  CONCLAVE_CHECK(!node.empty(), "a call ends once");
   const Call& call = node.mapped();
+  CONCLAVE_CHECK(!call.may_have_written || result || result.error().code == Errc::unknown_outcome,
+                 "a write that may have been carried out is not reported as failed");
   cancel_waits(call);
   if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && !call.authenticates) {
     monitor->count_call(/*has_failed=*/!result);
@@ -351,6 +360,7 @@ void Caller::forget_token(std::string_view token) {
 }
 
 void Caller::authenticate() {
+  CONCLAVE_CHECK(!authenticating_, "one login at a time");
   authenticating_ = true;
   std::vector<std::string> passwords;
   const auto add = [&passwords](const std::string& password) {

@@ -39,6 +39,12 @@ struct Credentials {
 // Makes unary calls, and is the only place that decides whether to retry a request. The table in
 // this directory's README gives the rules.
 //
+// Invariants:
+// - A write is sent again only after a status has proved that its last attempt had no effect. So
+//   at most one attempt of a write is in flight, and at most one is carried out.
+// - A write that may have been carried out ends with its reply, or with unknown_outcome.
+// - Each call ends once, and at most one login is under way.
+//
 // Threads: the executor's tasks. Each callback is a task of its own and runs once, kDeadlineGrace
 // after the deadline at the latest. Destroying a Caller ends its calls without a callback.
 class Caller {
@@ -105,6 +111,7 @@ class Caller {
     Done done;
     bool authenticates = false;  // it asks for a token, and so carries none
     bool token_renewed = false;
+    bool may_have_written = false;  // only the checks of the invariants read this
     std::vector<Attempt> under_way;
     std::size_t attempts = 0;
     Backoff backoff = kRequestBackoff;

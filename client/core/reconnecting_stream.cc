@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/client/core/failure_text.h"
 #include "conclave/client/core/verdict.h"
 
@@ -76,6 +77,7 @@ void ReconnectingStream::open() {
 }
 
 void ReconnectingStream::connect_with(const std::string& token) {
+  CONCLAVE_CHECK(connecting_ == 0, "one wait for a connection at a time");
   if (dialer_->connected()) return open_with(token);
   opening_ = true;
   connecting_ = dialer_->wait([this, token] {
@@ -86,6 +88,7 @@ void ReconnectingStream::connect_with(const std::string& token) {
 }
 
 void ReconnectingStream::open_with(const std::string& token) {
+  CONCLAVE_CHECK(!stream_, "a stream is dropped before the next one opens");
   connection_ = dialer_->connections().current(endpoints_->current());
   opened_at_ = executor_->now();
   token_ = token;

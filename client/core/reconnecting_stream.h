@@ -19,6 +19,9 @@ namespace conclave::client {
 // and when the stream breaks or its endpoint stalls, it opens another: at the next endpoint at
 // once, and after a pause when all have failed. The owner sends again what the old one has lost.
 //
+// Invariant: there is at most one stream, or one wait for its connection. So the owner gets
+// `dropped` between any two calls of `opened`, and sends nothing twice on one stream.
+//
 // Threads: the executor's tasks.
 class ReconnectingStream {
  public:

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/api/rpc.pb.h"
+#include "conclave/base/costly_check.h"
 #include "conclave/base/timeout.h"
 #include "conclave/client/convert.h"
 
@@ -74,7 +75,9 @@ void Renewer::send(RequestId id) {
   request.sent_at = executor_->now();
   etcdserverpb::LeaseKeepAliveRequest message;
   message.set_id(lease);
-  unanswered_[lease].push_back(id);
+  std::deque<RequestId>& sent = unanswered_[lease];
+  CONCLAVE_CHECK(sent.empty() || sent.back() < id, "renewals go on a stream once, and in order");
+  sent.push_back(id);
   stream_.send(message.SerializeAsString());
 }
 
@@ -109,6 +112,7 @@ void Renewer::received(std::string_view bytes) {
 }
 
 void Renewer::keep(ReconnectingStream::SilentStream silent) {
+  CONCLAVE_COSTLY_CHECK(is_each_request_sent(), "an open stream has every request");
   if (formers_.size() >= kFormerStreamsMax) return;
   const std::uint64_t number = ++last_former_;
   silent.sink->message = [this, number](std::string_view bytes) { received_late(number, bytes); };
@@ -140,6 +144,13 @@ void Renewer::received_late(std::uint64_t former, std::string_view bytes) {
   give_up(id)(Renewal{.sent_at = sent_at,
                       .ttl = std::chrono::seconds(reply.ttl()),
                       .header = from_wire(reply.header())});
+}
+
+bool Renewer::is_each_request_sent() const {
+  return std::ranges::all_of(requests_, [this](const auto& entry) {
+    const auto sent = unanswered_.find(entry.second.lease);
+    return sent != unanswered_.end() && std::ranges::binary_search(sent->second, entry.first);
+  });
 }
 
 bool Renewer::is_awaited(RequestId id) const {

@@ -28,6 +28,9 @@ namespace conclave::client {
 // It also resends them when the stream is silent. But conclaved writes renewals to its log, so the
 // cause may be a slow disk. The silent stream therefore stays open, and the first response counts.
 //
+// Invariant: while a stream is open, each request has been sent on it exactly once, and the
+// requests of a lease in the order in which they were made.
+//
 // Threads: the executor's tasks.
 class Renewer {
  public:
@@ -64,6 +67,7 @@ class Renewer {
   void received(std::string_view bytes);
   void keep(ReconnectingStream::SilentStream silent);
   void received_late(std::uint64_t former, std::string_view bytes);
+  bool is_each_request_sent() const;
   bool is_awaited(RequestId id) const;
   void close_needless_streams();
   Done give_up(RequestId id);

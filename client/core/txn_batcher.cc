@@ -7,6 +7,7 @@
 
 #include "conclave/api/txn_batch.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 
 namespace conclave::client {
 namespace {
@@ -46,6 +47,7 @@ bool TxnBatcher::prepare(std::string_view request, std::string_view token, std::
 }
 
 void TxnBatcher::add(Txn txn) {
+  CONCLAVE_CHECK(next_.txns.size() < api::kBatchedTxnsMax, "prepare() has made room in the batch");
   append_le(next_.request, static_cast<std::uint32_t>(txn.request.size()));
   next_.request += txn.request;
   next_.txns.push_back(std::move(txn));
@@ -93,7 +95,7 @@ void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
   for (Txn& txn : batch->txns) {
     if (!txn.done) continue;
     if (is_unknown) {
-      --unanswered_;
+      count_settled();
       send_alone_(std::move(txn), batch->token);
     } else if (status.code == 0) {
       answer(txn, {grpc::StatusCode::INTERNAL, "the batch has ended without an answer"});
@@ -128,9 +130,14 @@ void TxnBatcher::answer(Txn& txn, CallStatus status, std::string_view reply) {
   executor_.post([this, alive = std::weak_ptr(alive_), done = std::exchange(txn.done, nullptr),
                   status = std::move(status), reply = std::string(reply)] {
     if (alive.expired()) return;
-    --unanswered_;
+    count_settled();
     done(status, reply);
   });
+}
+
+void TxnBatcher::count_settled() {
+  CONCLAVE_CHECK(unanswered_ > 0, "a transaction is answered or sent again, and only once");
+  --unanswered_;
 }
 
 }  // namespace conclave::client

@@ -16,6 +16,11 @@ namespace conclave::client {
 // Sends simultaneous transactions in one call, if the server has api/txn_batch.h. Each keeps its
 // own deadline, answer and status. A transaction waits for others for a millisecond at most.
 //
+// Invariants:
+// - Each transaction is settled once: it is answered, or else sent again alone because the server
+//   does not know batches. `unanswered_` counts those that are not settled.
+// - A batch has no more transactions than an answer can number.
+//
 // Threads: the executor's tasks. Destroying it cancels its transactions without a callback.
 class TxnBatcher {
  public:
@@ -54,6 +59,7 @@ class TxnBatcher {
   void on_closed(Sent batch, const CallStatus& status);
   void expire(Sent batch);
   void answer(Txn& txn, CallStatus status, std::string_view reply = {});
+  void count_settled();
 
   Executor& executor_;
   Channel& channel_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
@@ -169,6 +170,7 @@ void WatchHub::advance(Entry& entry, std::int64_t revision) const {
 }
 
 void WatchHub::stream_opened() {
+  CONCLAVE_CHECK(creating_.empty() && unsent_.empty(), "a new stream has no open creation");
   trusts_progress_ = std::make_shared<std::optional<bool>>();
   progress_asked_at_ = executor_->now();
   schedule_progress();
@@ -182,7 +184,9 @@ void WatchHub::stream_opened() {
 }
 
 void WatchHub::create_on_stream(WatchId id) {
-  entries_.at(id).phase = Phase::creating;
+  Entry& entry = entries_.at(id);
+  CONCLAVE_CHECK(entry.phase == Phase::waiting, "a watch is created once on each stream");
+  entry.phase = Phase::creating;
   unsent_.push_back(id);
   send_creations();
 }

@@ -37,6 +37,9 @@ bool is_made_up_header(const etcdserverpb::ResponseHeader& header, std::int64_t 
 // such a server, an answer can be matched to its request only if one creation is open at a time.
 // The first watch that a server accepts on a stream shows which kind of server it is.
 //
+// Invariant: a watch is created at most once on each stream, and a new stream inherits no open
+// creation. Otherwise the hub would match answers to the wrong watches.
+//
 // Threads: the executor's tasks. Handles must not outlive the hub.
 class WatchHub {
  public:
