@@ -133,8 +133,24 @@ TEST_F(WatchTest, AClientThatDoesNotReadHoldsUpNobodyAndCatchesUp) {
   api::WatchBatch batch;
   for (int i = 0; i < kCount; ++i) batch.messages.push_back({i, body(kBytes)});
   sink_->deliver(std::move(batch));
+  ASSERT_EQ(read_id(), 0) << "the front has begun to write";
+
+  // This channel shares no connection with the fixture's, which has a pool of its own.
+  const auto other_channel =
+      grpc::CreateChannel(front_->urls().front().address(), grpc::InsecureChannelCredentials());
+  const auto other_context = context();
+  const auto other = pb::Watch::NewStub(other_channel)->Watch(other_context.get());
+  const auto other_opened = handler_.wait_for_watch(1);
+  ASSERT_TRUE(other_opened);
+  api::WatchBatch other_batch;
+  other_batch.messages.push_back({kCount, body(kBytes)});
+  other_opened->sink->deliver(std::move(other_batch));
+  pb::WatchResponse response;
+  ASSERT_TRUE(other->Read(&response));
+  EXPECT_EQ(response.watch_id(), kCount);
+
   EXPECT_EQ(acknowledged(), 0) << "no more than the transport took is written";
-  for (int i = 0; i < kCount; ++i) ASSERT_EQ(read_id(), i);
+  for (int i = 1; i < kCount; ++i) ASSERT_EQ(read_id(), i);
   ASSERT_TRUE(notes().wait([&] { return notes().acknowledged == 1; }));
 }
 

@@ -1,6 +1,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -81,19 +82,27 @@ TEST(PosixDisk, CarriesALog) {
   options.segment_bytes = 1 << 16;
   const std::string directory = fresh.path() + "/log";
   raft::Index last = 0;
+  raft::Index released = 0;
+  std::vector<raft::Entry> written;
   for (int life = 0; life < 4; ++life) {
     Result<Recovered> recovered = Log::open(disk, directory, options);
     ASSERT_TRUE(recovered.has_value()) << recovered.error().message;
     EXPECT_EQ(recovered->log->last_index(), last);
+    ASSERT_LE(recovered->previous_index, released);
+    EXPECT_EQ(recovered->previous_index > 0, life > 0) << "released segments are gone";
+    const auto first = written.begin() + static_cast<std::ptrdiff_t>(recovered->previous_index);
+    EXPECT_EQ(recovered->entries, std::vector(first, written.end()));
     for (int batch = 0; batch < 20; ++batch) {
-      const raft::Entry entry{.term = 1,
+      const raft::Entry entry{.term = static_cast<raft::Term>(life) + 1,
                               .index = ++last,
                               .kind = raft::EntryKind::normal,
-                              .payload = std::string(10000, 'x')};
+                              .payload = std::string(10000, static_cast<char>(last))};
+      written.push_back(entry);
       ASSERT_TRUE(recovered->log->append({&entry, 1}, std::nullopt).has_value());
       ASSERT_TRUE(recovered->log->sync().has_value());
     }
-    ASSERT_TRUE(recovered->log->release(last - 5).has_value());
+    released = last - 5;
+    ASSERT_TRUE(recovered->log->release(released).has_value());
     if (life == 1) {
       ASSERT_TRUE(recovered->log->close().has_value());
     }
