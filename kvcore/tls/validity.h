@@ -27,8 +27,9 @@ Validity validity_of(const x509_st& certificate);
 // For the text of a certificate file: the time in which its first certificate, and the issuers
 // that lead on from it in the same file, are all valid.
 Validity validity_of_chain(const std::string& pem);
-// For the text of a CA file: that of the certificate that lasts longest, preferring those that are
-// valid `now`. During a rotation the file also lists the old CA, whose end harms nobody.
+// Returns the validity of the certificate that expires last in the text of a CA file. Certificates
+// that are valid `now` are preferred. During a rotation the file also lists the old CA, and the
+// expiry of that CA does no harm.
 Validity validity_of_authorities(const std::string& pem, std::time_t now);
 
 }  // namespace conclave::tls

@@ -27,8 +27,9 @@ inline constexpr std::int64_t kRevisionBump = 1'000'000'000'000;
 // The log of a founder begins after this position, as if after a snapshot of the founders.
 inline constexpr raft::LogPosition kFounding{1, 1};
 
-// Returns the state of a cluster of `founders` after the entries of `log` up to `committed`. The
-// storage must be empty. At the first start so is the log. Errors: as of apply_log().
+// Builds the first state of a cluster of `founders`, and applies the entries of `log` up to
+// `committed` to it. The storage must be empty. At a member's first start, `log` is empty too.
+// It returns the same errors as apply_log().
 Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& storage,
                                                          const std::vector<Member>& founders,
                                                          std::span<const raft::Entry> log,

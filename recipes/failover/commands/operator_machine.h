@@ -189,7 +189,8 @@ class OperatorMachine {
   Instant send_at_ = Instant::max();
   Instant wake_at_ = Instant::max();
   std::string outage_;  // why the last read has not reached the cluster
-  // The latest revision of the memory key on which a delayed write may depend.
+  // A write that was delayed in the network can still be applied while the memory key has this
+  // revision; see bar_delayed_writes().
   std::optional<std::int64_t> open_revision_;
   bool is_sending_ = false;
   bool is_touching_ = false;  // the unanswered request is that of touch_memory()

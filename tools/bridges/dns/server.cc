@@ -83,9 +83,9 @@ std::string address_of(const sockaddr_storage& peer) {
   return bytes.substr(IN6_IS_ADDR_V4MAPPED(&address) ? 12 : 0);
 }
 
-// A client drops a reply that comes from another address than it has asked. The system tells that
-// address with the query, in the form in which sendmsg() takes the source. The interface is left to
-// the routes, since the way back may be another one.
+// A client accepts a reply only from the address to which it sent the query. recvmsg() reports that
+// address and the interface in a control message, which the reply passes on to sendmsg(). This
+// clears the interface, because the route back to the client may use another interface.
 void forget_interface(msghdr& message) {
   cmsghdr* const header = CMSG_FIRSTHDR(&message);
   if (header == nullptr) return;

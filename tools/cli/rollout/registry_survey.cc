@@ -76,7 +76,8 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
         if (++pages == 1 && !page.more) next.whole = std::move(page.kvs);
         return drains;
       });
-  // The drain names the missing right.
+  // If the user may not read the registry, the survey goes on. The drain meets the same refusal
+  // later, and tells the user which right is missing.
   if (!read && read.error().code != Errc::permission_denied) return read;
   next.names = std::move(finder).finish();
   std::ranges::copy(next.names.instances, std::back_inserter(kvs));

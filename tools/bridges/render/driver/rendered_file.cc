@@ -238,7 +238,8 @@ class RenderedFile final : public OutputFile {
 
   Result<void> exec() override { return run(exec_, "--exec", path_, Errc::timed_out); }
 
-  // An empty file: it fits on a full disk, and is not synced, since no request outlasts a reboot.
+  // The mark is an empty file, so that it can be created on a full disk. It needs no sync, because
+  // a reboot also ends any reload that is pending.
   void mark_reload(bool is_open) override {
     if (place_.in_place || exec_.empty()) return;
     const fs::path mark = sidecar_path(kReloadEnding);
