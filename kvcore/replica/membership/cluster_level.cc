@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/mvcc/walks/walk.h"
 #include "conclave/replica/membership/cluster_start.h"
 
@@ -168,12 +169,14 @@ Level LevelUpgrade::level_to_propose() const {
 
 void LevelUpgrade::proceed(Instant now) {
   const Level recorded = core_.state.membership().level();
+  CONCLAVE_CHECK(recorded >= flushed_, "the recorded level never falls");
   // Older programs refuse the directory from the moment that the store has the level.
   if (recorded > flushed_) checkpoints_.flush();
   flushed_ = recorded;
   if (recorded >= core_.options.level || core_.options.level < kStatedLevel) return;
   if (!core_.is_ready() || !core_.may_send() || core_.draining) return;
   const Level level = level_to_propose();
+  CONCLAVE_CHECK(level <= core_.options.level, "a member proposes no level above its own");
   const bool is_under_way =
       level == proposed_ && now - proposed_at_ < core_.options.election_timeout();
   if (!repeats_ && (level <= recorded || is_under_way)) return;

@@ -24,6 +24,11 @@ std::string upgrade_advice(const Core& core);
 Proposal level_proposal(Level level);
 
 // Proposes the next level once all members have reached it.
+//
+// Invariants:
+// - The recorded level never falls, not even with a snapshot. So a member that is too old for it
+//   stays unheard.
+// - A member proposes no level that it could not apply itself.
 class LevelUpgrade {
  public:
   LevelUpgrade(Core& core, Proposals& proposals, Checkpoints& checkpoints);

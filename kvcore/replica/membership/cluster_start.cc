@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "conclave/base/check.h"
 #include "conclave/replica/membership/cluster_level.h"
 #include "conclave/replica/writes/proposal.h"
 #include "conclave/replica/writes/state_machine.h"
@@ -42,6 +43,9 @@ Result<void> apply(StateMachine& state, const raft::Entry& entry) {
   const Member* known = state.membership().find(given.id);
   const Member self = known != nullptr ? *known : given;
   state.keep_only(self, proposal.alone().revision_bump());
+  const Membership& left = state.membership();
+  CONCLAVE_CHECK(left.config() == raft::ConfigState{.voters = {self.id}} && !left.removed(self.id),
+                 "a member that goes on alone is the only voter");
   return {};
 }
 

@@ -49,6 +49,8 @@ raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
 // Applies `log` up to its last force_new_cluster_entry(); null if the store has that already, or
 // there is none. Call it at each start, since raft cannot apply such an entry. Errors: as of
 // apply_log().
+//
+// Invariant: after such an entry, its member is the only voter, and does not count as removed.
 Result<std::shared_ptr<const mvcc::Batch>> apply_force_new_cluster(
     const mvcc::Storage& storage, std::span<const raft::Entry> log);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/check.h"
+
 namespace conclave::replica {
 namespace {
 
@@ -36,6 +38,7 @@ std::optional<Elections::Change> Elections::take_change() {
   last_leader_ = leader;
   has_known_leader_ = has_known_leader_ || core_.has_leader();
   const bool led = std::exchange(leads_, core_.leads());
+  CONCLAVE_CHECK(!leads_ || !core_.raft.voteless(), "a member that leads has its vote");
   return Change{.began_to_lead = leads_ && !led, .ceased_to_lead = led && !leads_};
 }
 
@@ -93,7 +96,9 @@ Duration Elections::campaign_wait() {
 void Elections::hand_over() {
   if (!core_.leads() || core_.raft.transferring_to() != 0) return;
   if (const raft::NodeId successor = best_successor(); successor != 0) {
-    static_cast<void>(core_.raft.transfer_leadership(successor));
+    const auto begun = core_.raft.transfer_leadership(successor);
+    CONCLAVE_CHECK(begun && core_.raft.transferring_to() == successor,
+                   "the successor is another member that votes");
   }
 }
 

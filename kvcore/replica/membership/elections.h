@@ -9,6 +9,10 @@ namespace conclave::replica {
 
 // Notices changes of the leader, replaces a dead leader without waiting for an election timeout,
 // and hands leadership over.
+//
+// Invariants:
+// - A member that leads has its vote.
+// - The leadership is offered only to another voter that has its vote, so raft accepts the offer.
 class Elections {
  public:
   explicit Elections(Core& core) : core_(core) {}

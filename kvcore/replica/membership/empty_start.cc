@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
 
@@ -154,7 +155,15 @@ EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) 
 }  // namespace
 
 EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<ListedPeer>& peers) {
-  return member.is_state_auto ? decide_for_auto(member, peers) : decide_for_new(member, peers);
+  EmptyStart start =
+      member.is_state_auto ? decide_for_auto(member, peers) : decide_for_new(member, peers);
+  if (start.kind == EmptyStart::Kind::found && member.is_state_auto) {
+    CONCLAVE_CHECK(std::ranges::none_of(peers, holds_data), "no cluster is founded beside data");
+  } else if (start.kind == EmptyStart::Kind::recover) {
+    CONCLAVE_CHECK(member.is_state_auto && start.cluster.membership.find(start.self.id) != nullptr,
+                   "only a listed member under `auto` recovers");
+  }
+  return start;
 }
 
 std::optional<std::uint64_t> incarnation_to_take_over(const ClusterDescription& cluster,

@@ -70,6 +70,10 @@ struct EmptyStart {
 
 // Decides from answers that were all given after the member found its directory empty. The server
 // and the simulation both ask this.
+//
+// Invariants, whatever the peers answer:
+// - Under `auto`, no member founds a cluster, and so votes at once, while a peer reports data.
+// - A member recovers only under `auto`, and only as a member that the cluster lists.
 EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<ListedPeer>& peers);
 
 // A member can lose its volume while the entry with its first incarnation is still uncommitted. It

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/check.h"
+
 namespace conclave::replica {
 namespace {
 
@@ -35,6 +37,7 @@ bool is_started(const Member& member) {
 
 std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::string payload,
                                               Instant now) {
+  CONCLAVE_CHECK(core_.leads(), "only the leader judges a change of the members");
   if (const auto refusal = refusal_of(change, now)) return refusal;
   // A leader that removed itself could die before it has told the others that the change is
   // committed. So it hands over first, and the change is proposed again to the next leader.
@@ -49,6 +52,7 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
   raft::ConfigChange config;
   config.steps.push_back(step_of(change));
   config.context = std::move(payload);
+  CONCLAVE_CHECK(!config.enters_joint(), "a change concerns one member");
   const auto proposed = core_.raft.propose_config_change(config);
   if (proposed) return std::nullopt;
   switch (proposed.error()) {

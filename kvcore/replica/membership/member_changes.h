@@ -13,6 +13,11 @@
 namespace conclave::replica {
 
 // Carries out an operator's changes of the membership and transfers of the leadership.
+//
+// Invariants:
+// - Only the leader judges a change, because only it knows which members are reachable.
+// - A change concerns one member, and needs no joint configuration. The rules that protect the
+//   quorum count on that.
 class MemberChanges {
  public:
   MemberChanges(Core& core, Elections& elections, Instant now)

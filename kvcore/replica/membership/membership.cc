@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/costly_check.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/replica/peer_message.h"
 
@@ -139,6 +140,12 @@ void Membership::changed() {
   unsaved_ = true;
 }
 
+bool Membership::is_consistent() const {
+  return std::ranges::all_of(members_, [this](const auto& item) {
+    return item.second.id == item.first && item.second.learner == config_.is_learner(item.first);
+  });
+}
+
 void Membership::take_over(Membership&& other) {
   const std::uint64_t version = std::max(version_, other.version_) + 1;
   const Level level = level_;
@@ -148,6 +155,7 @@ void Membership::take_over(Membership&& other) {
 }
 
 std::string Membership::encode() const {
+  CONCLAVE_COSTLY_CHECK(is_consistent(), "the members and raft agree on who is a learner");
   MembershipRecord record;
   record.set_version(format_version(level_));
   if (level_ > kFirstLevel) record.set_level(level_);

@@ -39,6 +39,10 @@ Member member_of_record(const MemberRecord& record);
 //
 // A member that comes back with another data directory has lost the votes and entries that it
 // promised to keep: it is ignored until it is removed and added again (see accepts()).
+//
+// Invariant: each member is kept under its own id, and is a learner exactly if raft's configuration
+// says so. That the members are those of the configuration is not checked, because both come from
+// the log, the store or a peer.
 class Membership {
  public:
   // The membership of a new cluster.
@@ -82,6 +86,7 @@ class Membership {
 
  private:
   void changed();
+  bool is_consistent() const;
 
   std::map<std::uint64_t, Member> members_;
   std::set<std::uint64_t> removed_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/base/check.h"
+
 namespace conclave::replica {
 
 bool Recovery::accepts(const raft::Message& message, Instant now) {
@@ -24,7 +26,9 @@ bool Recovery::accepts(const raft::Message& message, Instant now) {
 }
 
 void Recovery::proceed(Instant now) {
+  CONCLAVE_CHECK(!log_lost_, "a voter that has lost acknowledged entries does not go on");
   if (!core_.raft.voteless()) return;
+  CONCLAVE_CHECK(core_.raft.role() == raft::Role::follower, "a member without a vote only follows");
   propose_entry(now);
   if (!core_.has_leader()) return;
   // A member that the cluster refuses must stay without a vote, so that it can recover again.

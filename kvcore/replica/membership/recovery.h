@@ -17,6 +17,10 @@ namespace conclave::replica {
 // still win: a majority has the new entry and the candidate does not. Any two majorities share a
 // member, and that member votes for no log that lacks the entry. To wait for the group's commit
 // index, as a read does, would not be enough: that candidate's log may reach as far.
+//
+// Invariants:
+// - A member without a vote only follows. It neither campaigns nor leads.
+// - A voter that has found its log incomplete does not proceed, so it sends no further vote.
 class Recovery {
  public:
   Recovery(Core& core, Proposals& proposals) : core_(core), proposals_(proposals) {}
