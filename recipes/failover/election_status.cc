@@ -55,7 +55,7 @@ CandidateStatus candidate_status(Contender contender, const election::Entry& ent
   status.copies = entry.copies;
   // Report a drop in the replication position as data loss only with --copies, or while failover is
   // paused. In the other cases, either the drop is allowed, or it already shows up as lag.
-  status.has_lost_data = entry.has_lost_data() && (entry.copies != 0 || memory.pause);
+  status.has_lost_data = entry.has_fallen_position() && (entry.copies != 0 || memory.pause);
   status.waiting = entry.wait_text;
   status.in_sync = election::is_in_sync(memory, entry);
   status.follow_runs = entry.follow_runs();

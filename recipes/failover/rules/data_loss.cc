@@ -25,7 +25,7 @@ struct Evidence {
 std::optional<Evidence> evidence_at(Occasion occasion, const Memory& memory, const Entry& entry,
                                     const Entry& keeper, const Rank& position_at_promotion) {
   const std::string& history = entry.provenance.history;
-  const Rank fallen_from = entry.has_lost_data() ? entry.highest_position : Rank();
+  const Rank fallen_from = entry.has_fallen_position() ? entry.highest_position : Rank();
   switch (occasion) {
     case Occasion::re_election:
       // A keeper may be ahead by writes that a failover has abandoned. So the leader has lost data
@@ -133,7 +133,7 @@ const Entry* keeper_of_lost_data(Occasion occasion, const Memory& memory,
 
 bool paused_leader_lacks_data(const Memory& memory, const std::map<std::string, Entry>& records,
                               const PausedLeader& leader) {
-  if (leader.entry.has_lost_data() && leader.entry.copies != 0) return true;
+  if (leader.entry.has_fallen_position() && leader.entry.copies != 0) return true;
   if (keeper_of_lost_data(Occasion::resume, memory, records, leader.entry) != nullptr) return true;
   // The number that a service reports is either a replication position or a fixed priority. It
   // measures data only if --max-lag is set, or if it has been seen to change.

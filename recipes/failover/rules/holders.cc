@@ -129,7 +129,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
     if (!is_party && may_have_writes_of(*term, holder)) return true;
   }
   // The former leader has every write that it acknowledged, unless it has lost data itself.
-  const bool has_all = own.candidate == deciding_->candidate && !own.has_lost_data();
+  const bool has_all = own.candidate == deciding_->candidate && !own.has_fallen_position();
   // If the data of `holder` has diverged from the last leader's, positions cannot be compared. Then
   // assume that `holder` has writes that `own` lacks if `holder` led or followed in the last term
   // that might have acknowledged a write, unless `own` has all of that term's writes.
@@ -141,7 +141,7 @@ bool Holders::may_have_more(const Entry& holder, const Entry& own) const {
   const bool is_being_rebuilt = !is_comparable && !holder.upstreams.empty() &&
                                 holder.upstreams.back() == deciding_->candidate;
   const bool is_ahead = holder.position > own.position && (is_comparable || !has_all);
-  return holder.has_lost_data() && !is_being_rebuilt ? !has_all : is_ahead;
+  return holder.has_fallen_position() && !is_being_rebuilt ? !has_all : is_ahead;
 }
 
 std::vector<std::string> Holders::possibly_ahead_of(const Entry& own) const {
@@ -171,10 +171,10 @@ bool Holders::may_have_led_alone(const Term& term) const {
 const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
   for (const Term& term : std::views::reverse(memory_.terms)) {
     if (may_have_led_alone(term)) {
-      if (term.candidate == own.candidate) return own.has_lost_data() ? &own : nullptr;
+      if (term.candidate == own.candidate) return own.has_fallen_position() ? &own : nullptr;
       const Entry& leader = records_.at(term.candidate);
       const bool is_final = has_reported(leader) && !leader.reading.is_missing &&
-                            !leader.has_lost_data() && term.promoted;
+                            !leader.has_fallen_position() && term.promoted;
       if (!is_final || own.position < leader.position) return &leader;
     }
     // Whoever led or followed in this term has all that earlier terms have acknowledged.
@@ -186,7 +186,7 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
 
 bool Holders::is_current(const Entry* running) const {
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
-         !running->has_lost_data() && has_comparable_position(*running);
+         !running->has_fallen_position() && has_comparable_position(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {

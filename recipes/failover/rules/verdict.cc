@@ -53,7 +53,8 @@ bool has_all_of_last_term(const Memory& memory, const Entry& own) {
   const bool was_orderly =
       last.why_ended() == TermEnd::quit || last.why_ended() == TermEnd::hand_over;
   return last.candidate == own.candidate && last.promoted && last.demoted && was_orderly &&
-         own.led.final_term == last.id && !own.has_lost_data() && own.position >= last.position;
+         own.led.final_term == last.id && !own.has_fallen_position() &&
+         own.position >= last.position;
 }
 
 // Whether the candidate led the latest term without replicas, and has lost no data since. It must
@@ -221,7 +222,7 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.own.reason != Reason::none) return stay_out(at.own.reason);
   // After a failover pause or a cancelled hand-over, the leader continues unless it lacks data.
   if (at.stage == Stage::resuming) {
-    const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_lost_data());
+    const bool lacks_data = at.is_behind || (at.own.copies != 0 && at.own.has_fallen_position());
     return lacks_data ? std::optional(stay_out(Reason::behind)) : std::nullopt;
   }
   if (at.is_kept_by_pause) return stay_out(Reason::paused);
@@ -302,8 +303,8 @@ bool will_meet_copies(const Situation& at, const Entry& other) {
 
 // Whether `other` is a better candidate that is about to join the queue.
 bool is_about_to_enter(const Situation& at, const Entry& other) {
-  const bool awaits_reports = other.reason == Reason::may_lack_writes && !other.has_lost_data() &&
-                              will_meet_copies(at, other);
+  const bool awaits_reports = other.reason == Reason::may_lack_writes &&
+                              !other.has_fallen_position() && will_meet_copies(at, other);
   const bool is_released = other.copies != 0 && is_mixed(at);
   return (is_released || other.in_first_ttl || (at.own.max_lag && other.max_lag)) &&
          can_lead(*at.snapshot, other,

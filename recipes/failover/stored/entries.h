@@ -200,7 +200,7 @@ struct Entry {
   LeaseId lease = 0;
 
   Rank current_rank() const { return reading.is_outdated ? std::nullopt : rank; }
-  bool has_lost_data() const { return !reading.is_outdated && position < highest_position; }
+  bool has_fallen_position() const { return !reading.is_outdated && position < highest_position; }
   bool follow_runs() const {
     return follower.hook == FollowHook::running || follower.hook == FollowHook::retrying;
   }

@@ -21,7 +21,8 @@ bool is_dependable(const election::Entry& entry, const election::Memory& memory)
                       entry.reason == Reason::paused;
   // In a pause, no hook refills a server that has restarted without its data. A priority that has
   // fallen looks the same, and waiting is the safe choice.
-  const bool may_lack_data = entry.has_lost_data() || (entry.position && entry.reading.is_missing);
+  const bool may_lack_data =
+      entry.has_fallen_position() || (entry.position && entry.reading.is_missing);
   if (memory.pause && may_lack_data) return false;
   return is_fit && !entry.follow_runs() && !entry.follow_fails() &&
          !entry.notes.cannot_reach_leader && entry.notes.check_error.empty() &&
