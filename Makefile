@@ -10,7 +10,7 @@ LAST_RELEASE = b5c783d6
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
-	@echo "make test        build, then test the core, the recipes and each job once (two minutes at most, once built)"
+	@echo "make test        build, then test the server, the recipes and each job once (two minutes at most, once built)"
 	@echo "make test-all    the same, and the tests with etcd, databases, gateways and a browser; test-rest runs only these"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
 	@echo "make dist        one tarball of both programs for machines without Debian's packages"
@@ -19,7 +19,7 @@ help:
 	@echo "make docs        write docs/commands.md and docs/server-flags.md from the tables behind --help"
 	@echo "make sim         seeds of a whole simulated cluster (200; make sim SEEDS=n for more)"
 	@echo "make chaos       real databases, gateways and rollouts under random faults (three seeds, ten minutes; needs root)"
-	@echo "make mutants     bugs planted in the core, one at a time: which check finds each"
+	@echo "make mutants     bugs planted in the server, one at a time: which check finds each"
 	@echo "make bench       build, then measure against etcd (an hour on a quiet machine)"
 	@echo "make bench-failover  measure PostgreSQL's failovers beside Patroni's (a quiet machine; needs root)"
 	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"

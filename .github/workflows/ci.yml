@@ -1,4 +1,4 @@
-# Runs .ci/run and, beside it, the core's tests under AddressSanitizer and UBSan, in containers of Debian 12.
+# Runs .ci/run and, beside it, the tests that need no gRPC under AddressSanitizer and UBSan, in containers of Debian 12.
 name: ci
 on:
   push:
