@@ -8,18 +8,18 @@
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/client/api_call.h"
+#include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/tls/revocation_gate.h"
 
 namespace conclave::setup {
 
 std::jthread follow_revocations(Client& client, const tls::Files& files, const std::string& copy,
-                                const std::stop_token& stop) {
+                                std::atomic<bool>& is_known, const std::stop_token& stop) {
   tls::RevocationGate& gate = *files.revocations;
   const auto given = std::filesystem::path(files.trusted_ca).replace_filename("revocations");
   const std::filesystem::path kept = copy.empty() ? "" : copy + ".revocations";
-  // Returns whether the cluster has answered, if only with a refusal.
-  auto learn = [&client, &gate, given, kept, rounds_to_wait = 0,
+  auto learn = [&client, &gate, &is_known, given, kept, rounds_to_wait = 0,
                 said = std::set<std::string>()](const std::stop_token& end) mutable {
     const auto warn = [&](const std::string& line) {
       if (!end.stop_requested() && said.insert(line).second) remark("warning: " + line);
@@ -35,6 +35,8 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
     };
     const tls::RevocationList saved = kept.empty() ? tls::RevocationList() : load(kept);
     gate.enforce(saved);
+    std::error_code unknown;
+    const bool has_file = !kept.empty() || exists(given, unknown);
     gate.enforce(load(given));
     const CallOptions options{.timeout = client.options().dial_timeout, .stop = end};
     const auto is_refusal = [](const Error& error) {
@@ -51,12 +53,15 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       has_report |= report && !report->is_proxy;
     }
     if (!has_answer) warn("cannot learn of revoked certificates while no member answers");
+    if (has_file || has_report) is_known = true;
     // etcd writes each listing into its log, so this asks seldom, and more so after a refusal.
     if (has_answer && !has_report && --rounds_to_wait < 0) {
       const auto roles = client::call<api::RoleListCall>(client, {}, {.stop = end});
       if (roles) gate.enforce(tls::RevocationList({roles->roles().begin(), roles->roles().end()}));
       const bool lacks_right = !roles && is_refusal(roles.error());
       rounds_to_wait = lacks_right ? 300 : 4;
+      // A member of etcd answers Status without a quorum, but lists no roles then.
+      if (roles || !machine::is_transient(roles.error().code)) is_known = true;
       if (lacks_right) {
         warn(
             "reading revocations needs a login, and on etcd or through a proxy the role root; "
@@ -68,23 +73,20 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
       const std::filesystem::path fresh = kept.string() + ".new";
       Result<void> done = write_synced(fresh, all->encode());
       if (done) done = rename_over(fresh, kept);
-      // An agent makes its directory only after the first round.
-      if (std::error_code unknown; !done && exists(kept.parent_path() / ".", unknown))
+      // The agent creates its directory after the first attempt, so a missing one is no error.
+      if (!done && exists(kept.parent_path() / ".", unknown))
         warn("revocations cannot be saved: " + done.error().message);
     }
-    return has_answer;
   };
-  constexpr std::chrono::seconds kInterval(1);
-  if (std::error_code unknown; !learn(stop) && kept.empty() && !exists(given, unknown)) {
-    remark("listens only once a member answers, or " + given.string() + " exists");
-    for (bool knows = false; !knows && sleep_for(kInterval, stop);) {
-      knows = exists(given, unknown);
-      knows |= learn(stop);
-    }
-  }
-  return std::jthread([learn, kInterval](const std::stop_token& end) mutable {
-    while (sleep_for(kInterval, end)) learn(end);
+  learn(stop);
+  if (!is_known) remark("serves data only once a member answers, or " + given.string() + " exists");
+  return std::jthread([learn](const std::stop_token& end) mutable {
+    while (sleep_for(std::chrono::seconds(1), end)) learn(end);
   });
+}
+
+void await_revocations(const std::atomic<bool>& is_known, const std::stop_token& stop) {
+  while (!is_known && !stop.stop_requested()) sleep_for(std::chrono::milliseconds(100), stop);
 }
 
 }  // namespace conclave::setup

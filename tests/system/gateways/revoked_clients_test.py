@@ -1,5 +1,7 @@
 """The bridges and the console refuse what `conclave setup revoke` has revoked."""
 import contextlib
+import http.client
+import json
 import os
 import pathlib
 import socket
@@ -73,6 +75,18 @@ class RevokedClients(Rig):
                 return connection
         return None
 
+    def visitor(self, machine: str):
+        """Returns a function that sends a request to the console, always on the same connection."""
+        connection = http.client.HTTPSConnection("127.0.0.1", self.ports["console"], timeout=60, context=self.context("console", machine))
+        self.addCleanup(connection.close)
+
+        def visit(method: str, path: str) -> tuple[int, bytes]:
+            headers = {"Content-Type": "application/json", "Origin": f"https://127.0.0.1:{connection.port}", "X-Conclave-Session": ""}
+            connection.request(method, path, "{}" if method == "POST" else None, headers)
+            response = connection.getresponse()
+            return response.status, response.read()
+        return visit
+
     def await_served(self, names) -> None:
         for name in names:
             self.until(f"an answer of {name}", lambda: self.served(name, "good"))
@@ -109,10 +123,25 @@ class RevokedClients(Rig):
         self.assertNotIn("cannot be saved", (self.folder / "log").read_text())
         self.start_listeners(LISTENERS)
         self.await_served(with_copy)
-        self.until("two that wait", lambda: (self.folder / "log").read_text().count("listens only once") == 2)
-        self.assertEqual([name for name in LISTENERS if self.served(name, "stolen")], [])
+        self.until("two that wait", lambda: (self.folder / "log").read_text().count("serves data only once") == 2)
+        self.await_served(["console"])
+        self.assertEqual([name for name in LISTENERS if self.served(name, "stolen")], ["console"])
+        thief = self.visitor("stolen")
+        for visit in self.visitor("good"), thief:
+            self.assertEqual(visit("GET", "/")[0], 200)
+            for view in "overview", "keys", "service&name=web":
+                frame = json.loads(visit("GET", f"/api/page?view={view}")[1])["frame"]
+                self.assertFalse(frame["loaded"])
+                self.assertIn("which certificates are revoked", frame["trouble"])
+            self.assertEqual(visit("GET", "/api/page?view=overview&after=outage")[0], 204)
+            self.assertIn(b"\nconclave_console_reaches_store 0", visit("GET", "/metrics")[1])
+            for request in ("GET", "/api/key?key=a"), ("POST", "/api/login"), ("POST", "/api/act"):
+                status, text = visit(*request)
+                self.assertEqual((status, b"which certificates are revoked" in text), (503, True), text)
         self.start_member()
         self.await_served(without_copy)
+        self.until("the login", lambda: self.visitor("good")("GET", "/api/page?view=overview")[0] == 401)
+        self.assertRaises(OSError, thief, "GET", "/")
         self.assertEqual([name for name in LISTENERS if self.served(name, "stolen")], [])
 
     def test_a_console_without_a_login_or_a_cluster_has_the_file(self) -> None:

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <functional>
 #include <utility>
 
@@ -125,6 +126,8 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
 int run_console(const Arguments& arguments) {
   Result<ConsoleFlags> flags = console_flags(arguments);
   if (!flags) return fail(flags.error());
+  std::atomic<bool> knows_revocations = !arguments.has(kTrustedCaFileFlag);
+  flags->site.knows_revocations = [&knows_revocations] { return knows_revocations.load(); };
   const auto serve = [&flags](Client& client, const std::stop_token& stop) {
     int status = 0;
     const auto announce = [&](const Url& url) {
@@ -137,7 +140,7 @@ int run_console(const Arguments& arguments) {
     const Result<void> served = console::serve(flags->listener, flags->site, stop, announce);
     return served ? status : fail(served.error());
   };
-  return run_serving(arguments, serve, flags->listener);
+  return run_serving(arguments, serve, flags->listener, "", &knows_revocations);
 }
 
 constexpr Flag kConsoleFlags[] = {

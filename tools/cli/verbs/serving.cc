@@ -53,7 +53,8 @@ http::OperatorLog operator_log(const Arguments& arguments) {
 }
 
 int run_serving(const Arguments& arguments, const StoppableWork& serve,
-                const http::ServerOptions& listener, const std::string& copy) {
+                const http::ServerOptions& listener, const std::string& copy,
+                std::atomic<bool>* knows_revocations) {
   // Each client has a connection, and one Prometheus with many services needs more than the usual
   // soft limit of 1,024.
   if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
@@ -63,7 +64,10 @@ int run_serving(const Arguments& arguments, const StoppableWork& serve,
   ignore_broken_pipes();
   if (!listener.tls || !listener.tls->revocations) return run_until_signal(arguments, serve);
   return run_until_signal(arguments, [&, &tls = *listener.tls](Client& client, const auto& stop) {
-    const auto follower = setup::follow_revocations(client, tls, copy, stop);
+    std::atomic<bool> may_start = knows_revocations != nullptr;
+    const auto follower = setup::follow_revocations(
+        client, tls, copy, knows_revocations != nullptr ? *knows_revocations : may_start, stop);
+    setup::await_revocations(may_start, stop);
     return stop.stop_requested() ? 0 : serve(client, stop);
   });
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <optional>
 #include <stop_token>
 #include <string_view>
@@ -44,9 +45,11 @@ Result<std::optional<Url>> metrics_url(const Arguments& arguments);
 http::OperatorLog operator_log(const Arguments& arguments);
 
 // run_until_signal() for a verb that serves. Start servers inside `serve`, and stop them there.
-// If `listener` checks certificates, it gets the cluster's revocations, kept beside `copy`.
+// If `listener` checks certificates, it gets the cluster's revocations, kept beside `copy`. `serve`
+// starts once they are known, unless it passes `knows_revocations` and waits for that by itself.
 int run_serving(const Arguments& arguments, const StoppableWork& serve,
-                const http::ServerOptions& listener = {}, const std::string& copy = "");
+                const http::ServerOptions& listener = {}, const std::string& copy = "",
+                std::atomic<bool>* knows_revocations = nullptr);
 
 // The whole of a bridge's verb: runs `serve` with the options that were parsed from the flags.
 template <class Options>

@@ -31,6 +31,8 @@ namespace {
 // of another's.
 constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
+constexpr const char* kRevocationsUnknown =
+    "nothing is shown until a member has told the console which certificates are revoked";
 
 // Not a cookie: a browser would send that to every port of the host, and by itself.
 std::string_view token_in(const http::Request& request) {
@@ -199,8 +201,14 @@ class Site {
     Result<ViewerPointer> anonymous = connect("", "");
     if (!anonymous) return anonymous.error();
     anonymous_ = *std::move(anonymous);
+    outage_.cache.set_error({Errc::unavailable, kRevocationsUnknown}, session::wall_clock_ms());
+    outage_.cache.refresh(session::wall_clock_ms());
     return {};
   }
+
+  // Call this on the server's thread, or before its start. A request that was read before its
+  // certificate was found to be revoked has then been handled already.
+  void admit_visitors() { admits_visitors_ = true; }
 
   void handle(const http::Request& request, const http::Reply& reply) {
     const std::string_view path = request.path;
@@ -216,6 +224,7 @@ class Site {
     if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
     if (is("GET", "") && folder.ends_with("/assets/"))
       return send_protected(reply, file_answer(file));
+    if (!admits_visitors_) return serve_outage(request, reply);
     if (is("GET", "/metrics")) return serve_metrics(request, reply);
     if (is("GET", "/api/page")) return serve_page(request, reply);
     if (is("POST", "/api/login")) return serve_login(request, reply);
@@ -306,6 +315,24 @@ class Site {
       });
     });
     if (!is_taken) send_protected(reply, busy_answer());
+  }
+
+  void serve_outage(const http::Request& request, const http::Reply& reply) {
+    if (request.path.ends_with("/metrics")) {
+      const auto add = [this](MetricsText& text) { add_recipe_metrics(text, outage_); };
+      return send_protected(reply, http::metrics_page(server_, {.metrics = add}));
+    }
+    const std::optional<PageQuery> query = PageQuery::of(request);
+    if (!query || !request.path.ends_with("/api/page")) {
+      return send_protected(reply, error_answer(outage_.error().value()));
+    }
+    if (request.parameter("after") == "outage") {
+      return reply.after(std::chrono::seconds(1), [reply] { send_protected(reply, {204}); });
+    }
+    const Frame frame{options_.title, options_.color, "", ""};
+    auto response = http::json_response(200, http::Body::of(page_json(outage_, *query, frame)));
+    response.headers.emplace_back("X-Conclave-Tag", "outage");
+    send_protected(reply, std::move(response));
   }
 
   void serve_page(const http::Request& request, const http::Reply& reply) {
@@ -461,6 +488,8 @@ class Site {
   std::stop_source stop_;
   std::atomic<bool> is_waking_ = false;
   ViewerPointer anonymous_;  // for all visitors while authentication is off
+  bool admits_visitors_ = false;
+  Model outage_{Names()};  // what visitors see until they are admitted
   Logins logins_;
   std::map<std::uint64_t, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;
@@ -477,10 +506,15 @@ Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
   const auto bound = http::Server::bind(listener);
   if (!bound) return bound.error();
   http::Server& server = **bound;
+  const std::function<bool()> knows_revocations = options.knows_revocations;
   Site site(server, std::move(options));
+  if (knows_revocations()) site.admit_visitors();
   if (Result<void> opened = site.open(); !opened) return opened;
   Result<void> started = server.start(std::bind_front(&Site::handle, &site));
   if (started && on_start(server.url())) {
+    while (!knows_revocations() && !stop.stop_requested())
+      sleep_for(std::chrono::milliseconds(100), stop);
+    if (knows_revocations()) server.post([&site] { site.admit_visitors(); });
     while (sleep_for(std::chrono::seconds(10), stop))
       server.post([&site] { site.expire_sessions(); });
   }

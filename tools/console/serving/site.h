@@ -21,6 +21,8 @@ struct SiteOptions {
   std::function<std::string(const std::vector<std::string>& words, const std::string& user)>
       command_line{};
   std::function<void(const std::string& line)> log{};  // of each action; on any thread
+  // Until this is true, a visitor's certificate may be revoked, so visitors see only an outage.
+  std::function<bool()> knows_revocations = [] { return true; };
 };
 
 // Serves the console until a stop is requested. `on_start` gets its address, and returns whether to
