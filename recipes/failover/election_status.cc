@@ -165,6 +165,11 @@ void add_leaders_warnings(std::vector<std::string>& warnings, const election::En
     warnings.push_back("another machine has the same value and the host name " +
                        leader.process.host + "; give each machine its own name");
   }
+  if (leader.notes.copies == 0 && election::commits_with_too_few(leader.notes, leader.copies)) {
+    warnings.emplace_back(
+        "its check reports last-resort without a number of copies, which counts as too few; if "
+        "its writes do wait for replicas, let the check report \"copies N\" too");
+  }
   if (leader.copies != 0 &&
       leader.notes.acknowledgers >= std::max<std::int64_t>(1, std::ssize(snapshot.records))) {
     warnings.emplace_back(

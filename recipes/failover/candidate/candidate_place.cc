@@ -440,7 +440,9 @@ void CandidatePlace::step_down_if_due(Instant now) {
   const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
   const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
   const Place* successor = verdict.successor;
-  if (!is_drained && seeks_relief()) successor = relief_for_last_resort(*snapshot, memory_.view());
+  if (!is_drained && seeks_relief() && !role_.notes().awaits_copies) {
+    successor = relief_for_last_resort(*snapshot, memory_.view());
+  }
   if (successor == nullptr || !may_send(now)) return;
   Signal request;
   if (is_drained) request = {.by_operator = true, .for_drain = drain_of_head(*snapshot)->revision};

@@ -9,28 +9,15 @@
 
 namespace conclave::election {
 
-bool is_warning_of_too_few_copies(std::string_view warning) {
-  return warning.starts_with("as the primary, it acknowledges commits that fewer servers have");
-}
-
 bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies) {
-  if (notes.copies != 0) return notes.copies < copies;
-  return copies != 0 && notes.is_last_resort &&
-         std::ranges::any_of(notes.warnings, is_warning_of_too_few_copies);
-}
-
-bool commits_with_too_few(const Entry& entry, std::int64_t copies) {
-  // Releases 0.5 and 0.6 store the first four warnings, and may have dropped the one about copies.
-  const bool may_lack_warning = entry.notes.copies == 0 && entry.notes.warnings.size() >= 4;
-  return commits_with_too_few(entry.notes, copies) ||
-         (copies != 0 && entry.notes.is_last_resort && may_lack_warning);
+  return notes.copies != 0 ? notes.copies < copies : copies != 0 && notes.is_last_resort;
 }
 
 bool has_unreplicated_writes(const Entry& entry) {
   if (entry.supports.unreplicated_writes) return entry.alone.has_unreplicated_writes;
   // A candidate of release 0.5 stores only what its hooks have reported last.
   return entry.upstreams == std::vector{entry.candidate} &&
-         commits_with_too_few(entry, entry.copies);
+         commits_with_too_few(entry.notes, entry.copies);
 }
 
 bool is_asked_to_go_alone(const Snapshot& snapshot, const Memory& memory) {

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "conclave/failover/stored/entries.h"
 
@@ -12,13 +11,9 @@ namespace conclave::election {
 // operator has used --go-alone or has changed the service's settings. Such writes are called
 // *unreplicated*. holders.h decides who may lead after that leader.
 
-// The PostgreSQL hooks of release 0.5 report no number of copies. If that number is too low, they
-// report `last-resort` together with this warning. Alone, `last-resort` says nothing about copies.
-bool is_warning_of_too_few_copies(std::string_view warning);
-// Whether a leader's service with these notes waits for fewer than `copies` servers.
+// Whether a leader's service with these notes may wait for fewer than `copies` servers. Hooks that
+// report no number of copies can say that only by `last-resort`.
 bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies);
-// The same question about the stored notes of a candidate, which may run an earlier release.
-bool commits_with_too_few(const Entry& entry, std::int64_t copies);
 // Whether the candidate may have acknowledged writes, as a leader, that too few others have.
 bool has_unreplicated_writes(const Entry& entry);
 

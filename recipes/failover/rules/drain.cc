@@ -96,9 +96,13 @@ const Place* relief_for_last_resort(const Snapshot& snapshot, const Memory& memo
   if (memory.pause || !snapshot.ready || snapshot.ready->by_operator || snapshot.request) {
     return nullptr;
   }
+  // Without a number of copies, `last-resort` may only ask for another leader. A hand-over is safe
+  // in either case, because it is cancelled unless the successor gets every write.
+  const bool knows_copies = leader->notes.copies != 0 || leader->alone.may_be_lowered;
   const bool is_alone =
-      has_unreplicated_writes(*leader) || commits_with_too_few(*leader, leader->copies);
-  const Place* successor = is_alone ? nullptr : successor_for_drain(snapshot, memory, *leader);
+      has_unreplicated_writes(*leader) || commits_with_too_few(leader->notes, leader->copies);
+  if (knows_copies && is_alone) return nullptr;
+  const Place* successor = successor_for_drain(snapshot, memory, *leader);
   if (successor == nullptr || successor->entry.value().notes.is_last_resort) return nullptr;
   return successor;
 }

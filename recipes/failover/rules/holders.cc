@@ -165,7 +165,7 @@ bool Holders::may_have_led_alone(const Term& term) const {
   const bool was_never_promoted =
       term.why_ended() == TermEnd::withdrawn || term.why_ended() == TermEnd::promotion_failed;
   const bool has_written_nothing = has_reported(leader) && leader.position <= term.chosen_at;
-  return !was_never_promoted && !has_written_nothing && commits_with_too_few(leader, copies_);
+  return !was_never_promoted && !has_written_nothing && commits_with_too_few(leader.notes, copies_);
 }
 
 const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {

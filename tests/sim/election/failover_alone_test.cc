@@ -89,7 +89,7 @@ TEST(AloneSimulation, NoReplicaLeadsHoweverTheSettingWasChanged) {
       site.a->is_misconfigured = way != Way::command;
       if (way == Way::by_hand_with_old_hooks) {
         site.a->reports_copies = false;
-        site.a->notes = {.warnings = {kCopiesWarningOfRelease05}, .is_last_resort = true};
+        site.a->notes = {.is_last_resort = true};
       }
       site.simulation.advance(3s);
       FailoverSimulation::power_off(*site.a);

@@ -114,17 +114,19 @@ void elect_last_resort(LaggingReplica& site) {
 }
 
 TEST(CopiesSimulation, ALastResortLeadsForItsDataAndThenHandsOver) {
-  LaggingReplica site(1);
-  elect_last_resort(site);
-  EXPECT_EQ(site.simulation.leader(), site.c);
-  EXPECT_FALSE(site.simulation.failed());
+  for (const bool reports_copies : {true, false}) {
+    LaggingReplica site(1);
+    site.b->reports_copies = reports_copies;
+    elect_last_resort(site);
+    EXPECT_EQ(site.simulation.leader(), site.c);
+    EXPECT_FALSE(site.simulation.failed());
+  }
 }
 
 TEST(CopiesSimulation, ALastResortWithTooFewCopiesIsNotMoved) {
   const SeedRun run = [](std::uint64_t seed) {
     LaggingReplica site(seed);
-    site.b->is_misconfigured = true;
-    site.b->notes.warnings = {kCopiesWarningOfRelease05};
+    site.b->is_misconfigured = site.b->reports_copies = true;
     elect_last_resort(site);
     if (site.simulation.leader() != site.b) site.simulation.fail("the leader is moved");
     return site.simulation.report;
@@ -134,6 +136,7 @@ TEST(CopiesSimulation, ALastResortWithTooFewCopiesIsNotMoved) {
 
 TEST(CopiesSimulation, ALeaderThatBecomesALastResortStaysAndCanBeReplaced) {
   LaggingReplica site(1);
+  site.a->reports_copies = true;
   site.a->notes = {.warnings = {"the link to the other site is slow"}, .is_last_resort = true};
   site.simulation.advance(10s);
   EXPECT_EQ(site.simulation.leader(), site.a);

@@ -22,11 +22,6 @@
 
 namespace conclave::sim {
 
-// What the PostgreSQL hooks of release 0.5 report beside `last-resort`.
-inline constexpr const char* kCopiesWarningOfRelease05 =
-    "as the primary, it acknowledges commits that fewer servers have than --copies 2 says; set "
-    "synchronous_commit = on";
-
 using namespace std::chrono_literals;
 
 enum class Incident : std::uint8_t {

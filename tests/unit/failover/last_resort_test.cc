@@ -56,16 +56,24 @@ TEST_F(LastResort, DoesNotPreemptALeaderThatItWouldHandOverTo) {
   EXPECT_TRUE(b_preempts());
 }
 
-TEST_F(LastResort, OfRelease05IsAloneIfItsWarningsSaySoOrAreCutShort) {
+TEST_F(LastResort, HandsOverUnlessItIsKnownToBeAlone) {
+  a().copies = 2;
+  a().notes.is_last_resort = true;
+  a().supports.unreplicated_writes = a().alone.has_unreplicated_writes = true;
+  EXPECT_TRUE(hands_over());
+  a().notes.copies = 1;
+  EXPECT_FALSE(hands_over());
+  a().notes.copies = 0;
+  a().alone.may_be_lowered = true;
+  EXPECT_FALSE(hands_over());
+}
+
+TEST_F(LastResort, OfRelease05IsAloneWhateverItsWarningsSay) {
   Entry leader{.notes = {.is_last_resort = true}, .candidate = "a", .copies = 2};
   leader.upstreams = {"a"};
-  leader.notes.warnings = {"one", "two", "three"};
+  EXPECT_TRUE(has_unreplicated_writes(leader));
+  leader.notes = {.warnings = {"as the primary, it acknowledges commits that fewer servers have"}};
   EXPECT_FALSE(has_unreplicated_writes(leader));
-  leader.notes.warnings.emplace_back("four");
-  EXPECT_TRUE(has_unreplicated_writes(leader));
-  leader.notes.warnings = {
-      "as the primary, it acknowledges commits that fewer servers have than --copies 2 says"};
-  EXPECT_TRUE(has_unreplicated_writes(leader));
 }
 
 }  // namespace

@@ -95,25 +95,18 @@ TEST(NoteKeeperTest, TheCopiesHoldUntilTheRoleChanges) {
   EXPECT_EQ(keeper.notes(), election::ServiceNotes());
 }
 
-TEST(NoteKeeperTest, OnlyTheWarningAboutCopiesMakesALastResortCommitWithTooFew) {
+TEST(NoteKeeperTest, ALastResortCommitsWithTooFewUntilItReportsItsCopies) {
   NoteKeeper keeper(3);
-  keeper.on_flaws({.texts = {"a flaw"}});
-  HookReport report;
-  for (const std::string text : {"a", "b", "c", "d"}) report.add_line("warning " + text);
-  report.add_line("last-resort");
+  keeper.on_hook_end(HookJob::promote, {});
+  HookReport report{.is_last_resort = true};
   keeper.on_check(report, /*is_healthy=*/true);
-  EXPECT_FALSE(election::commits_with_too_few(keeper.notes(), 2));
-
-  report.add_line(
-      "warning as the primary, it acknowledges commits that fewer servers have than --copies 2 "
-      "says; set synchronous_commit = on");
-  keeper.on_check(report, /*is_healthy=*/true);
-  EXPECT_TRUE(election::commits_with_too_few(keeper.notes(), 2));
-  EXPECT_EQ(keeper.notes().warnings.size(), HookReport::kWarningsMax);
   keeper.on_check({.error = "refused", .warnings = {"a slot"}}, /*is_healthy=*/true);
   EXPECT_TRUE(election::commits_with_too_few(keeper.notes(), 2));
-  keeper.on_check({.is_last_resort = true}, /*is_healthy=*/true);
+  EXPECT_TRUE(keeper.notes().awaits_copies);
+  report.add_line("copies 2");
+  keeper.on_check(report, /*is_healthy=*/true);
   EXPECT_FALSE(election::commits_with_too_few(keeper.notes(), 2));
+  EXPECT_FALSE(keeper.notes().awaits_copies);
 }
 
 TEST(NoteKeeperTest, NoAcknowledgerDiffersFromNoReport) {

@@ -12,7 +12,6 @@
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/utf8.h"
-#include "conclave/failover/rules/alone.h"
 
 namespace conclave::runner {
 namespace {
@@ -24,14 +23,6 @@ constexpr int kLowestReportFd = 60;
 void add_if_new(std::vector<std::string>& texts, const std::string& text, std::size_t size_max) {
   if (text.empty() || texts.size() >= size_max) return;
   if (std::ranges::find(texts, text) == texts.end()) texts.push_back(text);
-}
-
-// The warning about copies holds a failover back, so other warnings must not crowd it out.
-void add_warning(std::vector<std::string>& warnings, const std::string& text) {
-  constexpr auto kIsVital = election::is_warning_of_too_few_copies;
-  const bool is_full = warnings.size() >= HookReport::kWarningsMax;
-  if (is_full && kIsVital(text) && std::ranges::none_of(warnings, kIsVital)) warnings.pop_back();
-  add_if_new(warnings, text, HookReport::kWarningsMax);
 }
 
 // Of two numbers of copies, only the smaller one holds for all writes. 0 stands for no report.
@@ -48,7 +39,7 @@ bool HookReport::add_line(std::string_view line) {
   if (word == "error") {
     error = text;
   } else if (word == "warning") {
-    add_warning(warnings, text);
+    add_if_new(warnings, text, kWarningsMax);
   } else if (word == "leader-unreachable") {
     cannot_reach_leader = true;
   } else if (word == "progress") {
@@ -79,7 +70,7 @@ bool HookReport::add_line(std::string_view line) {
 }
 
 void HookReport::add(const HookReport& other) {
-  for (const std::string& text : other.warnings) add_warning(warnings, text);
+  for (const std::string& text : other.warnings) add_if_new(warnings, text, kWarningsMax);
   cannot_reach_leader = cannot_reach_leader || other.cannot_reach_leader;
   has_progress = has_progress || other.has_progress;
   is_last_resort = is_last_resort || other.is_last_resort;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "conclave/failover/rules/alone.h"
-
 namespace conclave::runner {
 
 void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
@@ -13,10 +11,7 @@ void NoteKeeper::on_check(const HookReport& report, bool is_healthy) {
   // A round that could not ask the service leaves standing what an earlier round has found.
   if (report.copies != 0) copies_ = report.copies;
   is_last_resort_ = report.is_last_resort || (is_last_resort_ && !has_passed);
-  if (has_passed) copies_warning_.clear();
-  for (const std::string& warning : report.warnings) {
-    if (election::is_warning_of_too_few_copies(warning)) copies_warning_ = warning;
-  }
+  if (has_passed && checks_awaited_ > 0) --checks_awaited_;
   rounds_without_leader_ =
       report.cannot_reach_leader ? std::min(rounds_without_leader_ + 1, fall_) : 0;
   // The service counts as loading until it is healthy, which may take several checks that pass.
@@ -32,6 +27,8 @@ void NoteKeeper::on_hook_end(HookJob job, const HookReport& report) {
     return;
   }
   if (job == HookJob::promote || job == HookJob::follow) copies_ = 0;
+  // The first check that ends after a promotion may have begun before it.
+  if (job == HookJob::promote) checks_awaited_ = 2;
   of_hook_ = report;
   if (!report.error.empty()) {
     hook_error_ = std::string(hook_name(job)) + ": " + report.error;
@@ -47,7 +44,6 @@ election::ServiceNotes NoteKeeper::notes() const {
   all.add({.warnings = flaws_.texts});
   all.add(of_hook_);
   all.add(of_check_);
-  all.add({.warnings = {copies_warning_}});
   return {.warnings = all.warnings,
           .check_error = check_error_,
           .hook_error = hook_error_,
@@ -58,7 +54,8 @@ election::ServiceNotes NoteKeeper::notes() const {
           .is_last_resort = is_last_resort_,
           .acknowledgers = of_check_.acknowledgers.value_or(0),
           .copies = copies_,
-          .counts_acknowledgers = of_check_.acknowledgers.has_value()};
+          .counts_acknowledgers = of_check_.acknowledgers.has_value(),
+          .awaits_copies = is_last_resort_ && checks_awaited_ > 0};
 }
 
 }  // namespace conclave::runner

@@ -36,8 +36,8 @@ class NoteKeeper {
   int rounds_without_leader_ = 0;
   bool is_loading_ = false;
   bool is_last_resort_ = false;
-  std::string copies_warning_;  // lasts as long as the `last-resort` that came with it
-  std::int64_t copies_ = 0;     // as last reported in the present role
+  int checks_awaited_ = 0;   // until one has surely seen the service as the leader
+  std::int64_t copies_ = 0;  // as last reported in the present role
   std::string check_error_;
   HookReport of_hook_;
   std::string hook_error_;
