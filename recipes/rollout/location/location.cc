@@ -15,11 +15,14 @@ Location Location::of_instance(const registry::EntryName& name, const KeyValue& 
   if (!instance) return {};
   const registry::Origin origin = registry::origin_of(kv);
   const auto external = instance->metadata.find("external");
-  const bool is_known = (external != instance->metadata.end() && external->second == "false") ||
-                        instance->runs_at_announcer;
+  const bool is_stated = external != instance->metadata.end() && external->second == "false";
+  const bool is_known = is_stated || instance->runs_at_announcer;
   // Only the entries of `conclave elect --register` have a fingerprint but name no announcer.
   const bool is_candidate = registry::announcer_of(kv) == registry::Announcer{};
-  return {machine_of(*instance), origin, is_candidate || (is_known && !origin.has_address)};
+  return {.host = machine_of(*instance),
+          .origin = origin,
+          .is_writer = is_candidate || (is_known && !origin.has_address),
+          .may_be_watched = instance->runs_at_announcer && !is_stated};
 }
 
 KnownMachine KnownMachine::of(const std::string& drain_host,
@@ -62,8 +65,9 @@ Match match(const KnownMachine& machine, const Location& location) {
     const bool is_alike =
         installation_in(machine.fingerprint) == installation_in(origin.fingerprint);
     const bool may_be_own = is_from_here || (is_alike && machine.may_have_rebooted);
+    const bool is_watched = location.may_be_watched && has_name(elsewhere_mark(location.host));
     const bool leads_here = has_name(location.host);
-    if (may_be_own && (location.is_writer || leads_here)) return Match::yes;
+    if (may_be_own && ((location.is_writer && !is_watched) || leads_here)) return Match::yes;
     if (origin.has_address && is_from_here) return Match::yes;
     if (origin.has_address && !may_be_own) return Match::no;
   }

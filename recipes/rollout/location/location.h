@@ -20,6 +20,8 @@ struct Location {
   // or a member, and of an instance if the operator or the registering process has said so.
   bool is_writer = false;
   std::string host_name{};  // The writer's host name. Set it only if no address names the machine.
+  // `is_writer` rests only on a program or a local check, which may as well watch another machine.
+  bool may_be_watched = false;
 
   // Returns an empty location if `kv` is no instance.
   static Location of_instance(const registry::EntryName& name, const KeyValue& kv);
@@ -32,6 +34,7 @@ struct KnownMachine {
   std::string fingerprint{};
   // The network_in() of its containers, and names and addresses that lead to this machine, but
   // perhaps to others too. The latter count only in records that it or its containers have written.
+  // The list also has an elsewhere_mark() for each address that the machine only watches.
   std::vector<std::string> shared_names{};
   std::string host_name{};
   // True if `fingerprint` comes from a permit, so that the machine may have booted since.
@@ -59,6 +62,10 @@ enum class Match : std::uint8_t {
 // 3. Another machine wrote the record, and has that address on its own interfaces: no.
 // 4. The address is one of the machine's: yes.
 Match match(const KnownMachine& machine, const Location& location);
+
+inline std::string elsewhere_mark(const std::string& host) {
+  return "!" + host;
+}
 
 // Return the "INSTALLATION/" of a fingerprint, which survives a reboot, and its "/NETWORK".
 std::string installation_in(const std::string& fingerprint);

@@ -4,13 +4,48 @@
 #include <optional>
 #include <utility>
 
+#include <arpa/inet.h>
+
 #include "conclave/registry/host_match.h"
 
 namespace conclave::rollout {
 namespace {
 
+constexpr const char* kAssumesNat =
+    "is drained, because it seems to run on this machine behind NAT; register it with the metadata "
+    "external=false if it does, and with external=true if it does not";
+
 bool has_host(const std::vector<std::string>& hosts, const std::string& host) {
   return std::ranges::count(hosts, host) > 0;
+}
+
+// NAT translates from one of these ranges into another, whereas neighbors share theirs.
+enum class AddressRange : std::uint8_t {
+  not_ipv4,
+  local,
+  ten,
+  private_172,
+  private_192,
+  carrier,
+  global
+};
+
+// Returns the range of the first IPv4 address among the names of one host.
+AddressRange range_of(const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    in_addr parsed{};
+    if (::inet_pton(AF_INET, name.c_str(), &parsed) != 1) continue;
+    const std::uint32_t address = ntohl(parsed.s_addr);
+    const auto is_in = [address](std::uint32_t first, std::uint32_t second, int prefix_bits) {
+      return (address ^ (first << 24 | second << 16)) >> (32 - prefix_bits) == 0;
+    };
+    if (is_in(127, 0, 8) || is_in(169, 254, 16)) return AddressRange::local;
+    if (is_in(10, 0, 8)) return AddressRange::ten;
+    if (is_in(172, 16, 12)) return AddressRange::private_172;
+    if (is_in(192, 168, 16)) return AddressRange::private_192;
+    return is_in(100, 64, 10) ? AddressRange::carrier : AddressRange::global;
+  }
+  return AddressRange::not_ipv4;
 }
 
 }  // namespace
@@ -86,11 +121,56 @@ void NameFinder::learn_bridge(const std::string& bridge) {
   if (!ports.empty() && std::ranges::includes(facts_.ports, ports)) add_alias(bridge);
 }
 
+// `remote` are the instances that this machine has registered at addresses that it does not have.
+// A machine has at most one public and one private outside address. So further ones are those of
+// other machines, and their programs only watch.
+// The exception is an open port that no instance at one of the machine's own addresses explains.
+void NameFinder::learn_watched_machines(const Entries& remote) {
+  std::set<std::uint16_t> unexplained = facts_.ports;
+  for (const Entry& entry : entries_) {
+    if (is_own(entry) && std::ranges::count(remote, &entry) == 0) unexplained.erase(entry.port);
+  }
+  Entries listening;
+  for (const Entry* entry : remote) {
+    if (!entry->location.may_be_watched) continue;
+    const std::vector<std::string> names = facts_.resolve(entry->location.host);
+    const auto is_beside_it = [&](const Entry* other) {
+      const std::vector<std::string> others = facts_.resolve(other->location.host);
+      if (std::ranges::find_first_of(others, names) != others.end()) return false;
+      const bool are_private =
+          range_of(names) != AddressRange::global && range_of(others) != AddressRange::global;
+      return range_of(others) == range_of(names) || (are_private && other->location.may_be_watched);
+    };
+    if (std::ranges::none_of(remote, is_beside_it)) continue;
+    if (unexplained.contains(entry->port)) {
+      listening.push_back(entry);
+    } else {
+      add_shared_name(elsewhere_mark(entry->location.host));
+    }
+  }
+  std::erase_if(listening, [this](const Entry* entry) { return !is_own(*entry); });
+  warn(listening, kAssumesNat);
+}
+
+// If an instance of the machine has the same port, `entry` is either a neighbor or the outside
+// address of that instance. An outside address is in none of the machine's ranges, and it is public
+// or belongs to another service.
+bool NameFinder::is_neighbor(const Entry& entry) const {
+  const AddressRange range = range_of(facts_.resolve(entry.location.host));
+  const auto is_in_range = [range](const std::string& host) { return range_of({host}) == range; };
+  const bool is_near =
+      range == AddressRange::not_ipv4 || std::ranges::any_of(facts_.machine.hosts, is_in_range);
+  return std::ranges::any_of(entries_, [&](const Entry& own) {
+    const bool is_partner =
+        own.instance.service == entry.instance.service && range != AddressRange::global;
+    return own.port == entry.port && is_own(own) && (is_near || is_partner);
+  });
+}
+
 // `foreign` are the instances that this machine has registered at addresses that no machine is
 // known to have. Either a router forwards such an address to this machine, or the machine announces
 // another one. A machine has one outside address, and a forwarded port must listen on it.
-void NameFinder::learn_forwarded_address(Entries foreign,
-                                         const std::set<std::uint16_t>& own_ports) {
+void NameFinder::learn_forwarded_address(Entries foreign) {
   std::erase_if(foreign, [this](const Entry* entry) {
     return entry->location.origin.fingerprint != facts_.machine.fingerprint;
   });
@@ -106,12 +186,10 @@ void NameFinder::learn_forwarded_address(Entries foreign,
     has_evidence = has_evidence || is_stated || facts_.ports.contains(entry->port);
   }
   std::erase_if(foreign, [this](const Entry* entry) { return is_own(*entry); });
-  const auto is_explained = [&](const Entry* entry) { return own_ports.contains(entry->port); };
+  const auto is_explained = [this](const Entry* entry) { return is_neighbor(*entry); };
   if (common.empty() || !has_evidence || std::ranges::any_of(foreign, is_explained)) return;
   for (const Entry* entry : foreign) add_shared_name(entry->location.host);
-  warn(foreign,
-       "is drained, because it seems to run on this machine behind NAT; register it with "
-       "the metadata external=false if it does, and with external=true if it does not");
+  warn(foreign, kAssumesNat);
 }
 
 void NameFinder::warn(const Entries& entries, const std::string& text) {
@@ -156,6 +234,7 @@ FoundNames NameFinder::finish() && {
   }
   const auto is_here = [this](const std::string& host) { return is_local(host); };
   const auto is_claimed = [this](const std::string& host) { return claimed_.contains(host); };
+  Entries remote;
   Entries foreign;
   for (const Entry& entry : entries_) {
     const std::string& host = entry.location.host;
@@ -167,16 +246,18 @@ FoundNames NameFinder::finish() && {
     if (!is_named && std::ranges::any_of(addresses, is_here)) {
       // Other machines may resolve the same name to themselves, so it is no alias.
       add_shared_name(host);
-    } else if (std::ranges::none_of(addresses, is_claimed)) {
-      foreign.push_back(&entry);
+    } else {
+      remote.push_back(&entry);
+      if (std::ranges::none_of(addresses, is_claimed)) foreign.push_back(&entry);
     }
   }
   for (const std::string& bridge : facts_.bridges) learn_bridge(bridge);
+  learn_watched_machines(remote);
   std::set<std::uint16_t> own_ports;
   for (const Entry& entry : entries_) {
     if (is_own(entry)) own_ports.insert(entry.port);
   }
-  learn_forwarded_address(foreign, own_ports);
+  learn_forwarded_address(foreign);
   warn_of_unknown(foreign, own_ports);
   for (Entry& entry : entries_) {
     if (is_own(entry)) found_.instances.push_back(std::move(entry.kv));

@@ -63,7 +63,9 @@ class NameFinder {
   void add_alias(const std::string& host);
   void learn_alias(const std::string& name);
   void learn_bridge(const std::string& bridge);
-  void learn_forwarded_address(Entries foreign, const std::set<std::uint16_t>& own_ports);
+  void learn_watched_machines(const Entries& remote);
+  bool is_neighbor(const Entry& entry) const;
+  void learn_forwarded_address(Entries foreign);
   void warn(const Entries& entries, const std::string& text);
   void warn_of_unknown(Entries foreign, const std::set<std::uint16_t>& own_ports);
 

@@ -96,8 +96,8 @@ class Instances(Cloud):
 
     def test_a_drain_takes_the_machines_instances_and_no_others(self) -> None:
         self.shell(2, "hostname node1")
-        self.listen(1, 4)
-        self.register(1, "203.0.113.1:4", "one.example:1", "public.example:4", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
+        self.listen(1, 1)
+        self.register(1, "203.0.113.1:1", "one.example:1", "public.example:1", "172.17.0.1:1", "172.18.0.1:1", "127.0.0.1:1")
         self.register(2, "10.0.1.2:1")
         clones = ["203.0.113.1:2", "public.example:2", "172.17.0.1:2", "172.18.0.1:2", "127.0.0.1:2", "one.example:2"]
         self.register(2, *clones)
@@ -178,6 +178,12 @@ class Instances(Cloud):
         self.do("rollout", "start", "up", "--version", "v2")
         self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["10.0.1.8:80"])
 
+    def test_a_machine_that_watches_several_others_drains_none_of_them(self) -> None:
+        self.register(1, "10.0.1.2:80", "10.0.1.8:90", "10.0.1.9:90", flags=("--", "sleep", "infinity"))
+        self.do("rollout", "set", "up", "--keep-up", "web=2")
+        self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["10.0.1.8:90", "10.0.1.9:90"])
+        self.assertIn("(and 1 more) is not drained", self.recent())
+
     def test_the_address_of_any_drained_instance_ends_its_machines_drain(self) -> None:
         self.register(1, "172.18.0.1:80", "10.0.1.2:80")
         self.register(2, "10.0.2.2:80")
@@ -217,7 +223,7 @@ class Instances(Cloud):
         self.do("rollout", "set", "up", "--keep-up", "web=1")
         self.listen(1, 1)
         self.listen(2, 2)
-        self.register(1, "one.example:3", "203.0.113.1:1")
+        self.register(1, "one.example:1", "203.0.113.1:1")
         self.is_refused(1, "only 0 instances would stay up")
         self.register(2, "203.0.113.1:2")
         self.hold_permit(1)

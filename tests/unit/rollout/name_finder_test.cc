@@ -18,8 +18,9 @@ class FindingNames : public testing::Test {
            const registry::Origin& origin = {"a/1"},
            const std::map<std::string, std::string>& metadata = {},
            registry::Announcer announcer = {1, 1}) {
-    const Instance instance{.address = address, .metadata = metadata};
-    kvs_.push_back({.key = registry::instance_key("web", id),
+    const Instance instance{
+        .address = address, .metadata = metadata, .runs_at_announcer = has_program_};
+    kvs_.push_back({.key = registry::instance_key(service_, id),
                     .value = registry::encode(instance, announcer, origin)});
   }
 
@@ -48,6 +49,8 @@ class FindingNames : public testing::Test {
   const std::map<std::string, std::string> names_{
       {"www.example", "10.0.0.7"}, {"node7.example", "10.0.0.7"}, {"out.example", "192.168.7.2"}};
   std::string drain_host_ = "10.0.0.7";
+  std::string service_ = "web";
+  bool has_program_ = false;
   Ids remembered_;
   Ids containers_;
   std::vector<KeyValue> kvs_;
@@ -127,6 +130,53 @@ TEST_F(FindingNames, AnOwnInstanceExplainsThePortThatANeighborUsesToo) {
   add("own", "10.0.0.7:80", {"a/1", true});
   EXPECT_EQ(find(), Ids{"own"});
   EXPECT_TRUE(has_warned("web/neighbor at 10.0.0.8:80 is not drained"));
+}
+
+TEST_F(FindingNames, AnOutsideAddressDiffersFromANeighborByItsRangeOrItsService) {
+  const auto is_drained = [this](const char* service, const char* address) {
+    kvs_.clear();
+    service_ = "web";
+    add("own", "10.0.0.7:80", {"a/1", true});
+    service_ = service;
+    add("foreign", address);
+    return find() == Ids{"own", "foreign"};
+  };
+  for (const char* address : {"203.0.113.7:80", "172.32.0.1:80", "100.128.0.1:80"}) {
+    EXPECT_TRUE(is_drained("web", address)) << address;
+    EXPECT_TRUE(is_drained("web-public", address)) << address;
+  }
+  for (const char* address : {"out.example:80", "172.31.0.1:80", "100.127.0.1:80"}) {
+    EXPECT_FALSE(is_drained("web", address)) << address;
+    EXPECT_TRUE(is_drained("web-public", address)) << address;
+  }
+  for (const char* address : {"10.0.0.8:80", "10.9.0.8:80", "[fd00::8]:80", "unknown.example:80"}) {
+    EXPECT_FALSE(is_drained("api", address)) << address;
+  }
+}
+
+TEST_F(FindingNames, ProgramsForSeveralOtherMachinesOnlyWatch) {
+  has_program_ = true;
+  for (const std::string network : {"10.0.0.", "192.168.1.", "198.51.100.", "nas-"}) {
+    kvs_.clear();
+    add("a", network + "8:9000");
+    add("a2", network + "8:9001");
+    EXPECT_EQ(find(), (Ids{"a", "a2"}));
+    add("b", network + "9:9000");
+    EXPECT_EQ(find(), Ids{});
+    EXPECT_TRUE(has_warned("(and 2 more) is not drained"));
+    add("stated", network + "9:9001", {"a/1"}, {{"external", "false"}});
+    EXPECT_EQ(find(), Ids{"stated"});
+  }
+}
+
+TEST_F(FindingNames, AProgramThatListensMayHaveSeveralOutsideAddresses) {
+  has_program_ = true;
+  add("a", "10.1.0.8:80");
+  add("b", "192.168.1.9:80");
+  EXPECT_EQ(find(), (Ids{"a", "b"}));
+  EXPECT_TRUE(has_warned("(and 1 more) is drained"));
+  add("own", "10.0.0.7:80", {"a/1", true});
+  EXPECT_EQ(find(), Ids{"own"});
 }
 
 TEST_F(FindingNames, AContainerIsPartOfTheMachine) {
