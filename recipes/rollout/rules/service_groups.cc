@@ -65,6 +65,9 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
     ServiceGroup& service = all[name->service];
     if (name->kind == registry::EntryName::Kind::override_) {
       for (Drain& drain : drains_in(*kv)) {
+        drain.service = name->service;
+        drain.has_instance =
+            kv != kvs.begin() && (kv - 1)->key == registry::instance_key(name->service, name->id);
         if (kv->key == own_override_key || is_of_machine(own, drain.host, drain.fingerprint)) {
           drained_here.emplace(name->service, std::move(drain));
         } else {

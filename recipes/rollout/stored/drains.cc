@@ -1,5 +1,8 @@
 #include "conclave/rollout/stored/drains.h"
 
+#include <algorithm>
+
+#include "conclave/base/crc32c.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/stored/entries.h"
@@ -13,6 +16,23 @@ constexpr std::string_view kOwnerPrefix = "rollout ";
 std::string owner_of(const Drain& drain) {
   return std::string(kOwnerPrefix) + session::encode_part(drain.rollout) + "/" +
          session::encode_part(drain.id);
+}
+
+bool have_common_digest(const std::vector<std::string>& some,
+                        const std::vector<std::string>& others) {
+  return std::ranges::find_first_of(some, others) != some.end();
+}
+
+std::string without_numbers(std::string name) {
+  std::erase_if(name, [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
+  return name;
+}
+
+void describe_notes(session::FieldCodec codec, Drain& drain) {
+  codec.if_set("late", drain.is_late);
+  codec.if_set("fingerprint", drain.fingerprint);
+  codec.if_set("script", drain.script);
+  codec.if_set("check", drain.check);
 }
 
 }  // namespace
@@ -36,11 +56,32 @@ bool Drain::is_same_run(const Drain& other) const {
   return host == other.host && rollout == other.rollout && id == other.id;
 }
 
-bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan) {
+bool Drain::is_abandoned(const KeyValue& plan) const {
+  return !has_instance && (plan.value.empty() || plan.create_revision > mod_revision);
+}
+
+bool Drain::is_same_work(const Drain& later) const {
+  if (have_common_digest(script, later.script) || have_common_digest(check, later.check))
+    return true;
+  // With no check to compare, only names such as release-41 and release-42 connect the two plans.
+  return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);
+}
+
+std::vector<std::string> digests_of(std::string command, const std::string& version) {
+  if (command.empty() || version.empty()) return {};
+  const std::string whole = std::to_string(crc32c(command));
+  for (std::size_t at = 0; (at = command.find(version, at)) != std::string::npos; ++at) {
+    command.replace(at, version.size(), "\n");
+  }
+  return {whole, std::to_string(crc32c(command))};
+}
+
+bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,
+                  bool is_same_work) {
   const std::optional<StoredPlan> other = StoredPlan::decode(other_plan.value);
   if (!other || round <= other->approval()) return false;
-  return other->aborted ||
-         (!other->terms.is_standing() && plan.create_revision > other_plan.mod_revision);
+  return other->aborted || (is_same_work && !other->terms.is_standing() &&
+                            plan.create_revision > other_plan.mod_revision);
 }
 
 std::vector<Drain> drains_in(const KeyValue& override_kv) {
@@ -50,13 +91,13 @@ std::vector<Drain> drains_in(const KeyValue& override_kv) {
     const std::size_t slash = mark.owner.find('/');
     if (mark.owner.starts_with(kOwnerPrefix) && slash != std::string::npos) {
       const std::string_view owner = mark.owner;
-      const session::Fields fields = session::Fields::of(layer.value);
+      session::Fields fields = session::Fields::of(layer.value);
       drains.push_back({.host = mark.host,
                         .rollout = session::decode_part(
                             owner.substr(kOwnerPrefix.size(), slash - kOwnerPrefix.size())),
                         .id = session::decode_part(owner.substr(slash + 1)),
-                        .is_late = fields.has("late"),
-                        .fingerprint = fields.text("fingerprint")});
+                        .mod_revision = override_kv.mod_revision});
+      describe_notes({fields, session::FieldCodec::Direction::read}, drains.back());
     }
     layer.value = mark.before;
   }
@@ -68,9 +109,11 @@ std::string with_drain(const KeyValue& override_kv, const Drain& drain) {
                            .reason = "rollout " + drain.rollout};
   // InstanceOverride::reason has a maximum length, so omit the rollout's name if it is too long.
   if (!drained.check()) drained.reason = "rollout";
+  session::Fields notes;
+  Drain written = drain;
+  describe_notes({notes, session::FieldCodec::Direction::write}, written);
   return registry::with_host_decision(override_kv, drain.host, drained, owner_of(drain)) +
-         (drain.is_late ? "late=1\n" : "") +
-         (drain.fingerprint.empty() ? "" : "fingerprint=" + drain.fingerprint + "\n");
+         notes.encode();
 }
 
 std::string without_drain(const KeyValue& override_kv, const Drain& drain) {

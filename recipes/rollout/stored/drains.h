@@ -28,6 +28,13 @@ struct Drain {
   bool is_late = false;
   // See KnownMachine::fingerprint. It is empty under --drain-host alone, and in release 0.5.
   std::string fingerprint{};
+  // The digests_of() the upgrade's script and of its --until. Releases up to 0.7 store neither.
+  std::vector<std::string> script{};
+  std::vector<std::string> check{};
+  // These are not stored. They are set by whoever has found the drain in the registry.
+  std::string service{};
+  std::int64_t mod_revision = 0;
+  bool has_instance = true;
 
   std::string permit_key() const;
   std::string plan_key() const;
@@ -35,11 +42,22 @@ struct Drain {
   // failed. `permit` is the result of reading permit_key(), with an empty value if it is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
+  // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
+  // the result of reading plan_key(). A plan that was created after the drain only has its name.
+  bool is_abandoned(const KeyValue& plan) const;
+  // Whether a success of the run `later` shows that what this run has left broken is repaired.
+  bool is_same_work(const Drain& later) const;
 };
 
+// Identifies a command without storing it. One digest leaves out the version, since a pipeline may
+// write that into the command. Returns nothing for an empty command, or without a version.
+std::vector<std::string> digests_of(std::string command, const std::string& version);
+
 // Whether the version `round` of `plan` takes the place of `other_plan`, as where each release has
-// its own plan. A standing plan, or one with a command since `plan` was made, lasts until aborted.
-bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan);
+// its own plan. It must be the later one. Unless the other plan is aborted, both must also do the
+// same work, and the other must have a version, and have had no command since `plan` was made.
+bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,
+                  bool is_same_work);
 
 // Returns the out-of-service marks that rollouts have put on a service instance, newest first. They
 // are stored in the key that overrides the status which the instance reports.

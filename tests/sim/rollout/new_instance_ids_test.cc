@@ -268,9 +268,12 @@ TEST_F(NewIdsOfAFailedMachine, ALaterVersionEndsTheDrainThatASuccessorInheritsAt
   put(failed_.plan_key(), rollout::StoredPlan{.terms = {.version = "41"}, .round = 1}.encode());
   put(rollout::Keys("r").plan,
       rollout::StoredPlan{.terms = {.version = "42"}, .round = 2}.encode());
-  put("+svc/web/1/override", rollout::with_drain({}, failed_));
+  rollout::Drain failed = failed_;
+  failed.script = rollout::digests_of("deploy 41", "41");
+  put("+svc/web/1/override", rollout::with_drain({}, failed));
   announce("web/1");
   DrainMachine::Config config{.rollout = "r", .holder = holder_, .host = "here", .is_proven = true};
+  config.script = "deploy 42";
   config.holder.version = "42";
   config.holder.round = 2;
   ASSERT_TRUE(begin(DrainMachine(config)));

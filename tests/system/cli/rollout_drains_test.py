@@ -71,6 +71,22 @@ class Drains(Machine):
             deploy(mended, "true", "--until", "true")
             self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:80"], []))
 
+    def test_only_a_plan_with_the_same_script_or_check_ends_the_drain(self) -> None:
+        def deploy(plan: str, script: str, check: str, status: int = 0) -> list[str]:
+            self.do("rollout", "start", plan, "--version", f"v-{plan}")
+            self.ends(self.conclave("rollout", "run", plan, "--id", "a", "--state-dir", "a", *DRAIN, "--until", f": {check}",
+                                    "--", "sh", "-c", f"test ${{CONCLAVE_ROLLOUT_VERSION#v-}} != shop1 # {script}"), status)
+            return self.serving("web").split()
+
+        for script, check in ("install v-next", "other"), ("other", "serves v-next"), ("install v-shop1", "other"):
+            self.assertEqual(deploy("shop1", "install v-shop1", "serves v-shop1", 1), [])
+            for plan in "openssl", "shop2":
+                self.assertEqual(deploy(plan, "patch", "is patched"), [])
+            self.assertIn("or with the same script or check in a later rollout", self.advice())
+            self.assertEqual(deploy("next", script, check), ["127.0.0.7:80"])
+            for plan in "shop1", "openssl", "shop2", "next":
+                self.do("rollout", "delete", plan)
+
     def test_a_plan_that_goes_on_beside_another_keeps_its_drain(self) -> None:
         self.order("start", "--version", "v1")
         self.do("rollout", "start", "firmware", "--version", "f1")

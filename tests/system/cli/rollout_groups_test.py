@@ -129,6 +129,17 @@ class Services(Groups):
         self.do("rollout", "retire", "other", "h1")
         self.ends(self.upgrade(2, NOTE))
 
+    def test_nobody_waits_for_a_drain_whose_plan_and_instance_are_gone(self) -> None:
+        self.do("rollout", "start", "other", "--version", "v1")
+        self.ends(self.in_other_plan(1, "false"), 1)
+        self.do("rollout", "delete", "other")
+        self.is_refused(2, "while h1 is left drained")
+        self.do("del", "+svc/api/1/instance")
+        self.ends(self.upgrade(2, NOTE, "--timeout", 0))
+        self.do("rollout", "start", "other", "--version", "v2")
+        self.ends(self.upgrade(2, NOTE, "--timeout", 0))
+        self.ends(self.in_other_plan(2, NOTE))
+
     def test_a_host_that_is_left_drained_goes_ahead_of_the_canary(self) -> None:
         self.order("delete")
         for number, flags in enumerate((("--keep-up", "api=1"), ())):

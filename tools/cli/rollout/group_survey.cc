@@ -68,6 +68,7 @@ class GroupSurveyor {
       const auto unread = std::ranges::find_if(service.drains, is_unread);
       if (service.serving.empty() && unread != service.drains.end()) name_missing_right(*unread);
       std::erase_if(service.drains, is_unread);
+      if (read = drop_abandoned(service.drains); !read) return read.error();
     }
     for (const Group& group : survey_.groups) {
       if (group.cannot_spare_host()) warn_of_outage(group.text());
@@ -80,6 +81,19 @@ class GroupSurveyor {
   void warn_of_outage(const std::string& group) {
     survey_.warnings.push_back(group +
                                " has no machine to spare, so it may be down during this upgrade");
+  }
+
+  Result<void> drop_abandoned(std::vector<rollout::Drain>& drains) {
+    for (const rollout::Drain& drain : drains) {
+      if (drain.has_instance || plans_.contains(drain.rollout)) continue;
+      const auto plan = session::read(client_, {.key = drain.plan_key()});
+      if (!plan) return plan.error();
+      plans_[drain.rollout] = plan->kvs.empty() ? KeyValue{} : plan->kvs.front();
+    }
+    std::erase_if(drains, [this](const rollout::Drain& drain) {
+      return plans_.contains(drain.rollout) && drain.is_abandoned(plans_.at(drain.rollout));
+    });
+    return {};
   }
 
   Result<void> read_groups(bool with_health) {
@@ -215,6 +229,7 @@ class GroupSurveyor {
   // machine has all its addresses, also if the host drains only one of them, or nothing.
   KnownMachine whole_machine_{};
   std::vector<std::string> read_rollouts_{host_.rollout};
+  std::map<std::string, KeyValue> plans_{};  // by rollout, as far as they were needed
   rollout::GroupSurvey survey_{};
 };
 

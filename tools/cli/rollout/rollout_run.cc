@@ -189,7 +189,7 @@ constexpr std::string_view kRolloutRunDetails =
     "An instance that is registered with --meta standby=true may come back with any status. "
     "A failed host stays drained until a later run of the same rollout succeeds, or until you run "
     "conclave override --host HOST --clear. A success with --until also ends the drain of an "
-    "earlier rollout that this one replaces.\n"
+    "earlier rollout that is aborted or deleted, or that had the same COMMAND or --until.\n"
     "\n"
     "The drain also covers this machine's candidates in elections. A leader hands over before "
     "COMMAND starts, unless it is paused, lacks --stay or has no successor.\n"

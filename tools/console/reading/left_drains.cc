@@ -15,14 +15,15 @@
 namespace conclave::console {
 namespace {
 
-// Returns a later rollout that has this host and takes the place of the rollout `name`, or "".
+// Returns a later rollout that has this host and may take the place of the rollout `name`, or "".
+// Only the host knows which script and check it will run there.
 std::string successor_of(const KeyCache& keys, const StoreState& state, const std::string& name,
                          const std::string& id) {
   for (const auto& [other, item] : state[Section::rollouts]) {
     const RolloutState& later = item.as<RolloutRecord>().state;
     if (!later.plan.is_standing() && std::ranges::count(later.hosts, id, &RolloutHost::id) > 0 &&
         rollout::has_replaced(keys.entry(rollout::Keys(other).plan), later.started_ms,
-                              keys.entry(rollout::Keys(name).plan))) {
+                              keys.entry(rollout::Keys(name).plan), /*is_same_work=*/true)) {
       return other;
     }
   }
@@ -36,7 +37,10 @@ std::string how_the_rollout_ends(const KeyCache& keys, const StoreState& state,
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so ";
   const std::string later = successor_of(keys, state, drain.rollout, drain.id);
-  if (!later.empty()) return "let the host pass --until in the later rollout " + later + ", or ";
+  if (!later.empty()) {
+    if (plan->aborted) return "let the host pass --until in the later rollout " + later + ", or ";
+    return "let the host succeed there, or with the same script or check in a later rollout, or ";
+  }
   if (plan->aborted) return "start that rollout again, or ";
   const std::string& result =
       keys.entry(rollout::Keys::of(rollout::Keys(drain.rollout).records, drain.id)).value;

@@ -97,7 +97,9 @@ DrainMachine::DrainMachine(Config config)
       drain_{.host = config_.host,
              .rollout = config_.rollout,
              .id = config_.holder.id,
-             .fingerprint = drained_machine(config_).fingerprint},
+             .fingerprint = drained_machine(config_).fingerprint,
+             .script = rollout::digests_of(config_.script, config_.holder.version),
+             .check = rollout::digests_of(config_.check, config_.holder.version)},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
       survey_(drain_, drained_machine(config_), wanted_for(config_.goal)),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
@@ -534,6 +536,8 @@ std::string DrainMachine::drained_value(const DrainTarget& target, const KeyValu
   rollout::Drain drain = drain_;
   drain.is_late = target.is_late || is_out_by_operator(stored);
   drain = drain_in(stored, drain_).value_or(drain);
+  drain.script = drain_.script;
+  drain.check = drain_.check;
   if (!is_out_by_operator(stored)) return rollout::with_drain(stored, drain);
   // The drain goes below an operator's drain of the machine, so that it outlasts that one.
   const registry::HostMark mark = registry::host_mark_of(stored);
@@ -556,7 +560,8 @@ std::string DrainMachine::restored_value(const DrainTarget& target, const TxnRes
       // A standing plan installs nothing, so its success repairs nothing.
       const bool is_replaced =
           !config_.holder.version.empty() &&
-          rollout::has_replaced(key_in(answer, drain_.plan_key()), config_.holder.round, plan);
+          rollout::has_replaced(key_in(answer, drain_.plan_key()), config_.holder.round, plan,
+                                drain.is_same_work(drain_));
       if (!plan.value.empty() && !is_replaced) continue;
       compares.push_back(modified_at(plan.key, plan.mod_revision));
     }

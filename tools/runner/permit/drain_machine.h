@@ -66,6 +66,8 @@ class DrainMachine {
     bool is_optional = false;       // each target is; see DrainTarget
     std::string fingerprint{};      // of this process; the permit's may be older than a reboot
     std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
+    std::string script{};                                    // COMMAND
+    std::string check{};                                     // --until
   };
 
   // A line for people. No line is reported twice.

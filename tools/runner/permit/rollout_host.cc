@@ -544,7 +544,9 @@ std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goa
                            .has_begun = run_.starts > 0,
                            .is_optional = options_.drains_own_hosts,
                            .fingerprint = options_.request.fingerprint,
-                           .containers = options_.containers});
+                           .containers = options_.containers,
+                           .script = options_.script,
+                           .check = options_.check});
   return drainer_;
 }
 

@@ -32,6 +32,8 @@ struct RolloutHostOptions {
   bool has_condition = false;     // --only-if
   bool reboots_if_needed = false;
   std::function<std::vector<std::string>()> containers{};  // see own_containers()
+  std::string script{};                                    // COMMAND, as one text
+  std::string check{};                                     // the text of --until
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each

@@ -482,6 +482,8 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   }
   host.host_name = HolderInfo::of_this_process("").host;
   host.has_check = !options.until.empty();
+  host.script = joined(options.supervisor.command, " ");
+  host.check = options.until;
   Result<Settling> settling = Settling::prepare(options);
   if (!settling) return settling.error();
   host.has_condition = !options.only_if.empty();
