@@ -272,7 +272,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
     plan.inherited = order.inherited;
     plan.aborted = false;
     for (const std::string& prefix : {keys.rechecks, keys.records, keys.notes, keys.warnings,
-                                      keys.reports, keys.postponements}) {
+                                      keys.reports, keys.postponements, keys.needs}) {
       change.erase(prefix, prefix_end(prefix));
     }
     change.erase(keys.failures);

@@ -76,6 +76,7 @@ void AcquireMachine::read(Clocks clocks, Request request) {
   is_read_stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
   services_.request(txn);
+  Needs::request(keys_, is_away_ ? canaries_due_ : std::vector<std::string>(), txn);
   if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
   txn.success.emplace_back(gate_.request(rank_));
   send(clocks, request, std::move(txn));
@@ -121,6 +122,8 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
   reading.capacity = services_.take(reading.snapshot, answer, request_);
   if (reading.capacity && surveys_) reading.answer = answer;
+  reading.needs = Needs::read(keys_, reading.snapshot, answer);
+  canaries_due_ = canaries_due(reading.snapshot);
   reading.follows_note = sent == Request::read_after_note;
   decide(clocks, reading);
 }
@@ -170,11 +173,16 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
                                                  request_.use_plan_zone ? plan.local_zone : "");
   if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
   reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
-  reading.obstacles = obstacles(snapshot, *windows, request_.zone, clocks.wall_ms, is_away_);
-  if (auto lack =
-          reading.capacity ? reading.capacity->obstacle(request_.drain_host) : std::nullopt) {
+  reading.obstacles =
+      obstacles(snapshot, *windows, request_.zone, clocks.wall_ms, goes_first(reading));
+  std::string service;
+  if (auto lack = reading.capacity ? reading.capacity->obstacle(request_.drain_host, &service)
+                                   : std::nullopt) {
     reading.obstacles.push_back(*std::move(lack));
   }
+  // Beside another obstacle, such as a closed window, the shortage may be over before it matters.
+  if (!reading.obstacles.empty())
+    reading.short_group = reading.obstacles.size() == 1 ? service : "";
   if (!reading.obstacles.empty()) is_needed_by_group_ = false;
   if (is_needed_by_group_) return survey_groups(clocks, reading);
   const bool alone = reading.gate.ahead.empty() && reading.zone.ahead.empty();
@@ -182,7 +190,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
       clocks.now >= grace_until_) {
     return survey_groups(clocks, reading);
   }
-  // A host that is away goes first, so a host has to know that before it waits for other hosts.
+  // A host that is away may go first, so a host has to know that before it waits for others.
   if (surveys_ && !request_.drain_host.empty() && !plan.terms.is_standing() &&
       plan.round != surveyed_round_ &&
       (reading.obstacles.empty() || reading.obstacles[0].reason >= RolloutReason::canaries_first)) {
@@ -231,6 +239,18 @@ void AcquireMachine::refuse(Clocks clocks, const Reading& reading, RolloutRefusa
   wait(clocks, reading, keys_.soak_timer, false);
 }
 
+// Whether canaries are due, and this host is one of them or is needed by them.
+bool AcquireMachine::goes_first(const Reading& reading) const {
+  if (canaries_due_.empty()) return false;
+  return std::ranges::count(canaries_due_, request_.id) > 0 ||
+         (is_away_ && reading.needs.call_for(missing_from_));
+}
+
+std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading) const {
+  if (!reading.short_group || !goes_first(reading)) return std::nullopt;
+  return reading.needs.update(*reading.short_group);
+}
+
 // Derives the host's zone and queue priority from the plan. Returns false if the caller must read
 // the store again. That is the case if the zone or the priority has changed, or if the last read
 // lacks the instances of the services that must keep a minimum up.
@@ -239,7 +259,8 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  if (services_.needs(services, is_next || is_away_and_has_yielded(), is_read_stale_) &&
+  if (services_.needs(services, is_next || is_away_and_has_yielded() || goes_first(reading),
+                      is_read_stale_) &&
       !reading.capacity) {
     return false;
   }
@@ -252,7 +273,9 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   // for as long as keep_up refuses it.
   const bool stays_behind = is_away_and_has_yielded() && reading.capacity &&
                             reading.capacity->obstacle(request_.drain_host);
-  if (is_away_ && !stays_behind) rank = snapshot.record.begun ? "2y" : "2x";
+  if (is_away_ && !stays_behind && (canaries_due_.empty() || goes_first(reading))) {
+    rank = snapshot.record.begun ? "2y" : "2x";
+  }
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
   zone_.queue = keys_.zone_queue(zone);
@@ -263,7 +286,8 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
 
 // Writes a key that makes the rollout's status show this host even if it is in no queue. The key is
 // needed while the host waits for a maintenance window. If the plan has a list of hosts, the key
-// also shows that this host has made a request. Returns false if there is nothing to write.
+// also shows that this host has made a request. Also stores which group cannot spare a host that
+// goes first. Returns false if there is nothing to write.
 bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   const RolloutRefusal* closed = waits_ ? reading.find(RolloutReason::window_closed) : nullptr;
@@ -271,10 +295,16 @@ bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   const bool is_unknown =
       snapshot.plan.value().has_list && !snapshot.noted && snapshot.record_revision == 0;
   const bool is_news = is_unknown || (closed != nullptr && until_ms != snapshot.noted_until_ms);
-  if (!is_news || reading.follows_note) return false;
+  const std::optional<std::string> need = need_to_store(reading);
+  if ((!is_news && !need) || reading.follows_note) return false;
   Change change(keys_, snapshot, clocks.wall_ms);
-  change.put(Keys::of(keys_.notes, request_.id),
-             session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
+  if (is_news) {
+    change.put(Keys::of(keys_.notes, request_.id),
+               session::encode_record(Waiter{request_.id, request_.zone, since_ms_, until_ms}));
+  }
+  if (need) change.put(Keys::of(keys_.needs, request_.id), *need);
+  // The caller's time may run out during the write.
+  if (need && !refusal_) refusal_ = reading.obstacles.front();
   send(clocks, Request::note, change.txn());
   return true;
 }
@@ -355,8 +385,9 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
   watch_instances(reading);
   if (is_read_stale_) return read(clocks);
+  const bool awaits_canary = reading.find(RolloutReason::canaries_first) != nullptr;
   // Another plan may leave the host drained meanwhile.
-  if (reading.find(RolloutReason::canaries_first) != nullptr) surveyed_round_ = 0;
+  if (awaits_canary && (!is_away_ || reading.needs.are_canaries_stuck())) surveyed_round_ = 0;
   std::int64_t wake_ms = reading.window_changes_ms;
   const auto wake_by = [&wake_ms, clocks](std::int64_t time_ms) {
     if (time_ms > clocks.wall_ms && (wake_ms == 0 || time_ms < wake_ms)) wake_ms = time_ms;
@@ -371,10 +402,14 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
-  const bool may_move_to_front = is_away_and_has_yielded() && lease_ != 0;
+  const bool may_move_to_front = (is_away_and_has_yielded() || goes_first(reading)) && lease_ != 0;
   read_at_ = clocks.now + (is_first || may_move_to_front ? kHeadPollInterval : Duration(interval));
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
+  // A survey reads the whole registry, so a host that will make one polls less often.
+  if (is_away_ && awaits_canary && lease_ != 0) {
+    read_at_ = clocks.now + (surveyed_round_ == 0 ? kHeadPollInterval : kGroupPollInterval);
+  }
   if (is_first || done_refusal_) read_at_ = std::min(read_at_, timers_.next_end());
   if (clocks.now < grace_until_) read_at_ = std::min(read_at_, grace_until_);
   alarm_.set(clocks, wake_ms);
@@ -466,20 +501,26 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   Reading reading = std::exchange(surveyed_, std::nullopt).value();
   if (!survey) return on_error(clocks, survey.error());
   surveyed_round_ = reading.snapshot.round();
+  const bool went_first = goes_first(reading);
   const bool was_away = std::exchange(is_away_, !survey->left_drains().empty());
-  if (reading.only_asks_if_away || (was_away && !is_away_)) return read(clocks);
+  missing_from_ = survey->missing_from();
+  const bool awaits_canary = went_first && !goes_first(reading);
+  if (reading.only_asks_if_away || (was_away && !is_away_) || awaits_canary) return read(clocks);
   // Instances under a new name were counted as another machine's, so keep_up must be judged again.
   // That takes no request, because a host with a short timeout has no time left for one.
   if (learn_names(*survey) && reading.capacity) {
     reading.capacity = services_.take(reading.snapshot, reading.answer, request_);
-    if (auto lack = reading.capacity.value().obstacle(request_.drain_host)) {
+    if (auto lack = reading.capacity.value().obstacle(request_.drain_host,
+                                                      &reading.short_group.emplace())) {
+      reading.obstacles = {*lack};
+      if (need_to_store(reading) && write_note(clocks, reading)) return;
       if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(lack)});
-      reading.obstacles = {*std::move(lack)};
       report_waiting(clocks, reading);
       return read(clocks);
     }
   }
-  auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms);
+  auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms,
+                                &reading.short_group.emplace());
   const bool has_left_queue = std::exchange(is_needed_by_group_, refusal.has_value());
   if (!refusal) {
     // The maintenance window might have closed while the caller was checking the health of the
@@ -489,8 +530,9 @@ void AcquireMachine::apply_survey(Clocks clocks) {
     if (has_left_queue || is_late || had_outage_) return read(clocks);
     return admit(clocks, reading, *survey);
   }
+  reading.obstacles = {*refusal};
+  if (need_to_store(reading) && write_note(clocks, reading)) return;
   if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(refusal)});
-  reading.obstacles = {*std::move(refusal)};
   drop_lease(clocks);
   wait(clocks, reading, "", false);
 }
@@ -507,23 +549,24 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }
+  if (goes_first(reading)) change.erase(Keys::of(keys_.needs, request_.id));
   Txn txn = change.txn();
   txn.compares.insert(txn.compares.end(), survey.guards.begin(), survey.guards.end());
   if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
-  check_admission(snapshot, txn);
+  check_admission(reading, txn);
   send(clocks, Request::admission, std::move(txn));
 }
 
 // Whatever the store holds, the rules must refuse the host before any of these checks can fail.
-void AcquireMachine::check_admission(const Snapshot& snapshot, const Txn& txn) const {
+void AcquireMachine::check_admission(const Reading& reading, const Txn& txn) const {
+  const Snapshot& snapshot = reading.snapshot;
   const StoredPlan& stored = snapshot.plan.value();
   const RolloutPlan& plan = stored.terms;
   CONCLAVE_CHECK(!stored.aborted && stops(snapshot).empty(), "a stopped rollout admits a host");
   CONCLAVE_CHECK(snapshot.own() == nullptr, "a host gets a second permit");
   CONCLAVE_CHECK(!stored.has_list || listed_zone(snapshot.list, snapshot.id),
                  "a host that is not listed is admitted");
-  const std::vector<std::string> canaries = canaries_due(snapshot);
-  CONCLAVE_CHECK(canaries.empty() || std::ranges::count(canaries, snapshot.id) > 0 || is_away_,
+  CONCLAVE_CHECK(canaries_due(snapshot).empty() || goes_first(reading),
                  "a host is admitted before a canary");
   CONCLAVE_CHECK(std::ssize(snapshot.holders) < plan.limit.of(plan.fleet),
                  "a permit exceeds the limit");

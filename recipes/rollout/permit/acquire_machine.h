@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -16,6 +17,7 @@
 #include "conclave/rollout/permit/waiting.h"
 #include "conclave/rollout/rules/capacity.h"
 #include "conclave/rollout/rules/groups.h"
+#include "conclave/rollout/rules/needs.h"
 #include "conclave/rollout/stored/entries.h"
 
 namespace conclave::rollout {
@@ -121,6 +123,9 @@ class AcquireMachine {
     // The reply that `capacity` was made from, in case the survey finds further names of the host.
     TxnResult answer{};
     bool only_asks_if_away = false;  // The survey for this reading leads to no admission.
+    Needs needs{};
+    // Set if the host is refused; see Needs::update().
+    std::optional<std::string> short_group{};
 
     const RolloutRefusal* find(RolloutReason reason) const;
   };
@@ -135,11 +140,13 @@ class AcquireMachine {
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
   bool is_away_and_has_yielded() const { return is_away_ && phase_ == Phase::yielding; }
+  bool goes_first(const Reading& reading) const;
+  std::optional<std::string> need_to_store(const Reading& reading) const;
   void survey_groups(machine::Clocks clocks, const Reading& reading);
   bool learn_names(const GroupSurvey& survey);
   void apply_survey(machine::Clocks clocks);
   void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
-  void check_admission(const Snapshot& snapshot, const Txn& txn) const;
+  void check_admission(const Reading& reading, const Txn& txn) const;
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
             bool is_first);
   void watch(std::size_t slot, const std::string& key, std::int64_t revision);
@@ -184,9 +191,11 @@ class AcquireMachine {
   std::optional<Reading> surveyed_{};
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
-  // What the latest survey has found (GroupSurvey::left_drains()), and under which version.
+  // The latest survey has found that a rollout has left this host drained.
   bool is_away_ = false;
-  std::int64_t surveyed_round_ = 0;
+  std::set<std::string> missing_from_{};  // see GroupSurvey
+  std::int64_t surveyed_round_ = 0;  // The plan's round at that survey, or 0 if a new one is due.
+  std::vector<std::string> canaries_due_{};  // at the latest read
 
   RestoreDetector restores_{};
   machine::TimerWatch timers_{};

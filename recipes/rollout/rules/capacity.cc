@@ -7,6 +7,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/rules/service_groups.h"
 
 namespace conclave::rollout {
 namespace {
@@ -127,12 +128,16 @@ std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
                                                     " would stay up"};
 }
 
-std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host) const {
+std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host,
+                                                 std::string* short_group) const {
   const std::string name = machine_named(drain_host);
   for (const Service& service : services_) {
     const auto own = service.machines.find(name);
     if (own == service.machines.end()) continue;
-    if (auto found = obstacle(service, own->second)) return found;
+    if (auto found = obstacle(service, own->second)) {
+      if (short_group != nullptr) *short_group = group_id(service.term.service);
+      return found;
+    }
   }
   return std::nullopt;
 }

@@ -43,7 +43,9 @@ class Capacity {
   // Counts the instances of each service that are up, including those on machines with a permit.
   std::vector<std::int64_t> instances_up() const;
   // Returns a refusal if too few instances would stay up without the machine `drain_host`.
-  std::optional<RolloutRefusal> obstacle(const std::string& drain_host) const;
+  // `short_group` then gets the service's group_id().
+  std::optional<RolloutRefusal> obstacle(const std::string& drain_host,
+                                         std::string* short_group = nullptr) const;
   // Returns why no machine of some service can upgrade: whichever one went down, too few instances
   // would stay up. Returns nullopt if there is no such service.
   std::optional<RolloutRefusal> obstacle_for_all() const;

@@ -143,6 +143,17 @@ std::vector<Drain> GroupSurvey::left_drains() const {
   return left;
 }
 
+std::set<std::string> GroupSurvey::missing_from() const {
+  std::set<std::string> ids;
+  for (const Drain& drain : left_drains()) ids.insert(group_id(drain.service));
+  for (const Group& group : groups) {
+    for (const Group::Member& member : group.members) {
+      if (member.is_own && (member.is_drained || !member.is_healthy)) ids.insert(group.id());
+    }
+  }
+  return ids;
+}
+
 std::vector<std::string> elections_in(const std::vector<std::string>& lines) {
   std::vector<std::string> names;
   for (const std::string& line : lines) {
@@ -167,7 +178,8 @@ bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts) {
 }
 
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
-                                             const GroupSurvey& survey, std::int64_t now_ms) {
+                                             const GroupSurvey& survey, std::int64_t now_ms,
+                                             std::string* short_group) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   // A reboot could leave a half-upgraded machine unable to start, and would repair nothing.
   if (plan.is_standing() && survey.reboots) {
@@ -185,6 +197,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
     std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
     if (!refusal) continue;
     if (refusal->reason != RolloutReason::group_short) return refusal;
+    if (short_group != nullptr) *short_group = group.id();
     const std::string name = shell_word(keys.name);
     refusal->text += std::ranges::count(canaries_due(snapshot), snapshot.id) > 0
                          ? "; if the repair needs this version, run conclave rollout skip " + name +
@@ -193,7 +206,8 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                " --ignore-groups";
     return refusal;
   }
-  auto refusal = service_obstacle(survey.services, permits, survey.machine, snapshot.id);
+  auto refusal =
+      service_obstacle(survey.services, permits, survey.machine, snapshot.id, short_group);
   return refusal ? refusal : leader_cooldown(keys, snapshot, survey, now_ms);
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,6 +36,7 @@ struct Group {
   bool is_paused = false;
 
   std::string text() const;  // Returns "the cluster" or "the election NAME".
+  std::string id() const { return election.empty() ? "cluster" : "election " + election; }
   // Returns the text that is stored in a permit to say that its host runs `member`.
   std::string line_of(const Member& member) const { return election + "\t" + member.name; }
   // Sets `is_own` for the members that match best. `matches` has one entry for each member.
@@ -70,6 +72,8 @@ struct GroupSurvey {
   // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:
   // it counts as if it still held a permit, in every plan, and upgrading it costs no capacity.
   std::vector<Drain> left_drains() const;
+  // Returns the ids of the groups in which the host is drained or unhealthy.
+  std::set<std::string> missing_from() const;
 
   // Returns one line for each group that this host belongs to. The lines are stored in its permit.
   std::vector<std::string> lines() const;
@@ -82,8 +86,10 @@ KnownMachine machine_guessed_from(const Holder& permit);
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts);
 
 // Returns why the host must wait, if the cluster, an election or a service cannot do without it
-// now. Returns nullopt otherwise. The snapshot must have a plan.
+// now. Returns nullopt otherwise. The snapshot must have a plan. If the repair of another
+// host could end the wait, `short_group` gets the id of the group.
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
-                                             const GroupSurvey& survey, std::int64_t now_ms);
+                                             const GroupSurvey& survey, std::int64_t now_ms,
+                                             std::string* short_group = nullptr);
 
 }  // namespace conclave::rollout

@@ -167,7 +167,8 @@ std::vector<RolloutRefusal> stops(const Snapshot& snapshot) {
 }
 
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
-                                      const std::string& zone, std::int64_t now_ms, bool is_away) {
+                                      const std::string& zone, std::int64_t now_ms,
+                                      bool is_needed) {
   const StoredPlan& plan = snapshot.plan.value();
   std::vector<RolloutRefusal> found = stops(snapshot);
   const Windows::Span span = windows.at(now_ms);
@@ -179,7 +180,7 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   }
   const std::vector<std::string> canaries = canaries_due(snapshot);
   const bool goes_first =
-      std::ranges::count(canaries, snapshot.id) > 0 || (is_away && !canaries.empty());
+      std::ranges::count(canaries, snapshot.id) > 0 || (is_needed && !canaries.empty());
   if (!canaries.empty() && !goes_first) {
     std::string text = "canaries have to succeed first:";
     for (const std::string& canary : canaries) text.append(" ").append(canary);

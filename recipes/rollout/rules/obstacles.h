@@ -24,10 +24,10 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
 std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 // Returns all temporary reasons why the host is not admitted now, in the order of RolloutReason.
 // RolloutPlan::keep_up is checked separately, in capacity.h. The snapshot must have a plan.
-// A host that `is_away` (see groups.h) goes with the canaries.
+// A host that `is_needed` by the canaries (see needs.h) goes with them.
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms,
-                                      bool is_away = false);
+                                      bool is_needed = false);
 
 // Returns the wait between waves. If the plan requires a second health check, the wait is at least
 // one second, because hosts run that check when the wait's timer expires.

@@ -109,7 +109,8 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
 
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own, const std::string& id) {
+                                               const KnownMachine& own, const std::string& id,
+                                               std::string* short_group) {
   std::vector<AbsentMachine> absent;
   absent.reserve(permits.size());
   for (const Holder& permit : permits) absent.push_back({&permit, machine_guessed_from(permit)});
@@ -126,12 +127,14 @@ std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& 
         continue;
       text += permit.id + " holds a permit";
       if (permit.is_counted()) text += "; that host has failed, so repair or retire it";
+      if (permit.is_counted() && short_group != nullptr) *short_group = group_id(service.name);
       return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
     }
     for (const Drain& drain : service.drains) {
       if (drain.id == id) continue;
       text += drain.id + " is left drained by the rollout " + drain.rollout +
               "; repair that host, or use conclave override --host " + drain.host + " --clear";
+      if (short_group != nullptr) *short_group = group_id(service.name);
       return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
     }
   }

@@ -29,6 +29,11 @@ struct ServiceGroup {
   bool is_ample() const;
 };
 
+// Names a service as Group::id() names the other groups.
+inline std::string group_id(const std::string& service) {
+  return "service " + service;
+}
+
 // Whether a permit or a drain that names this host and fingerprint is of `own`.
 bool is_of_machine(const KnownMachine& own, const std::string& host, const std::string& fingerprint,
                    bool has_its_id = false);
@@ -40,8 +45,10 @@ std::vector<ServiceGroup> service_groups(const std::vector<KeyValue>& kvs, const
                                          std::vector<Drain>* own_drains = nullptr);
 
 // Returns why `own`, whose host is `id`, must wait, or nullopt. `permits` are of all rollouts.
+// If the service lacks a host that has failed, `short_group` gets its group_id().
 std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& services,
                                                const std::vector<Holder>& permits,
-                                               const KnownMachine& own, const std::string& id);
+                                               const KnownMachine& own, const std::string& id,
+                                               std::string* short_group = nullptr);
 
 }  // namespace conclave::rollout

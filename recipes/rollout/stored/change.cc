@@ -183,9 +183,7 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
   announce({"failure", holder.id, holder.version, why});
   if (!is_current(holder)) return;
   ++failures_.count;
-  // A host that goes ahead of the canaries has failed before, so it says little about the version.
-  const bool always_stops =
-      is_canary(holder.id) || (holder.first_wave && canaries_due(snapshot_).empty());
+  const bool always_stops = is_canary(holder.id) || holder.first_wave;
   if (always_stops && failures_.stop.empty()) {
     failures_.stop = is_canary(holder.id)
                          ? "the canary " + holder.id + " has failed (" + why + ")"

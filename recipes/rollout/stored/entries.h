@@ -56,6 +56,7 @@ struct Keys {
   std::string serials = root + "m/";
   // Keys that let Rollout::status() show hosts that have requested a permit but are in no queue.
   std::string notes = root + "n/";
+  std::string needs = root + "f/";  // Which group cannot spare a canary; see rules/needs.h.
   // What each host is doing now. This is only for display.
   std::string reports = root + "p/";
   std::string postponements = root + "q/";  // Each host's postponed upgrade, only for display.

@@ -12,7 +12,7 @@ namespace conclave::rollout {
 
 inline constexpr const char* kRebootingActivity = "rebooting";
 
-// A host's report of what it is doing. It is only displayed, and never affects who gets a permit.
+// A host's report of what it is doing. It is only displayed, except as rules/needs.h says.
 struct HostReport {
   std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".
   std::string text{};

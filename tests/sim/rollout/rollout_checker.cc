@@ -190,11 +190,8 @@ void RolloutChecker::take_news(const RolloutEvent& news) {
   if (news.kind == "failure" && counts) {
     if (is_delay) round.overdue.insert(news.host);
     ++round.failures;
-    const bool first = !plan.terms.wave_sizes().empty() && !round.past_first_wave &&
-                       !round.restored &&
-                       std::ranges::all_of(plan.terms.canaries, [this](const std::string& id) {
-                         return state_of(id) >= RolloutHost::State::skipped;
-                       });
+    const bool first =
+        !plan.terms.wave_sizes().empty() && !round.past_first_wave && !round.restored;
     if (std::ranges::count(plan.terms.canaries, news.host) > 0 ||
         (first && (holder != known_.holders.end() || round.unchecked.contains(news.host)))) {
       round.stopped = true;
@@ -322,6 +319,12 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
   if (std::ranges::count(plan.canaries, holder.id) == 0 &&
       std::ranges::any_of(plan.canaries, is_due)) {
     forbid(!may_be_drained(holder.id), "before a canary");
+    // Nothing but these three can refuse a canary for another host's absence.
+    const bool has_partner =
+        other_rollout_ != nullptr &&
+        simulation_.server.store().find(registry::instance_key(kPairService, holder.id)) != nullptr;
+    forbid(plan.keep_up.empty() && !members_.contains(holder.id) && !has_partner,
+           "before a canary that does not need it");
     simulation_.count("ahead of the canary");
   }
   // Only the second rollout reboots under a standing plan with certainty.

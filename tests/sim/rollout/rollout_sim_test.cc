@@ -27,6 +27,7 @@ std::vector<PlantedBug> bugs_of_two_plans() {
 std::vector<PlantedBug> bugs_after_a_bad_version() {
   return {{PLANTED_BUG(rollout, partner_ignores_left_drain), "is left drained"},
           {PLANTED_BUG(rollout, away_host_waits_for_canary), "no progress"},
+          {PLANTED_BUG(rollout, away_host_passes_canary), "does not need it"},
           {PLANTED_BUG(rollout, away_host_is_rebooted), "although it is away"}};
 }
 

@@ -155,6 +155,41 @@ class Services(Groups):
             self.assertEqual(self.lines()[-2:], [f"h2 good{number}", f"h1 good{number}"])
             self.order("delete")
 
+    def test_only_the_host_that_the_canary_needs_goes_first(self) -> None:
+        for name, number in ("api", 3), ("mail", 4), ("mail", 5):
+            self.do("put", f"+svc/{name}/{number}/instance", f"address=127.0.0.{number}:80")
+        self.order("start", "--version", "bad", "--failure-budget", 9)
+        for number in 2, 3, 4:
+            self.ends(self.upgrade(number, "false"), 1)
+        self.order("start", "--version", "good", "--canary", "h1", "--limit", 3)
+        self.is_refused(2, "canaries have to succeed first")
+        self.is_refused(1, "api cannot spare this host")
+        self.is_refused(4, "canaries have to succeed first")
+        needed = self.upgrade(2, BLOCK)
+        self.until("its start", self.lines)
+        self.is_refused(3, "canaries have to succeed first")
+        (self.folder / "go").touch()
+        self.ends(needed)
+        self.is_refused(3, "canaries have to succeed first")
+        for number in 1, 3, 4:
+            self.ends(self.upgrade(number, NOTE))
+
+    def test_a_failure_ahead_of_the_canary_stops_the_rollout(self) -> None:
+        self.order("start", "--version", "v0")
+        self.ends(self.upgrade(2, "false"), 1)
+        self.order("start", "--version", "v1", "--canary", "h1", "--failure-budget", 9)
+        self.is_refused(1, "api cannot spare this host")
+        self.ends(self.upgrade(2, "false"), 1)
+        self.is_refused(1, "h2 has failed in the first wave")
+
+    def test_a_refused_canary_of_an_earlier_release_lets_a_drained_host_pass(self) -> None:
+        for version, (key, value) in enumerate((("p/h1", "kind=group_busy\n"), ("g/2-1", "id=h1\n"))):
+            self.order("start", "--version", f"bad{version}")
+            self.ends(self.upgrade(2, "false"), 1)
+            self.order("start", "--version", f"good{version}", "--canary", "h1")
+            self.do("put", f"+rollout/up/{key}", value)
+            self.ends(self.upgrade(2, NOTE, "--timeout", 0))
+
     def test_a_host_whose_drain_was_ended_waits_for_the_canary(self) -> None:
         self.ends(self.upgrade(2, "false"), 1)
         self.order("start", "--version", "v1", "--canary", "h1")
