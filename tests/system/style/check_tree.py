@@ -5,7 +5,7 @@ Includes run one way: a room may include only itself and the rooms its CMakeList
 what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
 by an error's text. Lines stay short. The project speaks of itself alone.
 The roots of Conclave's keys are spelled in one table. Comments name files that exist.
-Documents name the version that CMakeLists.txt has.
+Documents name the version that CMakeLists.txt has. From 0.8 on, the changelog asks for no step at an upgrade.
 Prints one line a finding and exits 1 if there is any.
 """
 import itertools
@@ -233,6 +233,14 @@ def check_version(findings, files):
             findings.append(f"{path}: names version {copy}, but CMakeLists.txt has {version[1]}")
 
 
+def check_upgrade_steps(findings: list[str]) -> None:
+    heading, nothing = "What to do when you upgrade", "There is nothing to do."
+    for major, minor, text in re.findall(r"^## (\d+)\.(\d+)(.*?)(?=^## |\Z)", (ROOT / "CHANGELOG.md").read_text(), re.M | re.S):
+        steps = re.findall(rf"^### {heading}\n(.*?)(?=^### |\Z)", text, re.M | re.S)
+        if (int(major), int(minor)) >= (0, 8) and [each.strip() for each in steps] != [nothing]:
+            findings.append(f'CHANGELOG.md: "{heading}" of {major}.{minor} must say only "{nothing}"; see CONTRIBUTING.md')
+
+
 def main():
     files = [ROOT / name for name in files_of(ROOT)]
     findings = []
@@ -246,6 +254,7 @@ def main():
     check_sizes(findings, files)
     check_words(findings, files)
     check_version(findings, files)
+    check_upgrade_steps(findings)
     for finding in findings:
         print(finding)
     print(f"checked {len(files)} files: {len(findings)} findings")
