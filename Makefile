@@ -6,7 +6,7 @@ BUILD ?= build
 JOBS ?= $(shell nproc)
 PRESET ?= default
 PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current core shared arm64
-LAST_RELEASE = b5c783d6
+LAST_RELEASE = $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' tests/releases/releases.txt)
 
 help:
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"

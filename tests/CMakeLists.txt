@@ -4,6 +4,12 @@ if(CONCLAVE_MOLD AND NOT CONCLAVE_SANITIZE AND CMAKE_CXX_COMPILER_VERSION VERSIO
   add_link_options(-fuse-ld=mold)
 endif()
 
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases/releases.txt)
+file(STRINGS releases/releases.txt release_lines REGEX "^[0-9]")
+list(TRANSFORM release_lines REPLACE " .*" "" OUTPUT_VARIABLE CONCLAVE_RELEASE_VERSIONS)
+list(TRANSFORM release_lines REPLACE "^[^ ]+ +([^ ]+).*" "\\1" OUTPUT_VARIABLE CONCLAVE_RELEASE_COMMITS)
+list(GET CONCLAVE_RELEASE_COMMITS -1 CONCLAVE_LAST_RELEASE)
+
 # Every folder below that has a CMakeLists.txt holds tests of one kind; see ARCHITECTURE.md.
 file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/*/CMakeLists.txt

@@ -28,8 +28,8 @@ chaos_test(chaos_week_with_delay long 2400 --week now --seed 38 --seeds 3)
 chaos_test(chaos_hour long 5400 --week now --seed 41 --minutes 60)
 # A running site of the last release is upgraded, and goes back. Each release has to do all three jobs.
 set(jobs hand_over:replica,kill_service:primary,roll_out:webs,deploy:webs)
-chaos_test(release_mixed_there_and_back long 2400 --release af5918ea --upgrade --set database=postgresql,replication=synchronous
-  --event upgrade_conclave,${jobs},upgrade_conclave,${jobs})
+chaos_test(release_mixed_there_and_back long 2400 --release ${CONCLAVE_LAST_RELEASE} --upgrade
+  --set database=postgresql,replication=synchronous --event upgrade_conclave,${jobs},upgrade_conclave,${jobs})
 set_tests_properties(release_mixed_chaos release_mixed_planned_work release_mixed_there_and_back PROPERTIES FIXTURES_REQUIRED release)
 
 add_test(NAME manual_production_then_postgresql COMMAND /usr/bin/python3 -B -m tests.chaos.newcomer $<TARGET_FILE_DIR:conclave>
@@ -41,5 +41,5 @@ foreach(database IN ITEMS postgresql redis)
   add_test(NAME release_mixed_${database} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     COMMAND /usr/bin/python3 -B -m tests.chaos.procedures ${PROJECT_BINARY_DIR} ${database} mix_releases)
   set_tests_properties(manual_procedures_${database} release_mixed_${database} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
-  set_tests_properties(release_mixed_${database} PROPERTIES FIXTURES_REQUIRED release)
+  set_tests_properties(release_mixed_${database} PROPERTIES FIXTURES_REQUIRED release TIMEOUT 3600)
 endforeach()

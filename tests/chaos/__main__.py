@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 
+from ..support.release_list import COMMITS, VERSIONS
 from . import checks, disks, growth, plan, steady, timeline, weekly
 from .census import Census
 from .events import EVENTS
@@ -22,7 +23,6 @@ from .site import Programs, Site
 TREE = pathlib.Path(__file__).resolve().parents[2]
 # A run is the first process of its own namespaces. When it ends for any reason, the kernel removes all that it has made.
 ISOLATED = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
-EARLIER_COMMIT = "af5918ea"
 FAILED, BROKEN, SKIPPED = 1, 2, 77
 
 
@@ -50,7 +50,7 @@ def parser() -> argparse.ArgumentParser:
 
 def other_release(commit: str, build: pathlib.Path) -> Release:
     # The tests of tests/releases have built these already, in folders with such names.
-    folder = build / "releases" / {"af5918ea": "0.5", "ce914dc2": "0.4"}.get(commit, commit)
+    folder = build / "releases" / {listed: version for version, listed in COMMITS.items()}.get(commit, commit)
     subprocess.run([TREE / "tests/releases/build_release.sh", commit, folder], check=True)
     if not (folder / "tree/packaging").exists():
         (folder / "tree").mkdir(exist_ok=True)
@@ -70,7 +70,7 @@ def find_programs(flags: argparse.Namespace) -> Programs:
 def with_earlier_release(programs: Programs, settings: dict[str, str], build: pathlib.Path) -> Programs:
     if settings["earlier-release"] == "none":
         return programs
-    earlier = other_release(EARLIER_COMMIT, build)
+    earlier = other_release(COMMITS[VERSIONS[-1]], build)
     if settings["earlier-release"] == "hooks":
         earlier = dataclasses.replace(earlier, programs=programs.release.programs)
     return dataclasses.replace(programs, earlier=earlier)

@@ -14,7 +14,7 @@ SETTINGS = {
         "servers": ("three", "three", "three", "three", "two"),
         # An adopted database is in use before its candidates start. Stricter replicas have synchronous_standby_names before the primary.
         "start": ("new", "new", "new", "adopted", "adopted-with-stricter-replicas"),
-        # These parts are those of release 0.5: on the second database machine, or on web-4 and the gateways' machines.
+        # These parts are those of the last release: on the second database machine, or on web-4 and the gateways' machines.
         "earlier-release": ("none", "programs-and-hooks", "hooks", "hosts-and-bridges"),
         "gateway": ("nginx", "haproxy", "envoy"),
         "keep-alive": ("long", "short", "off"),
@@ -66,9 +66,7 @@ ON_REQUEST = {("disk", "real"),
               *((name, value) for name in ("earlier-release", "timers", "nat", "round-trip") for value in SETTINGS[""][name][1:])}
 # These values need others. The last of two machines has to go on alone, which needs --copies and a current release.
 # A database's machine is never behind NAT, because its virtual address needs the switch.
-# The hooks of earlier releases fail beside a service manager that restarts PostgreSQL, and with clocks that differ.
-IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART,
-           ("restart", "always"): {"earlier-release": "none"}, ("clocks", "minutes-apart"): {"earlier-release": "none"}}
+IMPLIES = {("servers", "two"): {**drills.COPIES, "earlier-release": "none"}, ("nat", "web-and-member"): planned_work.MEMBERS_APART}
 DURATIONS_TTLS = (0.3, 1.3, 3.5)
 GAPS_TTLS = (0.3, 1, 2, 3)
 # The kinds of event in a run. Faults would hide what routine work alone does, so some runs have none.

@@ -9,6 +9,7 @@ import random
 import re
 import sys
 
+from ..support.release_list import COMMITS, built_since
 from ..support.system_postgresql import VERSION
 from . import events, plan
 from .__main__ import TREE, other_release
@@ -63,8 +64,8 @@ class Procedures:
 
     def mix_releases(self) -> None:
         ours = self.site.programs.release
-        for commit in "af5918ea", "ce914dc2":
-            self.share_election(ours, other_release(commit, ours.programs.parent))
+        for version in reversed(built_since("0.4")):
+            self.share_election(ours, other_release(COMMITS[version], ours.programs.parent))
 
     def share_election(self, ours: Release, earlier: Release) -> None:
         """An earlier release takes part: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""

@@ -17,20 +17,14 @@ set_property(TEST release_hooks APPEND PROPERTY ENVIRONMENT_MODIFICATION
              PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/failover)
 
 conclave_python_test(release_own_tests_harness processes own_tests_test)
-file(STRINGS ${PROJECT_SOURCE_DIR}/Makefile last_release REGEX "^LAST_RELEASE = ")
-string(REPLACE "LAST_RELEASE = " "" last_release "${last_release}")
-add_test(NAME release_own_tests COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_tests.py ${PROJECT_BINARY_DIR} ${last_release})
+add_test(NAME release_own_tests COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_tests.py ${PROJECT_BINARY_DIR} ${CONCLAVE_LAST_RELEASE})
 set_tests_properties(release_own_tests PROPERTIES TIMEOUT 3600 RUN_SERIAL ON LABELS long)
 
 set(releases ${PROJECT_BINARY_DIR}/releases)
-add_test(NAME release_build_0.1 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 0f885f3 ${releases}/0.1)
-add_test(NAME release_build_0.2 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 020a579 ${releases}/0.2)
-add_test(NAME release_build_0.3 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh 84baceed ${releases}/0.3)
-add_test(NAME release_build_0.4 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh ce914dc2 ${releases}/0.4)
-add_test(NAME release_build_0.5 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh af5918ea ${releases}/0.5)
-add_test(NAME release_build_0.6 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh b5c783d6 ${releases}/0.6)
-set_tests_properties(release_build_0.1 release_build_0.2 release_build_0.3 release_build_0.4 release_build_0.5 release_build_0.6
-  PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
+foreach(version commit IN ZIP_LISTS CONCLAVE_RELEASE_VERSIONS CONCLAVE_RELEASE_COMMITS)
+  add_test(NAME release_build_${version} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release.sh ${commit} ${releases}/${version})
+  set_tests_properties(release_build_${version} PROPERTIES FIXTURES_SETUP release TIMEOUT 3600 RUN_SERIAL ON LABELS long)
+endforeach()
 
 conclave_test(release_upgrade_test SOURCES upgrade_test.cc LINKS conclave_faults_support conclave_shards
   LABELS long TIMEOUT 1800)

@@ -4,6 +4,7 @@ import tempfile
 import unittest
 
 from declarations import Declaration, breaks, declarations_in, public_headers
+from release_list import VERSIONS
 
 HERE = pathlib.Path(__file__).resolve().parent
 HEADER = """namespace conclave {
@@ -23,7 +24,7 @@ class Lock {
 
 class Declarations(unittest.TestCase):
     def test_today_keeps_what_each_release_declared(self) -> None:
-        files = sorted(HERE.glob("*/declarations.txt"), key=lambda file: tuple(map(int, file.parent.name.split("."))))
+        files = [HERE / version / "declarations.txt" for version in VERSIONS]
         releases = [[Declaration(*line.split("\t")) for line in file.read_text().splitlines()] for file in files]
         self.assertGreaterEqual(len(releases), 3)
         now = declarations_in(public_headers(HERE.parents[1]))

@@ -6,6 +6,7 @@ import unittest.mock
 
 import hooks_test
 from hooks_test import rows
+from release_list import repeat_for_later_releases
 from server import Server
 
 
@@ -46,13 +47,4 @@ class HooksOfRelease03(hooks_test.Hooks):
         self.refuses(server, "on-leader", "is not this election's database")
 
 
-class HooksOfRelease04(HooksOfRelease03):
-    release = "0.4"
-
-
-class HooksOfRelease05(HooksOfRelease03):
-    release = "0.5"
-
-
-class HooksOfRelease06(HooksOfRelease03):
-    release = "0.6"
+repeat_for_later_releases(HooksOfRelease03)

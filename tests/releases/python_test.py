@@ -5,6 +5,7 @@ import pathlib
 import subprocess
 import sys
 
+from release_list import repeat_for_later_releases
 from rig import BIN, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -12,7 +13,7 @@ VARYING = {"valid_until_ns", "release", "message", "calls"}
 
 
 class Release04(Rig):
-    release = HERE / "0.4"
+    release = "0.4"
 
     def setUp(self) -> None:
         super().setUp()
@@ -20,7 +21,7 @@ class Release04(Rig):
         self.environment = os.environ | {"CONCLAVE_ENDPOINTS": self.endpoints, "PATH": f"{BIN}:{os.environ['PATH']}"}
 
     def run_program(self, package: pathlib.Path) -> None:
-        done = subprocess.run([sys.executable, "-B", self.release / "python/program.py"], capture_output=True, text=True,
+        done = subprocess.run([sys.executable, "-B", HERE / self.release / "python/program.py"], capture_output=True, text=True,
                               env=self.environment | {"PYTHONPATH": str(package)}, check=False)
         self.assertEqual((done.returncode, done.stdout), (0, "all is well\n"), done.stderr)
 
@@ -28,7 +29,7 @@ class Release04(Rig):
         self.run_program(HERE.parents[1] / "python")
 
     def test_its_package_runs_on_today_s_pipe(self) -> None:
-        self.run_program(self.release / "python/package.zip")
+        self.run_program(HERE / self.release / "python/package.zip")
 
     def expect_has_all_of(self, recorded: object, now: object) -> None:
         if isinstance(recorded, dict):
@@ -46,7 +47,7 @@ class Release04(Rig):
         pipe = self.enterContext(subprocess.Popen(["conclave", "pipe", "--ttl", "60"], env=self.environment, text=True,
                                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         answers = (each for each in map(json.loads, pipe.stdout) if each.get("event", "hello") == "hello")
-        for line in (self.release / "pipe.txt").read_text().splitlines():
+        for line in (HERE / self.release / "pipe.txt").read_text().splitlines():
             if line.startswith(">"):
                 print(line[2:], file=pipe.stdin, flush=True)
             else:
@@ -54,9 +55,4 @@ class Release04(Rig):
                     self.expect_has_all_of(json.loads(line[2:]), next(answers))
 
 
-class Release05(Release04):
-    release = HERE / "0.5"
-
-
-class Release06(Release04):
-    release = HERE / "0.6"
+repeat_for_later_releases(Release04)

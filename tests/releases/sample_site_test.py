@@ -4,6 +4,7 @@ import pathlib
 import shutil
 import subprocess
 
+from release_list import repeat_for_later_releases
 from rig import BIN, Rig
 from sample_site import ADDRESSES, AUTHORITY, Site
 
@@ -116,3 +117,6 @@ class SiteOfRelease06(SiteOfRelease05):
         shutil.rmtree(self.site.folder / "d/data")
         self.site.start(*"abd")
         self.expect_working_site()
+
+
+repeat_for_later_releases(SiteOfRelease06)

@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-#include <map>
 #include <set>
 #include <sstream>
 #include <string>
@@ -19,6 +18,7 @@
 
 #include "conclave/shards/shard_member.h"
 
+#include "tests/releases/release_list.h"
 #include "tests/support/conclave_cluster.h"
 #include "tests/system/faults/command.h"
 
@@ -34,11 +34,6 @@ using ::testing::Not;
 using ::testing::UnorderedElementsAreArray;
 using ::testing::Values;
 using ::testing::ValuesIn;
-
-// Each release, with the number of answers that it has recorded.
-std::map<std::string, int> answer_counts() {
-  return {{"0.1", 14}, {"0.2", 21}, {"0.3", 28}, {"0.4", 31}, {"0.5", 36}, {"0.6", 43}};
-}
 
 std::vector<std::string> words_of(const std::string& line) {
   std::istringstream stream(line);
@@ -140,7 +135,7 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
       expect_has_all_of(recorded, json::parse(ended.output), varying, line + ": ");
       ++compared;
     }
-    EXPECT_EQ(compared, answer_counts().at(release()));
+    EXPECT_EQ(compared, releases_since(release()).at(0).answers);
   }
 
   void revoke_leases_below(const std::string& prefix) {
@@ -221,30 +216,26 @@ class SamplesSince06 : public Samples {};
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
   const auto& [release, store] = info.param;
-  return "Release0" + release.substr(2) + "_" + store;
+  return test_name_of(release) + "_" + store;
 }
 
-auto releases_since(const std::string& first) {
-  std::vector<std::string> releases;
-  for (const auto& [release, count] : answer_counts()) {
-    if (release >= first) releases.push_back(release);
-  }
-  return ValuesIn(releases);
+auto since(const std::string& first) {
+  return ValuesIn(versions_since(first));
 }
 
 INSTANTIATE_TEST_SUITE_P(Of, Samples,
-                         Combine(releases_since("0.1"), Values("killed", "stopped", "snapshot")),
+                         Combine(since("0.1"), Values("killed", "stopped", "snapshot")),
                          name_of_sample);
 // A rollout in a restored cluster is another matter, which has tests of its own.
-INSTANTIATE_TEST_SUITE_P(Of, SamplesSince02, Combine(releases_since("0.2"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince02, Combine(since("0.2"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Of, SamplesSince03, Combine(releases_since("0.3"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince03, Combine(since("0.3"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Of, SamplesSince04, Combine(releases_since("0.4"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince04, Combine(since("0.4"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(releases_since("0.5"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(since("0.5"), Values("killed")),
                          name_of_sample);
-INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(releases_since("0.6"), Values("killed")),
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(since("0.6"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {

@@ -6,11 +6,12 @@ import os
 import pathlib
 import sys
 
+from release_list import built_since
 from rig import BIN, PEERS, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
 RELEASES = pathlib.Path(os.environ["CONCLAVE_RELEASES"])
-FORMER = os.environ.get("CONCLAVE_FORMER_RELEASES", "0.4 0.5 0.6").split()
+FORMER = built_since("0.4")
 LIMIT = 8
 ROOT = ("--user", "root:secret")
 

@@ -2,6 +2,7 @@
 import pathlib
 import unittest
 
+from release_list import VERSIONS
 from rig import BIN
 from transcripts import is_same_line, replay
 
@@ -29,7 +30,7 @@ class Transcripts(unittest.TestCase):
                         self.assertEqual(output, expected, errors)
 
     def test_command_lines(self) -> None:
-        self.expect_recorded_answers("commands.txt")
+        self.expect_recorded_answers("commands.txt", releases=len(VERSIONS))
 
     def test_templates(self) -> None:
         self.expect_recorded_answers("templates.txt")

@@ -16,6 +16,7 @@
 #include "conclave/base/level.h"
 #include "conclave/shards/shard_member.h"
 
+#include "tests/releases/release_list.h"
 #include "tests/system/faults/cluster_rounds.h"
 #include "tests/system/faults/command.h"
 
@@ -148,8 +149,8 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
   std::string endpoints_;
 };
 
-INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::Values("0.1", "0.2", "0.3", "0.4", "0.5", "0.6"),
-                         [](const auto& release) { return "Release0" + release.param.substr(2); });
+INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::ValuesIn(versions_since("0.1")),
+                         [](const auto& release) { return test_name_of(release.param); });
 
 TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
   Holder lock(released_, endpoints_, "lock deploy");
@@ -237,8 +238,8 @@ TEST_P(Upgrade, TheReleaseOpensTheDirectoryOnlyIfItKnowsTheLevel) {
 }
 
 class UpgradeSince03 : public Upgrade {};
-INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::Values("0.3", "0.4", "0.5", "0.6"),
-                         [](const auto& release) { return "Release0" + release.param.substr(2); });
+INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::ValuesIn(versions_since("0.3")),
+                         [](const auto& release) { return test_name_of(release.param); });
 
 TEST_P(UpgradeSince03, EveryRecipeWorksAllTheWayThereAndBack) {
   const TempDir folder;

@@ -9,14 +9,13 @@ import postgresql_test
 import redis_election_test
 import system_postgresql
 from hooks_test import Hooks, rows
+from release_list import COMMITS
 from rig import PEERS, Rig
 from server import HOOKS, Server
 
-RELEASE_0_3 = "84baceed"
-
 
 def earlier_hooks(rig: Rig) -> pathlib.Path:
-    files = subprocess.run(["git", "archive", f"{RELEASE_0_3}:packaging/hooks"], cwd=HOOKS.parent, stdout=subprocess.PIPE, stderr=rig.log)
+    files = subprocess.run(["git", "archive", f"{COMMITS['0.3']}:packaging/hooks"], cwd=HOOKS.parent, stdout=subprocess.PIPE, stderr=rig.log)
     if files.returncode:
         rig.skipTest("this checkout has no history")
     (rig.folder / "hooks").mkdir()

@@ -70,7 +70,8 @@ read -ra flags <<< "$(PKG_CONFIG_PATH=$libraries/pkgconfig pkg-config --cflags -
 cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
 make_project program program-install -DCMAKE_PREFIX_PATH="$work/prefix"
 "$work/program-install/program" "$work/program-data"
-for release in 0.2 0.3 0.4 0.5 0.6; do
+later_releases=$(awk '/^[0-9]/ && $1 != "0.1" {print $1}' "$source/tests/releases/releases.txt")
+for release in $later_releases; do
   cp -r "$source/tests/releases/$release/program" "$work/program-$release"
   make_project "program-$release" "program-$release-install" -DCMAKE_PREFIX_PATH="$work/prefix"
   "$work/program-$release-install/program" "$work/program-$release-data"
