@@ -19,13 +19,14 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 # The release's tests that drive the product from outside, by their names in ctest. Their twins on etcd are left out.
 TESTS = re.compile(r"""
-    cli_\w+_conclaved_test | cli_(habits|age|identity|logins|rights|setup|setup_workstation|setup_restore) | server_revocation
+    cli_\w+_conclaved_test | cli_(advice|habits|age|identity|logins|rights|setup|setup_workstation|setup_restore)
+  | server_(revocation|rollback)
   | elect_(hooks|hooks_faults|contract|failsafe|alone|failover)
   | rollout_(command|units|host|drains|election|groups|machine|outcome|status|plan)
   | failover_(plans|postgresql|virtual_ip|hooks_(roles|copies|alone|underconclave|switches))
   | failover_redis_(election|hooks|alone|demotions|health)
-  | gateways_(catalog|fleetlock|render|selection|serving|debian|agent) | console_(command|truth)
-  | python_(protocol|package|bad_days|settings|applications|monitoring)
+  | gateways_(catalog|fleetlock|render|selection|serving|debian|agent|revocation) | console_(command|truth)
+  | python_(protocol|package|bad_days|settings|applications|monitoring|cache)
   | tour_\w+ | manual_(examples|quick_start)""", re.X)
 # The other tests in these folders are left out, each on purpose. One that neither pattern names fails the check.
 FOLDERS = re.compile(r"/tests/system/(cli|console|failover|gateways|manual|python|server|tour)$")
@@ -38,7 +39,8 @@ LEFT_OUT = re.compile(r"""
   | conclaved_test | manual_(checks|cpp|links) | python_(install|wheel)
   # They would take the check beyond 20 minutes.
   | cli_setup_interrupted | elect_failover_slow | failover_(handover|partitions|patching|restarts|upgrades|virtualaddress)
-  | failover_hooks_(adoption|archive|debian|effects|machines|monitor|repairs|replay|restarts|settings|slots|slowwork|tablespaces)
+  | failover_hooks_(adoption|archive|clocks|debian|effects|machines|monitor|repairs|replay|restarts)
+  | failover_hooks_(servicemanager|settings|slots|slowwork|tablespaces)
   | failover_redis_(histories|returns|settings) | gateways_(promise|promise_table|silent|silent_long)
   | manual_(production|procedures)\w* | python_exclusion""", re.X)
 HELPER_PROGRAMS = {"gateways_serving": "xds_peer"}
