@@ -273,9 +273,16 @@ store_recipes_of_0_6() {
   in_background too-heavy semaphore batched --weight 2 --label too-heavy -- sleep 600
   kill "$whole"
   await shows batch= get --prefix +sem/batched/h/
+}
 
-  # The agent misses the instances of the large copy for a while, and must not change its key while the answers are recorded.
-  while shows +missing/ get --prefix +missing/; do sleep 1; done
+store_recipes_of_0_7() {
+  # One of a service's two hosts is away: its upgrade has failed, and it has lost its permit.
+  for host in 1 2; do in_background "127.0.8.$host:80" register pair "127.0.8.$host:80" -- sleep 600; done
+  for plan in libraries application; do conclave rollout start "$plan" --version v1 --fleet 2; done
+  conclave rollout run application --state-dir host --boot-id-file boot-id --id a1 --drain-host 127.0.8.1 --drain-time 10ms -- false || true
+  await shows draining discover pair
+
+  conclave semaphore order-8 --limit 1 --transient --id unfinished -- sh -c 'conclave checkpoint put half-shipped; exit 3' || true
 }
 
 store_accounts() {
@@ -296,23 +303,13 @@ record() {
 
 serve killed
 files=(killed stopped snapshot mirrored)
-parts=(keys recipes accounts)
 minor=$(conclave version | sed -n 's/^conclave 0\.\([0-9]*\)\..*/\1/p')
-if ((minor >= 2)); then
-  files+=(host token rendered)
-  parts=(keys recipes recipes_of_0_2 accounts)
-fi
-if ((minor >= 3)); then parts=(keys recipes recipes_of_0_2 recipes_of_0_3 accounts); fi
-if ((minor >= 4)); then
-  files+=(agent registry-copy)
-  parts=(keys recipes recipes_of_0_{2,3,4} accounts)
-fi
-if ((minor >= 5)); then
-  files+=(large-copy .large-copy.changes)
-  parts=(keys recipes recipes_of_0_{2,3,4,5} accounts)
-fi
-if ((minor >= 6)); then parts=(keys recipes recipes_of_0_{2,3,4,5,6} accounts); fi
-for part in "${parts[@]}"; do "store_$part" > /dev/null; done
+if ((minor >= 2)); then files+=(host token rendered); fi
+if ((minor >= 4)); then files+=(agent registry-copy); fi
+if ((minor >= 5)); then files+=(large-copy .large-copy.changes); fi
+for part in keys recipes $(seq -f recipes_of_0_%g 2 "$minor") accounts; do "store_$part" > /dev/null; done
+# The agent misses the instances of the large copy for a while, and must not change its key while the answers are recorded.
+while shows +missing/ get --prefix +missing/ > /dev/null; do sleep 1; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
 {
@@ -366,6 +363,10 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record discover twice
     record discover bridged
     record semaphore batched --status
+  fi
+  if ((minor >= 7)); then
+    record discover pair
+    record rollout status application
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

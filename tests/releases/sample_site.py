@@ -101,6 +101,28 @@ def revoke_and_restore(site: Site) -> None:
     site.administer(AWAIT_HEALTH)
 
 
+def halt_copies(site: Site) -> None:
+    """Gives each stopped member a second data directory, `halted`. There b's disk was reset, and a has another history than b and d."""
+    def put(member: str, value: str) -> None:
+        site.administer(f"conclave --endpoints https://{ADDRESSES[member]}:2379 put deploy/owner {value}")
+
+    for name in "abd":
+        site.run(name, "/bin/cp -a data intact")
+    site.start(*"ab")
+    for _ in range(20):
+        put("a", "first")
+    site.stop(*"ab")
+    site.run("b", "/bin/rm -r data; /bin/cp -a intact data")
+    site.start(*"bd")
+    put("d", "second")
+    site.start("a")
+    for name in "abd":
+        site.run(name, "until [ -s data/halted ]; do /bin/sleep 0.1; done")
+    site.stop(*"abd")
+    for name in "abd":
+        site.run(name, "/bin/mv data halted; /bin/mv intact data")
+
+
 def record(site: Site, archive: pathlib.Path) -> None:
     """The steps of docs/production.md. The member d replaces c, and a takes the backups."""
     site.run("workstation", "conclave setup cluster " + " ".join(f"{name}={ADDRESSES[name]}" for name in "abc"))
@@ -122,6 +144,8 @@ def record(site: Site, archive: pathlib.Path) -> None:
         revoke_and_restore(site)
         machines.append("stolen")
     site.stop(*"abd")
+    if not site.run("workstation", "conclave version").startswith(("conclave 0.5.", "conclave 0.6.")):
+        halt_copies(site)
     subprocess.run(["tar", "--create", "--gzip", "--owner=0", "--group=0", "--numeric-owner", f"--exclude={LIBRARY_CACHE.name}",
                     "--file", archive.resolve(), *machines], cwd=site.folder, check=True)
 

@@ -119,4 +119,26 @@ class SiteOfRelease06(SiteOfRelease05):
         self.expect_working_site()
 
 
-repeat_for_later_releases(SiteOfRelease06)
+class SiteOfRelease07(SiteOfRelease06):
+    release = "0.7"
+
+    def test_halted_members_serve_nobody_until_a_history_is_chosen(self) -> None:
+        def at(member: str) -> str:
+            return f"conclave --endpoints https://{ADDRESSES[member]}:2379"
+
+        for name in "abd":
+            self.site.run(name, "/bin/rm -r data; /bin/mv halted data")
+        # These two are a majority with one history, so only their stored marks keep them from serving.
+        self.site.start(*"bd")
+        for name in "bd":
+            self.until(f"the halt of {name}", lambda name=name: "two histories" in self.site.administer(f"{at(name)} endpoint status -w json || true"))
+            self.site.administer(f"{at(name)} get deploy/owner --consistency s --command-timeout 2s", 122)
+        self.site.stop(*"bd")
+        self.site.run("a", "echo CONCLAVE_FORCE_NEW_CLUSTER=true >> /etc/default/conclaved")
+        self.site.start("a")
+        self.assertEqual(self.site.administer(f"{at('a')} get deploy/owner").split()[-1], "first")
+        self.site.run("app", "conclave lock deploy -- conclave put deploy/owner third")
+        self.expect_stolen_key_refused_by("a")
+
+
+repeat_for_later_releases(SiteOfRelease07)

@@ -212,6 +212,7 @@ class SamplesSince03 : public Samples {};
 class SamplesSince04 : public Samples {};
 class SamplesSince05 : public Samples {};
 class SamplesSince06 : public Samples {};
+class SamplesSince07 : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -236,6 +237,8 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince04, Combine(since("0.4"), Values("kille
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(since("0.5"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(since("0.6"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince07, Combine(since("0.7"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -505,6 +508,34 @@ TEST_P(SamplesSince06, PermitsOfOneBatchCountEachByItself) {
   EXPECT_EQ(run("semaphore batched --timeout 60", "[ $CONCLAVE_SLOT = 3 ]").status, 0);
   revoke_leases_below("+sem/batched/h/");
   EXPECT_EQ(run("semaphore batched --weight 4 --timeout 60", "true").status, 0);
+}
+
+TEST_P(SamplesSince07, ThePartnerOfAHostThatIsAwayWaitsUntilThatHostIsRepaired) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const std::string partner =
+      "rollout run libraries --id a2 --drain-host 127.0.8.2 --drain-time 10ms --state-dir " +
+      sample("a2") + " --timeout ";
+  const Ended refused = run(partner + "0", "true");
+  EXPECT_EQ(refused.status, 120);
+  EXPECT_THAT(refused.output, HasSubstr("a1"));
+  EXPECT_EQ(run("discover pair -w addr").output, "127.0.8.2:80\n");
+
+  ASSERT_EQ(run("rollout forgive application").status, 0);
+  ASSERT_EQ(run("rollout retry application a1").status, 0);
+  const Ended repaired = run_on_host(
+      "conclave rollout run application --state-dir host --boot-id-file boot-id --id a1 "
+      "--drain-host 127.0.8.1 --drain-time 10ms --timeout 60 -- true");
+  EXPECT_EQ(repaired.status, 0) << repaired.output;
+  const Ended admitted = run(partner + "60", "true");
+  EXPECT_EQ(admitted.status, 0) << admitted.output;
+  EXPECT_EQ(run("discover pair -w addr").output, "127.0.8.1:80\n127.0.8.2:80\n");
+}
+
+TEST_P(SamplesSince07, AnUnfinishedTransientRunGoesOnFromItsCheckpoint) {
+  EXPECT_THAT(run("semaphore order-8 --limit 1 --transient --id unfinished",
+                  CONCLAVE_BIN_DIR "/conclave --user root:secret checkpoint get")
+                  .output,
+              HasSubstr("half-shipped"));
 }
 
 }  // namespace
