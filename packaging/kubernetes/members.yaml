@@ -48,7 +48,7 @@ spec:
   # No member is ready without a majority, so the pods have to start together.
   podManagementPolicy: Parallel
   # Kubernetes' own rolling update would delete a pod while another one is down. update.sh replaces the pods instead.
-  # The null removes what the API server has filled in for earlier releases of this file.
+  # The null removes what the API server has filled in for release 0.6. A server-side apply ignores it; see docs/containers.md.
   updateStrategy: {type: OnDelete, rollingUpdate: null}
   # The cluster's DNS may give out a pod's former address for 30 s. update.sh waits for this long, but draining a
   # node does not, so a new pod also fails its readiness probe until it is connected to the other members.
@@ -115,10 +115,12 @@ spec:
             - name: CONCLAVE_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             - name: NAMESPACE
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.namespace
             - name: DOMAIN
               value: conclave-members.$(NAMESPACE).svc
@@ -182,10 +184,16 @@ spec:
           secret:
             secretName: conclave-members
             defaultMode: 0440
+  # A server-side apply compares this list as a whole, and each fieldRef too. They spell out Kubernetes' defaults,
+  # because they would otherwise conflict with what a plain `kubectl apply` has stored.
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
+      status: {phase: Pending}
       spec:
+        volumeMode: Filesystem
         accessModes: [ReadWriteOnce]
         resources:
           requests:

@@ -54,10 +54,12 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: metadata.name
             - name: POD_IP
               valueFrom:
                 fieldRef:
+                  apiVersion: v1
                   fieldPath: status.podIP
             - {name: CONCLAVE_ENDPOINTS, value: "https://conclave.conclave.svc:2379"}
             - {name: CONCLAVE_CACERT, value: /etc/conclave/ca.pem}

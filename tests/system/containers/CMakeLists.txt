@@ -4,10 +4,22 @@ target_link_libraries(check_history PRIVATE conclave_warnings conclave_test_line
 set_target_properties(check_history PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
 conclave_python_test(containers_certificate processes certificate_test)
+
+# A further argument is the version of a release.
+function(containers_test module)
+  string(JOIN _ name containers ${ARGV})
+  add_test(NAME ${name} COMMAND /usr/bin/python3 -B -m tests.system.containers.${module}_test ${PROJECT_BINARY_DIR} ${ARGN}
+    WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+endfunction()
+
 if(NOT CONCLAVE_SANITIZE)
-  foreach(name IN ITEMS compose kubernetes lookup)
-    add_test(NAME containers_${name} COMMAND /usr/bin/python3 -B -m tests.system.containers.${name}_test ${PROJECT_BINARY_DIR}
-      WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    set_tests_properties(containers_${name} PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  foreach(module IN ITEMS compose kubernetes lookup)
+    containers_test(${module})
+  endforeach()
+  list(GET CONCLAVE_RELEASE_VERSIONS -2 -1 last_two)
+  foreach(version IN LISTS last_two)
+    containers_test(compose ${version})
+    containers_test(manifests ${version})
   endforeach()
 endif()

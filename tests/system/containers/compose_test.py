@@ -1,6 +1,6 @@
 """Runs the services of packaging/compose/compose.yaml, as Compose itself reads that file. See README.md.
 
-    python3 -m tests.system.containers.compose_test BUILD
+    python3 -m tests.system.containers.compose_test BUILD [VERSION]      with VERSION, that release's file runs today's programs
 """
 import json
 import os
@@ -16,14 +16,18 @@ from ...chaos.manual import Manual
 from .containers import Container, Mount, Sandbox, Settings
 from .image import build_image
 from .name_server import NameServer
-from .support import LOGS, ROOT, TOOLS, expect, fail, in_background, output_of, run, say, until
+from .support import LOGS, RELEASE, ROOT, TOOLS, expect, fail, in_background, output_of, run, say, unpack_from_release, until
 
+FILE = ROOT / "home/packaging/compose/compose.yaml"
 MEMBERS = "conclave-a", "conclave-b", "conclave-c"
 
 
 class Project:
     def __init__(self) -> None:
-        self.file = json.loads(output_of(TOOLS / "docker-compose", "-f", TREE / "packaging/compose/compose.yaml", "config", "--format", "json"))
+        shutil.copytree(TREE / "packaging", ROOT / "home/packaging")
+        if RELEASE:
+            unpack_from_release(RELEASE, "packaging/compose")
+        self.file = json.loads(output_of(TOOLS / "docker-compose", "-f", FILE, "config", "--format", "json"))
         self.image = build_image()
         self.running: dict[str, tuple[Sandbox, Container]] = {}
         NameServer(lambda name: [self.running[name][0].address] if name in self.running else [], ttl_s=0)
@@ -33,7 +37,6 @@ class Project:
         self.engine.bind(str(ROOT / "docker"))
         self.engine.listen()
         in_background(self.serve_docker)
-        (ROOT / "home/packaging").symlink_to(TREE / "packaging")
 
     def serve_docker(self) -> None:
         while True:
@@ -49,7 +52,7 @@ class Project:
         def in_container(name: str, command: list[str]) -> int:
             return subprocess.call([*self.running[name][1].entry(), *command], stdin=streams[0], stdout=streams[1], stderr=streams[2])
 
-        expect(words[:2] == ["compose", "-f"] and (ROOT / "home" / words[2]).samefile(TREE / "packaging/compose/compose.yaml"), f"docker {words}")
+        expect(words[:2] == ["compose", "-f"] and (ROOT / "home" / words[2]).samefile(FILE), f"docker {words}")
         match words[3:]:
             case ["config", "--services"]:
                 return subprocess.call([TOOLS / "docker-compose", *words[1:]], cwd=ROOT / "home", stdout=streams[1])

@@ -23,13 +23,11 @@ from .forwarder import Forwarder
 from .image import build_image
 from .node import Node
 from .pod import CORE, NAMESPACE, Pod, get, unschedulable
-from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, in_background, output_of, run, say, throughout, until
+from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, in_background, run, say, throughout, unpack_from_release, until
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
 HOME = ROOT / "home"
 AUTHORITY = HOME / "conclave-ca"
-# The last release whose StatefulSet had Kubernetes' rolling update.
-RELEASE_0_6 = "b5c783d6"
 # Long enough for a session to expire, and for every old answer of the name server.
 PATIENCE_S = name_server.TTL_S + 10
 
@@ -123,7 +121,8 @@ class Story:
     def start(self) -> None:
         say("The manifest of 0.6 is applied with a mistake in the image's name, and then today's under the usual policies")
         manifest = HOME / "packaging/kubernetes/members.yaml"
-        manifest.write_text(output_of("git", "-C", TREE, "-c", "safe.directory=*", "show", f"{RELEASE_0_6}:packaging/kubernetes/members.yaml"))
+        # It is the last release whose StatefulSet had Kubernetes' rolling update.
+        unpack_from_release("0.6", "packaging/kubernetes/members.yaml")
         self.do("sed -i 's/newName: conclave/newName: mistyped/' packaging/kubernetes/kustomization.yaml")
         self.follow("setup certificate", ("packaging/kubernetes/update.sh", ""))
         until("the pods exist", lambda: len(self.node.pods) == 3)

@@ -1,4 +1,4 @@
-"""What both tests share: their isolation, their logs, and the ways in which they wait and fail."""
+"""What the tests share: their isolation, their logs, and the ways in which they wait and fail."""
 import os
 import pathlib
 import shutil
@@ -14,13 +14,16 @@ from ...chaos import network
 from ...chaos.__main__ import TREE
 from ...chaos.host import mount
 from ...chaos.newcomer import run_isolated
+from ...support.release_list import COMMITS
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+# The version whose manifests or Compose file the test takes, or "" for today's.
+RELEASE = "".join(sys.argv[2:3])
 TOOLS = BUILD / "peers/containers"
 BASE = BUILD / "containers/debian-12"
 # Everything lies in memory, and goes with the test's mount namespace.
 ROOT = pathlib.Path("/run/containers-test")
-LOGS = BUILD / "containers" / pathlib.Path(sys.argv[0]).stem
+LOGS = BUILD / "containers" / "-".join([pathlib.Path(sys.argv[0]).stem, *sys.argv[2:3]])
 began = time.monotonic()
 
 
@@ -57,6 +60,13 @@ def output_of(*words: object) -> str:
     done = subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     expect(done.returncode == 0, f"{words} has exited with status {done.returncode}:\n{done.stdout}{done.stderr}")
     return done.stdout
+
+
+def unpack_from_release(version: str, path: str) -> None:
+    """Replaces a file or folder of the workstation's checkout by that of the release."""
+    output_of("git", "-C", TREE, "-c", "safe.directory=*", "archive", "-o", ROOT / "release.tar", COMMITS[version], path)
+    output_of("rm", "-r", ROOT / "home" / path)
+    output_of("tar", "-xf", ROOT / "release.tar", "-C", ROOT / "home")
 
 
 def in_background(work: Callable[..., object], *arguments: object) -> threading.Thread:
