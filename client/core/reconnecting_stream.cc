@@ -62,7 +62,7 @@ void ReconnectingStream::open() {
   opening_ = true;
   caller_->with_token([this, alive = std::weak_ptr(alive_)](const Result<std::string>& token) {
     if (alive.expired() || !opening_) return;
-    // After close() and another open(), two of these callbacks come. Only the first may go on.
+    // Each open() after a close() adds one of these callbacks. Only the first may go on.
     if (connecting_ != 0 || reopen_timer_ != 0) return;
     opening_ = false;
     if (!owner_.needs_it() || stream_) return;

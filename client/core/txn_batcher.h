@@ -19,7 +19,7 @@ namespace conclave::client {
 // Invariants:
 // - Each transaction is settled once: it is answered, or else sent again alone because the server
 //   does not know batches. `unanswered_` counts those that are not settled.
-// - A batch has no more transactions than an answer can number.
+// - A batch has at most kBatchedTxnsMax transactions, because an answer's index is one byte.
 //
 // Threads: the executor's tasks. Destroying it cancels its transactions without a callback.
 class TxnBatcher {

@@ -26,6 +26,7 @@ parameter() {
 }
 
 # Notes whether the leader's synchronous_standby_names lacks this replica; see may_be_left_out. The checks repeat the note as a warning.
+# Call read_state and read_details first.
 note_if_left_out() {
   local replica_name=$1 names=
   if may_be_left_out; then names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || return 0; fi

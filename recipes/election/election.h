@@ -107,7 +107,8 @@ class Observer {
 //
 // Linking: Conclave::plain_election has the campaigns, run(), leader(), list() and observe(). The
 // other methods belong to failover, and need Conclave::election, which links both. A build of the
-// core alone (CONCLAVE_CORE_ONLY) lacks them, and the compiler says so at each call.
+// core alone (CONCLAVE_CORE_ONLY) lacks them, and the compiler warns of each call, unless it also
+// finds the headers of a full install.
 //
 // Threads: every method from any thread. Lifetime: the Session's Client should outlive it.
 //
@@ -254,3 +255,5 @@ class Election {
 };
 
 }  // namespace conclave
+
+#undef CONCLAVE_FAILOVER

@@ -16,7 +16,8 @@
 
 // The attribute of those methods. A build of the core alone has no headers of failover, and the
 // compiler then says why a call will not link. That stays a warning even with -Werror, because the
-// program does link if the linker drops the calling code.
+// program does link if the linker drops the calling code. The pragma has to reach the calls, so it
+// holds for the rest of the including file.
 #if !__has_include("conclave/failover/candidate.h") && __has_cpp_attribute(gnu::warning)
 #pragma GCC diagnostic warning "-Wattribute-warning"
 #define CONCLAVE_FAILOVER \

@@ -41,7 +41,7 @@ Member member_of_record(const MemberRecord& record);
 // promised to keep: it is ignored until it is removed and added again (see accepts()).
 //
 // Invariant: each member is kept under its own id, and is a learner exactly if raft's configuration
-// says so. That the members are those of the configuration is not checked, because both come from
+// says so. Nothing checks that the members match that configuration, because both come from
 // the log, the store or a peer.
 class Membership {
  public:
