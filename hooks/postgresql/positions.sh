@@ -59,7 +59,7 @@ checkpoint_search_start() {
   lsn_of $((end % segment_size > 200 ? end - 200 : end & -segment_size))
 }
 
-# Whether the position is on the first page of a file. Any switch that lies further back counts.
+# Whether the position is on the first page of a file. Only then can a switch be left out of it; see switches.sh.
 may_follow_switch() {
   local position=$1 segment_size=$2
   (((position & (segment_size - 1)) < PAGE_SIZE))
