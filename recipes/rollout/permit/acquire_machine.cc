@@ -191,7 +191,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     return survey_groups(clocks, reading);
   }
   // A host that is away may go first, so a host has to know that before it waits for others.
-  if (surveys_ && !request_.drain_host.empty() && !plan.terms.is_standing() &&
+  // The survey may also show that instances which keep_up takes for the host's run elsewhere.
+  if (surveys_ && !request_.drain_host.empty() && (!plan.terms.is_standing() || !service.empty()) &&
       plan.round != surveyed_round_ &&
       (reading.obstacles.empty() || reading.obstacles[0].reason >= RolloutReason::canaries_first)) {
     // The caller's time may run out during the survey.
@@ -505,10 +506,11 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   const bool was_away = std::exchange(is_away_, !survey->left_drains().empty());
   missing_from_ = survey->missing_from();
   const bool awaits_canary = went_first && !goes_first(reading);
+  const bool has_new_names = learn_names(*survey);
   if (reading.only_asks_if_away || (was_away && !is_away_) || awaits_canary) return read(clocks);
   // Instances under a new name were counted as another machine's, so keep_up must be judged again.
   // That takes no request, because a host with a short timeout has no time left for one.
-  if (learn_names(*survey) && reading.capacity) {
+  if (has_new_names && reading.capacity) {
     reading.capacity = services_.take(reading.snapshot, reading.answer, request_);
     if (auto lack = reading.capacity.value().obstacle(request_.drain_host,
                                                       &reading.short_group.emplace())) {
