@@ -38,3 +38,5 @@ function(conclave_use_planted_copies)
     set_source_files_properties(${copy} PROPERTIES GENERATED ON)
   endforeach()
 endfunction()
+
+add_test(NAME planting COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/plant_test.py)
