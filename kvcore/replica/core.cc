@@ -1,6 +1,5 @@
 #include "conclave/replica/core.h"
 
-#include <chrono>
 #include <utility>
 
 #include "conclave/replica/membership/cluster_start.h"
