@@ -312,9 +312,9 @@ TEST(ElectionSimulation, FindsEachPlantedBug) {
        {PLANTED_BUG(runner, demotion_outlasts_deadline), "outlasts its deadline"}});
   // That a better candidate waits is the milder violation, and would mostly come first.
   how.checks_ranks = false;
-  expect_bugs_found(
-      2000, run,
-      {{PLANTED_BUG(failover, leads_after_unanswered_pass), "loses the turn before its demotion"}});
+  expect_bugs_found(2000, run,
+                    {{PLANTED_BUG(failover, leads_after_unanswered_pass),
+                      "loses the turn before its demotion", FoundBy::assertion}});
 }
 
 }  // namespace

@@ -95,7 +95,8 @@ TEST(FailoverSimulation, AFollowHookThatHangsDelaysNoFailover) {
     return simulation.report;
   };
   for (std::uint64_t seed = 1; seed <= 3; ++seed) EXPECT_TRUE(run(seed).violations.empty());
-  expect_bugs_found(3, run, {{PLANTED_BUG(runner, follow_outlasts_term), "delays"}});
+  expect_bugs_found(3, run,
+                    {{PLANTED_BUG(runner, follow_outlasts_term), "delays", FoundBy::assertion}});
 }
 
 TEST(FailoverSimulation, AFollowHookThatRestartsTheServiceMakesNoLoop) {
@@ -244,7 +245,8 @@ TEST(FailoverSimulation, TheGuardianHasADeadlineBeforeAPausedKeyIsTakenBack) {
     if (!process.is_guarded()) simulation.fail("the key can expire without a demotion");
     return simulation.report;
   };
-  expect_rule_holds(run, {{PLANTED_BUG(failover, resumes_unguarded), "without a demotion"}});
+  expect_rule_holds(
+      run, {{PLANTED_BUG(failover, resumes_unguarded), "without a demotion", FoundBy::assertion}});
 }
 
 TEST(FailoverRules, AGuardedServiceIsDemotedAtItsDeadlineOrWhenItsCandidateDies) {

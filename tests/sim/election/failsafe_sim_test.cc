@@ -627,7 +627,7 @@ TEST(FailsafeCase, AnUnlistedCandidateWaitsUntilThePromisesHaveEnded) {
         site.advance(50s);
         site.expect(site.leader() == &site.hosts[2], "the unlisted one leads in the end");
       },
-      {{PLANTED_BUG(failover, releases_early), "two leaders"}});
+      {{PLANTED_BUG(failover, releases_early), "two leaders", FoundBy::assertion}});
 }
 
 TEST(FailsafeCase, TheModeIsOffWhileAnAbsentCandidateLacksIt) {

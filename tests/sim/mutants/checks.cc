@@ -15,6 +15,27 @@ namespace {
 // Seeds for the simulation of raft alone, which is one of the core's tests.
 constexpr char kRaftSeeds[] = "100";
 
+struct CheckersBug {
+  std::string_view bug;
+  std::string_view violation;
+};
+
+// mutants_some in CMakeLists.txt runs all of these.
+constexpr CheckersBug kCheckersBugs[] = {
+    {"minority_commits", "not on the disks of a quorum"},             // the ledger's commits
+    {"resent_at_election", "was carried out twice"},                  // the ledger's writes
+    {"timeout_reported_as_refusal", "was refused, and carried out"},  // the end of a run
+    {"skips_sync", "lost what its log had synced"},                   // restarts
+    {"snapshot_lacks_leases", "is not the state after entry"},        // snapshots
+    {"compaction_takes_visible", "a read at revision"},               // reads
+    {"compare_sees_older", "a compare of"},                           // transactions
+    {"catch_up_skips_revision", "a watch of"},                        // watches
+    {"expiry_not_checked_again", "us too early"},                     // leases' holders
+    {"election_renews_leases", "has a TTL of"},                       // leases' deadlines
+    {"turn_taken_unseen", "got the lock at revision"},                // the call Lock
+};
+constexpr std::uint64_t kSeedsForCheckers = 30;
+
 void tell(const char* what, std::string text) {
   for (char& byte : text) {
     if (byte == '\n') byte = ' ';
@@ -33,11 +54,12 @@ class Teller final : public testing::EmptyTestEventListener {
   }
 };
 
-bool run_simulation(std::uint64_t seeds) {
+bool run_simulation(std::uint64_t seeds, std::string_view violation) {
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     tell(kAt, "sim, seed " + std::to_string(seed));
     const sim::RunResult result = sim::run_seed(seed, {});
     if (result.violations.empty()) continue;
+    if (result.violations.front().find(violation) == std::string::npos) continue;
     tell(kFound, result.violations.front());
     return true;
   }
@@ -60,8 +82,16 @@ bool run_tests() {
 
 }  // namespace
 
-bool run_checks(std::uint64_t sim_seeds) {
-  return run_simulation(sim_seeds) || run_tests();
+std::string_view required_violation(std::string_view bug, std::uint64_t sim_seeds) {
+  if (sim_seeds < kSeedsForCheckers) return {};
+  for (const CheckersBug& each : kCheckersBugs) {
+    if (each.bug == bug) return each.violation;
+  }
+  return {};
+}
+
+bool run_checks(std::uint64_t sim_seeds, std::string_view violation) {
+  return run_simulation(sim_seeds, violation) || run_tests();
 }
 
 }  // namespace conclave::mutants

@@ -41,7 +41,9 @@ Child::Child(const planted::Bug* bug, std::uint64_t sim_seeds) {
     ::close(ends[0]);
     ::close(ends[1]);
     if (bug != nullptr) *bug->is_on = true;
-    ::_exit(run_checks(sim_seeds) ? 1 : 0);
+    const std::string_view violation =
+        bug != nullptr ? required_violation(bug->name, sim_seeds) : "";
+    ::_exit(run_checks(sim_seeds, violation) ? 1 : 0);
   }
   ::close(ends[1]);
   output_ = ends[0];

@@ -13,11 +13,13 @@
 #include <poll.h>
 
 #include "planted_bugs.h"
+#include "tests/sim/mutants/checks.h"
 #include "tests/sim/mutants/child.h"
 
 namespace {
 
 using conclave::mutants::Child;
+using conclave::mutants::required_violation;
 using conclave::planted::Bug;
 using conclave::planted::kBugs;
 
@@ -120,6 +122,10 @@ class Runner {
     } else if (!outcome.found) {
       ++survived_;
       by = "SURVIVED";
+    } else if (outcome.message.find(required_violation(bug->name, arguments_.seeds)) ==
+               std::string::npos) {
+      ++survived_;
+      by = "SURVIVED ITS CHECKER, and was caught by " + by;
     }
     std::printf("%-28s %-24s %7.1f  %.*s\n", bug == nullptr ? "none" : bug->name,
                 bug == nullptr ? "-" : bug->source + kServerFolder.size(), outcome.seconds,

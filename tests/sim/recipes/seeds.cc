@@ -62,8 +62,13 @@ bool search_for(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& r
   return false;
 }
 
-// A seed that finds the bug; 0: none. A failed assertion ends its process, so a child searches.
-std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
+struct Finding {
+  std::uint64_t seed = 0;  // 0: no seed finds the bug
+  bool by_checker = false;
+};
+
+// A failed assertion ends its process, so a child searches.
+Finding find_bug(const PlantedBug& bug, std::uint64_t seeds_max, const SeedRun& run) {
   std::array<int, 2> ends{};
   CONCLAVE_CHECK(::pipe(ends.data()) == 0, "cannot open a pipe");
   std::cout.flush();
@@ -88,16 +93,16 @@ std::uint64_t seed_that_finds(const PlantedBug& bug, std::uint64_t seeds_max, co
   ::waitpid(child, &status, 0);
 
   const std::size_t mark = output.rfind(kSeedMark);
-  if (mark == std::string::npos) return 0;
+  if (mark == std::string::npos) return {};
   const std::string last = output.substr(mark + kSeedMark.size());
   const bool by_assertion = last.find("conclave: broken invariant at ") != std::string::npos;
   if (status != 0 && !by_assertion) {
     if (WIFSIGNALED(status)) ADD_FAILURE() << bug.name << " crashes seed " << last;
-    return 0;
+    return {};
   }
   std::cout << bug.name << ": found by " << (by_assertion ? "an assertion" : "the checker")
             << " with seed " << last;
-  return std::stoull(last);
+  return {.seed = std::stoull(last), .by_checker = !by_assertion};
 }
 
 }  // namespace
@@ -148,14 +153,19 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
 
 void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
                        const std::vector<PlantedBug>& bugs) {
+  bool checker_finds_one = false;
   for (const PlantedBug& bug : bugs) {
-    const std::uint64_t seed = seed_that_finds(bug, seeds_max, run);
+    const auto [seed, by_checker] = find_bug(bug, seeds_max, run);
+    checker_finds_one = checker_finds_one || by_checker;
     if (seed == 0) {
       ADD_FAILURE() << "no seed finds " << bug.name;
     } else {
       EXPECT_TRUE(run(seed).violations.empty()) << "seed " << seed << " fails without " << bug.name;
     }
   }
+  const bool is_exempt = std::ranges::count(bugs, FoundBy::any, &PlantedBug::found_by) == 0;
+  EXPECT_TRUE(is_exempt || checker_finds_one)
+      << "the checker has found none of these bugs; add one that no assertion finds first";
 }
 
 }  // namespace conclave::sim

@@ -26,17 +26,22 @@ bool is_replay();
 void expect_no_violation(std::uint64_t usually, const SeedRun& run,
                          const std::vector<std::string>& must_happen);
 
+enum class FoundBy { any, assertion };
+
 struct PlantedBug {
   std::string name;
   bool* is_on;
   std::string violation{};  // if set, a run counts only if its first violation has this text
+  FoundBy found_by = FoundBy::any;
 };
 // For a list of bugs: {PLANTED_BUG(session, ignore_expiry)}, or {PLANTED_BUG(…), "its violation"}.
 #define PLANTED_BUG(room, bug) #bug, &::conclave::planted::room::bug
 
 // Turns on each bug in turn, and fails the test unless one of the first `seeds_max` seeds finds it.
 // That seed must pass without the bug. A failed CONCLAVE_CHECK finds a bug too, whatever its
-// `violation`, and the output says which bugs were found so.
+// `violation`, and the output says which bugs were found so. But that proves nothing about the
+// checker of `run`, so the checker itself must find at least one of `bugs`. A list is exempt
+// if all its bugs are marked FoundBy::assertion. Another list must then test the same checker.
 void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
                        const std::vector<PlantedBug>& bugs);
 

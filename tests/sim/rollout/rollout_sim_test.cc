@@ -141,7 +141,8 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, group_ignores_permits), "majority"},
       {PLANTED_BUG(rollout, dead_member_counts), "majority"},
       {PLANTED_BUG(rollout, list_ignored), "not listed"}};
-  const std::vector<PlantedBug> on_calm_days{{PLANTED_BUG(rollout, closed_window_blocks)}};
+  const std::vector<PlantedBug> on_calm_days{
+      {PLANTED_BUG(rollout, closed_window_blocks), "", FoundBy::assertion}};
   const std::vector<PlantedBug> after_restores{
       {PLANTED_BUG(rollout, waiter_goes_first)},
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
