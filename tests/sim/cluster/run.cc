@@ -37,7 +37,7 @@ class Run {
   Run(std::uint64_t seed, const RunOptions& options)
       : options_(options),
         world_(seed),
-        trace_(world_, options.trace),
+        trace_(world_, options.trace, options.only_violation),
         plan_(draw_plan(world_, options.nodes)),
         cluster_(world_, trace_, plan_),
         network_(cluster_),

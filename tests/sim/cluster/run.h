@@ -12,6 +12,8 @@ struct RunOptions {
   int nodes = 0;  // 0: by the seed
   Duration length = std::chrono::seconds(60);
   std::string* trace = nullptr;  // gets a line for each event, as it happens
+  // Only violations with this text count, so that one checker can be tested despite the others.
+  std::string only_violation{};
 };
 
 // Counts that show whether a run did anything worth checking.

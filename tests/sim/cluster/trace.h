@@ -14,8 +14,9 @@ namespace conclave::sim {
 // wants to read it. Violations of the product's promises are lines, too, and are always kept.
 class Trace {
  public:
-  // `text` may be null.
-  Trace(const World& world, std::string* text) : world_(world), text_(text), start_(world.now()) {}
+  // `text` may be null. See RunOptions for `only_violation`.
+  Trace(const World& world, std::string* text, std::string_view only_violation = {})
+      : world_(world), text_(text), only_violation_(only_violation), start_(world.now()) {}
 
   template <class... Parts>
   void note(const Parts&... parts) {
@@ -33,7 +34,7 @@ class Trace {
   template <class... Parts>
   void violation(const Parts&... parts) {
     note("VIOLATION ", parts...);
-    violations_.push_back(line_);
+    if (line_.find(only_violation_) != std::string::npos) violations_.push_back(line_);
   }
 
   std::int64_t microseconds() const {
@@ -50,6 +51,7 @@ class Trace {
 
   const World& world_;
   std::string* const text_;
+  const std::string only_violation_;
   const Instant start_;
   std::string line_;
   std::uint64_t digest_ = 0xcbf29ce484222325;  // FNV-1a

@@ -1,4 +1,4 @@
-# The core with planted bugs, under the checks of the shipped one. Only sources have planted bugs, never headers. So
+# The server with planted bugs, under the checks of the shipped one. Only sources have planted bugs, never headers. So
 # the batches with such sources are compiled once more, and stand before the rooms' own, while all the rest, the tests
 # too, is linked as it is.
 conclave_use_planted_copies()
@@ -38,7 +38,7 @@ endif()
 
 # A few of each kind that seeds find soon; all of them take some minutes.
 add_test(NAME mutants_some COMMAND mutants --seeds 30 --only
-  votes_for_older_log,minority_commits,acknowledges_before_sync,reads_before_own_commit,resent_at_election,snapshot_lacks_leases,expiry_not_checked_again,skips_sync,good_entry_dropped,catch_up_skips_revision,compaction_takes_visible,compare_sees_older,timeout_reported_as_refusal,election_renews_leases,turn_taken_unseen)
+  votes_for_older_log,reads_before_applied,keys_lose_lease_at_start,catch_up_reads_store_alone,entry_needs_no_right,own_changes_unseen,minority_commits,acknowledges_before_sync,reads_before_own_commit,resent_at_election,snapshot_lacks_leases,expiry_not_checked_again,skips_sync,good_entry_dropped,catch_up_skips_revision,compaction_takes_visible,compare_sees_older,timeout_reported_as_refusal,election_renews_leases,turn_taken_unseen)
 set_tests_properties(mutants_some PROPERTIES TIMEOUT 1800 LABELS sim PROCESSORS 2)
 add_test(NAME mutants_all COMMAND mutants)
 set_tests_properties(mutants_all PROPERTIES TIMEOUT 3600 LABELS long PROCESSORS 2)

@@ -33,6 +33,11 @@ constexpr CheckersBug kCheckersBugs[] = {
     {"expiry_not_checked_again", "us too early"},                     // leases' holders
     {"election_renews_leases", "has a TTL of"},                       // leases' deadlines
     {"turn_taken_unseen", "got the lock at revision"},                // the call Lock
+    {"reads_before_applied", "not linearizable"},                     // whole histories
+    {"keys_lose_lease_at_start", "is held and valid"},                // the recipes' turns
+    {"catch_up_reads_store_alone", "an observer was told"},           // the election
+    {"entry_needs_no_right", "of the guest was allowed"},             // rights
+    {"own_changes_unseen", "does not see"},                           // long transactions
 };
 constexpr std::uint64_t kSeedsForCheckers = 30;
 
@@ -57,9 +62,8 @@ class Teller final : public testing::EmptyTestEventListener {
 bool run_simulation(std::uint64_t seeds, std::string_view violation) {
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     tell(kAt, "sim, seed " + std::to_string(seed));
-    const sim::RunResult result = sim::run_seed(seed, {});
+    const sim::RunResult result = sim::run_seed(seed, {.only_violation = std::string(violation)});
     if (result.violations.empty()) continue;
-    if (result.violations.front().find(violation) == std::string::npos) continue;
     tell(kFound, result.violations.front());
     return true;
   }

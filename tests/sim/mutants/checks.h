@@ -17,7 +17,7 @@ std::string_view required_violation(std::string_view bug, std::uint64_t sim_seed
 
 // Runs the checks in a fixed order until one finds something: `sim_seeds` seeds of the simulated
 // cluster, the schedules of known bugs, and then the core's other tests, the fast ones first.
-// A seed counts only if its first violation contains `violation`.
+// The simulation ignores violations that lack the text `violation`.
 // Returns whether one found something. Call it once per process.
 bool run_checks(std::uint64_t sim_seeds, std::string_view violation);
 
