@@ -321,7 +321,6 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
     forbid(!may_be_drained(holder.id), "before a canary");
     // Nothing but these three can refuse a canary for another host's absence.
     const bool has_partner =
-        other_rollout_ != nullptr &&
         simulation_.server.store().find(registry::instance_key(kPairService, holder.id)) != nullptr;
     forbid(plan.keep_up.empty() && !members_.contains(holder.id) && !has_partner,
            "before a canary that does not need it");
