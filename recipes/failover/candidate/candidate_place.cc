@@ -440,7 +440,11 @@ void CandidatePlace::step_down_if_due(Instant now) {
   const DrainVerdict verdict = decide_drain(*snapshot, memory_.view());
   const bool is_drained = verdict.kind != DrainVerdict::Kind::none;
   const Place* successor = verdict.successor;
-  if (!is_drained && seeks_relief() && !role_.notes().awaits_copies) {
+  // The rule for a last resort reads the stored entry, which may lag behind the service's report.
+  const Entry* stored = snapshot->holder_of(key_);
+  const bool are_copies_stored = !role_.notes().awaits_copies && stored != nullptr &&
+                                 stored->notes.copies == role_.notes().copies;
+  if (!is_drained && seeks_relief() && are_copies_stored) {
     successor = relief_for_last_resort(*snapshot, memory_.view());
   }
   if (successor == nullptr || !may_send(now)) return;

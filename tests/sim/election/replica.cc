@@ -63,6 +63,7 @@ void ReplicaProcess::check_and_read() {
     const std::int64_t copies = replica_.commits_alone() ? 1 : replica_.config.copies;
     replica_.notes.copies = replica_.takes_writes ? copies : 0;
   }
+  replica_.notes.awaits_copies = replica_.notes.is_last_resort && !replica_.takes_writes;
   if (std::exchange(told_notes_, replica_.notes) != replica_.notes) core_->set_notes(told_notes_);
   if (!is_reading_) read_position();
   executor_.run_at(executor_.now() + 1s, [this] { check_and_read(); });
