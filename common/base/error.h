@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <iosfwd>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -103,6 +104,14 @@ struct Error {
     return std::move(get<Index>());
   }
 };
+
+// Writes the code and the message, as in "timed_out: the lock is still held". This is a template,
+// so that an operator that a program has defined for itself takes precedence.
+template <class Traits>
+std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
+                                             const Error& error) {
+  return out << std::string(name_of(error.code)) + ": " + error.message;
+}
 
 // An Errc::io for a failed system call: "`what`: No space left on device", with its reason.
 Error errno_error(const std::string& what, int error_number);

@@ -9,6 +9,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/error.h"
+#include "conclave/base/lifetime.h"
 
 namespace conclave {
 
@@ -46,22 +47,32 @@ class [[nodiscard]] Result {
   bool has_value() const noexcept { return !error_.has_value(); }
   explicit operator bool() const noexcept { return has_value(); }
 
-  T& operator*() & { return checked(); }
-  const T& operator*() const& { return checked(); }
-  T&& operator*() && { return std::move(checked()); }
-  T* operator->() { return &checked(); }
-  const T* operator->() const { return &checked(); }
+  T& operator*() & CONCLAVE_LIFETIME_BOUND { return checked(); }
+  const T& operator*() const& CONCLAVE_LIFETIME_BOUND { return checked(); }
+  T&& operator*() && CONCLAVE_LIFETIME_BOUND { return std::move(checked()); }
+  T* operator->() CONCLAVE_LIFETIME_BOUND { return &checked(); }
+  const T* operator->() const CONCLAVE_LIFETIME_BOUND { return &checked(); }
 
   // Returns the value, or throws a Failure with the error.
-  T& value() & { return throw_if_error(), checked(); }
-  const T& value() const& { return throw_if_error(), checked(); }
-  T&& value() && { return throw_if_error(), std::move(checked()); }
+  T& value() & CONCLAVE_LIFETIME_BOUND { return throw_if_error(), checked(); }
+  const T& value() const& CONCLAVE_LIFETIME_BOUND { return throw_if_error(), checked(); }
+  T&& value() && CONCLAVE_LIFETIME_BOUND { return throw_if_error(), std::move(checked()); }
 
-  const E& error() const& {
+  // Returns the value, or `fallback` whatever the error is.
+  template <class U = T>
+  T value_or(U&& fallback) const& {
+    return value_.value_or(std::forward<U>(fallback));
+  }
+  template <class U = T>
+  T value_or(U&& fallback) && {
+    return std::move(value_).value_or(std::forward<U>(fallback));
+  }
+
+  const E& error() const& CONCLAVE_LIFETIME_BOUND {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds a value");
     return *error_;
   }
-  E&& error() && {
+  E&& error() && CONCLAVE_LIFETIME_BOUND {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds a value");
     return *std::move(error_);
   }
@@ -104,7 +115,7 @@ class [[nodiscard]] Result<void, E> {
       if (!has_value()) throw Failure(*error_);
     }
   }
-  const E& error() const& {
+  const E& error() const& CONCLAVE_LIFETIME_BOUND {
     CONCLAVE_CHECK(!has_value(), "error() of a Result that holds success");
     return *error_;
   }
