@@ -344,6 +344,7 @@ void CoreThread::give_up_abandoned() {
 
 void CoreThread::tick(Instant now) {
   const bool was_behind = replica_->stall().is_behind;
+  if (links_ != nullptr) links_->report_pieces(*replica_);
   replica_->tick(now);
   // Streams end with `unhealthy`, because etcd's Go client then resumes its watches at another
   // member. After `no_leader` it would end them. The last tick of a stall ends the streams that
@@ -509,6 +510,7 @@ void CoreThread::fail(const Error& error) {
   Result<void> marked;
   if (replica_->has_lost_log()) marked = directory_.mark_damaged(error.message);
   if (replica_->is_removed()) marked = directory_.set(Mark::removed);
+  if (replica_->is_banished()) marked = directory_.mark_banished(error.message);
   if (!marked) notice_(marked.error().message);
   status_.is_ready = false;
   replica_->abandon(api::Refusal::timeout);

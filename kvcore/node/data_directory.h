@@ -28,7 +28,7 @@ enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted };
 //   repairing      this member was damaged, and does not vote until it has all data again
 //   damaged-N/     damaged files, kept for an operator to examine
 //   halted         the members have two histories; holds the term in which this one has halted
-//   removed        the cluster has removed this member
+//   removed        the cluster has removed this member; holds "1", or why a peer has banished it
 //   alone          --force-new-cluster was carried out, and is ignored at later starts
 //   revocations    the revoked certificates; conclaved/revocation_keeper.h writes this file
 //
@@ -96,6 +96,9 @@ class DataDirectory {
     return write_durably(path_of(mark), std::to_string(number) + "\n");
   }
   Result<void> clear(Mark mark) const { return remove_durably(path_of(mark)); }
+  Result<void> mark_banished(const std::string& reason) const {
+    return write_durably(path_of(Mark::removed), reason);
+  }
   // Sets `alone`, and clears `removed` and `halted`.
   Result<void> mark_alone() const;
   // Sets `repairing`, without a moment in which a mark that was there is missing.

@@ -120,6 +120,11 @@ Error Start::lacks(const std::string& what) const {
 }
 
 Error Start::removed() const {
+  const std::string mark = directory_.path_of(Mark::removed);
+  if (const std::string reason = read_file(mark).value_or(""); reason.size() > sizeof("1\n")) {
+    return {Errc::refused, "this member stays stopped while " + mark +
+                               " exists, and keeps its data, because " + reason};
+  }
   return {Errc::refused, "this member was removed from the cluster; its data directory, " +
                              directory_.path() + ", is of no more use: to add the member anew, " +
                              "begin with an empty one"};

@@ -34,6 +34,11 @@ void MemberStatus::report_changes(const replica::Replica& replica,
     notice(is_short ? "the alarm NOSPACE is raised: puts and new leases are refused"
                     : "the alarm NOSPACE is cleared: puts and new leases are accepted again");
   }
+  if (std::exchange(abdications_, replica.abdications()) != replica.abdications()) {
+    notice(
+        "this member steps down as Raft leader, because its network carries heartbeats but "
+        "not entries; check its MTU and its firewall");
+  }
   const replica::Stall before = std::exchange(stall_, replica.stall());
   if (stall_ == before) return;
   if (stall_.any() && before.any() && describe(stall_) == describe(before)) return;

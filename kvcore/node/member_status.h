@@ -19,7 +19,7 @@ class MemberStatus {
  public:
   // Call it after each step.
   void update(const replica::Replica& replica, bool has_failed, Instant now);
-  // Tells the operator when the alarm NOSPACE or a stall has begun or ended.
+  // Tells the operator when the alarm NOSPACE or a stall has begun or ended, and of an abdication.
   void report_changes(const replica::Replica& replica,
                       const std::function<void(const std::string&)>& notice);
   void write_metrics(MetricsText& text) const;
@@ -39,6 +39,7 @@ class MemberStatus {
   bool is_short_of_space_ = false;
   replica::Stall stall_;
   raft::NodeId last_leader_ = 0;
+  std::uint64_t abdications_ = 0;
   std::uint64_t leader_changes_ = 0;
   Duration without_leader_{};
   Instant updated_at_{};

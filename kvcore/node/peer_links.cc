@@ -132,6 +132,12 @@ void PeerLinks::note_standing(const replica::Replica& replica) {
   applied_.store(replica.state().applied_index(), std::memory_order_release);
 }
 
+void PeerLinks::report_pieces(replica::Replica& replica) const {
+  for (const auto& [id, traffic] : links_->traffic()) {
+    if (traffic->has_bulk_bytes.exchange(false)) replica.piece_arrived(id);
+  }
+}
+
 void PeerLinks::set_peers(const replica::Membership& membership) {
   std::vector<transport::Peer> peers;
   for (const replica::Member& member : membership.all()) {
@@ -234,14 +240,20 @@ void PeerLinks::not_reached(transport::MemberId peer, std::string reason) {
 void PeerLinks::fell_back(transport::MemberId peer, const std::string& reason) {
   core_.notice("the link with " + name_of(peer) + " uses gRPC, which is slower than direct " +
                "connections, since " + reason + ": is a proxy or firewall between the members?");
+  core_.post([peer](replica::Replica& replica) { replica.hide_pieces(peer); });
 }
 
 void PeerLinks::refused(transport::MemberId peer, transport::LinkRefusal refusal) {
   std::string text = name_of(peer) + " refuses this one: " + refusal.reason;
   core_.notice(text);
   if (!refusal.is_final) return;
-  core_.post(
-      [peer, text = std::move(text)](replica::Replica& replica) { replica.dismiss(peer, text); });
+  core_.post([peer, text = std::move(text), witness = refusal.witness](replica::Replica& replica) {
+    replica.dismiss(peer, text, witness);
+  });
+}
+
+void PeerLinks::copy_refused(transport::MemberId peer, const std::string& text) {
+  core_.notice("a second process calls as " + name_of(peer) + ", and is refused: " + text);
 }
 
 void PeerLinks::accepted(transport::MemberId peer) {
@@ -256,7 +268,8 @@ std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identit
   const std::lock_guard guard(mutex_);
   auto reason = replica::reason_to_refuse(membership_, from.member, from.incarnation);
   if (!reason) return std::nullopt;
-  return transport::LinkRefusal{*std::move(reason), /*is_final=*/true};
+  return transport::LinkRefusal{*std::move(reason), /*is_final=*/true,
+                                membership_.removed(from.member) ? self_.incarnation : 0};
 }
 
 // Final, since the cluster's level never falls: the older program ends with this reason.

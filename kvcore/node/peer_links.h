@@ -58,6 +58,8 @@ class PeerLinks final : private transport::Events {
   // Updates what description() says about this member. Call it before the replica's messages are
   // sent: a member that has asked for votes must not be described as one that is still founding.
   void note_standing(const replica::Replica& replica);
+  // Tells the replica from whom pieces of long messages have arrived. Call it before each tick.
+  void report_pieces(replica::Replica& replica) const;
   void send(std::vector<replica::Output::PeerMessage> messages);
   void send_snapshot(replica::Output::Snapshot snapshot,
                      std::shared_ptr<const mvcc::Storage> storage);
@@ -81,6 +83,7 @@ class PeerLinks final : private transport::Events {
   void not_reached(transport::MemberId peer, std::string reason) override;
   void fell_back(transport::MemberId peer, const std::string& reason) override;
   void refused(transport::MemberId peer, transport::LinkRefusal refusal) override;
+  void copy_refused(transport::MemberId peer, const std::string& text) override;
   void accepted(transport::MemberId peer) override;
   std::optional<transport::LinkRefusal> refuse(const transport::Identity& from,
                                                transport::MemberId to) override;

@@ -16,6 +16,9 @@ void write_members(const replica::Replica& replica, MetricsText& text) {
              replica.has_leader() ? 1 : 0);
   text.gauge("etcd_server_is_leader", "Whether this member is the leader.",
              raft.role() == raft::Role::leader ? 1 : 0);
+  text.begin("conclave_raft_leader", "gauge", "Whether this member leads, with its cluster's id.");
+  text.add({{"cluster_id", hex(replica.cluster_id())}, {"member_id", self}},
+           raft.role() == raft::Role::leader ? 1 : 0);
   text.gauge("etcd_server_is_learner", "Whether this member is a learner.",
              raft.config().is_learner(raft.id()) ? 1 : 0);
   text.begin("etcd_network_known_peers", "gauge", "Other members.");
@@ -75,7 +78,7 @@ void write_metrics(const replica::Replica& replica, MetricsText& text) {
   text.gauge("etcd_server_proposals_pending", "Writes that wait to be applied.",
              static_cast<double>(replica.pending_writes()));
   text.gauge("conclave_member_stalled",
-             "Whether this member's disk hangs, or it cannot apply the cluster's entries.",
+             "Whether this member's disk hangs, or it cannot commit or apply entries.",
              replica.stall().any() ? 1 : 0);
   write_state(replica.state(), text);
   text.gauge("etcd_debugging_mvcc_watcher_total", "Watchers of all streams.",

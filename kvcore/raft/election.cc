@@ -62,7 +62,7 @@ bool Node::can_campaign() const {
 }
 
 void Node::campaign() {
-  if (role_ == Role::leader || !can_campaign()) return;
+  if (role_ == Role::leader || rest_ticks_ > 0 || !can_campaign()) return;
   start_campaign(options_.pre_vote ? Campaign::pre_election : Campaign::election);
 }
 

@@ -80,6 +80,11 @@ struct Message {
   std::optional<SnapshotMetadata> snapshot = {};  // snapshot
   std::string landmark = {};                      // opaque data of the node's owner
 
+  // heartbeat, heartbeat_response: for the node's owner, too; see replica/membership/paths.h.
+  std::uint64_t arrivals = 0;
+  bool is_stuck = false;
+  bool wants_probe = false;
+
   friend bool operator==(const Message&, const Message&) = default;
 };
 

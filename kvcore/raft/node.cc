@@ -88,6 +88,7 @@ void Node::send(Message message) {
 }
 
 void Node::tick() {
+  if (rest_ticks_ > 0) --rest_ticks_;
   if (role_ == Role::leader) {
     tick_leader();
     return;

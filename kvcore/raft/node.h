@@ -221,6 +221,9 @@ class Node {
   // Hands leadership to `successor`, once its log is up to date. Proposals are refused until then,
   // or until an election timeout has passed without success.
   Result<void, Refusal> transfer_leadership(NodeId successor);
+  // For a leader whose entries do not arrive: steps down, and tells `successor` to campaign with the
+  // log that it has. This node would win again, so it rests for four election timeouts.
+  void abdicate(NodeId successor);
   // Call it when the leader is known to be gone (its process ended): the node forgets it, so that a
   // pre-vote of any node can succeed before the election timeout. No effect on a leader.
   void forget_leader();
@@ -360,6 +363,7 @@ class Node {
   int election_elapsed_ = 0;
   int heartbeat_elapsed_ = 0;
   int randomized_election_ticks_ = 0;
+  int rest_ticks_ = 0;  // left after abdicate()
   Votes votes_received_;
 
   // State of a leader.

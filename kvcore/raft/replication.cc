@@ -294,6 +294,13 @@ Result<void, Refusal> Node::transfer_leadership(NodeId successor) {
   return {};
 }
 
+void Node::abdicate(NodeId successor) {
+  CONCLAVE_CHECK(role_ == Role::leader, "only a leader abdicates");
+  send({.kind = MessageKind::timeout_now, .to = successor});
+  become_follower(hard_state_.term, 0);
+  rest_ticks_ = 4 * options_.election_ticks;
+}
+
 void Node::forget_leader() {
   if (role_ != Role::leader) leader_ = 0;
 }

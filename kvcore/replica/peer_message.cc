@@ -31,6 +31,9 @@ void encode(const raft::Message& message, RaftMessage& out) {
   out.set_round(message.round);
   out.set_context(message.context);
   out.set_landmark(message.landmark);
+  out.set_arrivals(message.arrivals);
+  out.set_is_stuck(message.is_stuck);
+  out.set_wants_probe(message.wants_probe);
   if (message.snapshot) {
     out.mutable_snapshot()->set_index(message.snapshot->index);
     out.mutable_snapshot()->set_term(message.snapshot->term);
@@ -57,7 +60,10 @@ std::optional<raft::Message> decode(RaftMessage& encoded) {
                         .leadership_transfer = encoded.leadership_transfer(),
                         .round = encoded.round(),
                         .context = std::move(*encoded.mutable_context()),
-                        .landmark = std::move(*encoded.mutable_landmark())};
+                        .landmark = std::move(*encoded.mutable_landmark()),
+                        .arrivals = encoded.arrivals(),
+                        .is_stuck = encoded.is_stuck(),
+                        .wants_probe = encoded.wants_probe()};
   message.entries.reserve(static_cast<std::size_t>(encoded.entries_size()));
   for (LogEntry& entry : *encoded.mutable_entries()) {
     if (entry.kind() > static_cast<std::uint32_t>(raft::EntryKind::config_change)) {

@@ -159,6 +159,7 @@ void Replica::submit(RequestId id, const api::AnyCall& call, Instant now) {
 
 void Replica::tick(Instant now) {
   core_.raft.tick();
+  paths_.tick(proposals_.bytes());
   elections_.tick(now);
   notice_leader(now);
   core_.clock.advance(now);
@@ -186,6 +187,8 @@ void Replica::detect_stall() {
                             .entry = core_.is_grouped() ? backlog_.blocked_entry() : 0,
                             .defragmentation = checkpoints_.awaited_defragmentation(),
                             .time_for_defragmentation = checkpoints_.time_for_defragmentation()});
+  core_.stall.commit_hangs = paths_.commit_hangs();
+  core_.stall.forward_hangs = paths_.forward_hangs();
   core_.is_disk_slow = stall_detector_.is_disk_slow();
   if (core_.raft.is_halted()) {
     core_.stall = {.is_behind = true, .divergence = histories_.describe()};
@@ -201,6 +204,7 @@ std::optional<Error> Replica::reason_to_end(Instant now) {
   if (departure_.is_over(now)) {
     return Error{Errc::refused, "this member was removed from the cluster"};
   }
+  if (const auto reason = departure_.banishment()) return Error{Errc::refused, *reason};
   if (has_lost_log()) {
     return Error{Errc::corrupt,
                  "this member has acknowledged log entries that its data directory does not hold; "
@@ -313,6 +317,7 @@ void Replica::take_ready(Instant now) {
 
 Output Replica::take_output() {
   corruption_.take_hash();
+  for (Output::PeerMessage& each : core_.output.to_peers) paths_.sending(each.to, each.content);
   return std::exchange(core_.output, {});
 }
 
@@ -409,6 +414,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
   if (!core_.state.membership().accepts(from, data_incarnation)) return;
   if (!level_upgrade_.accepts(from)) return;
   members_.contacts().heard(from, now);
+  paths_.received(from, content);
   if (auto* message = std::get_if<raft::Message>(&content)) {
     // A snapshot comes with its bytes; see snapshot_arrived().
     if (message->from != from || message->kind == raft::MessageKind::snapshot) return;

@@ -27,6 +27,7 @@
 #include "conclave/replica/membership/elections.h"
 #include "conclave/replica/membership/empty_start.h"
 #include "conclave/replica/membership/member_changes.h"
+#include "conclave/replica/membership/paths.h"
 #include "conclave/replica/membership/publication.h"
 #include "conclave/replica/membership/readiness.h"
 #include "conclave/replica/membership/recovery.h"
@@ -86,14 +87,21 @@ class Replica {
   void peer_reached(raft::NodeId peer, Instant now) { members_.contacts().heard(peer, now); }
   // To be called with the level that `peer` shows when a link opens, and when its last one closes.
   void peer_greeted(raft::NodeId peer, Level level) { level_upgrade_.greeted(peer, level); }
-  void peer_parted(raft::NodeId peer) { core_.peer_levels.parted(peer); }
+  void peer_parted(raft::NodeId peer) {
+    core_.peer_levels.parted(peer);
+    paths_.hide_pieces(peer, false);
+  }
+  // To be called, at least once a tick, if bytes of an append or a forwarded write have arrived.
+  void piece_arrived(raft::NodeId from) { paths_.piece_arrived(from); }
+  // To be called if the link to `peer` cannot report that.
+  void hide_pieces(raft::NodeId peer) { paths_.hide_pieces(peer, true); }
   // To be called when the process of `peer` has certainly ended: if it led, another member takes
   // over at once.
   void peer_gone(raft::NodeId peer, Instant now);
-  // Records that `peer` no longer accepts this member as part of the cluster. Once more than half
-  // of the other voters reject it, process() fails with `reason`.
-  void dismiss(raft::NodeId peer, std::string reason) {
-    departure_.dismissed(peer, std::move(reason));
+  // Records that `peer` no longer accepts this member as part of the cluster. If that is believed
+  // (see Departure), process() fails with `reason`.
+  void dismiss(raft::NodeId peer, std::string reason, std::uint64_t witness = 0) {
+    departure_.dismissed(peer, std::move(reason), witness);
   }
   // Undoes dismiss() when `peer` accepts this member again.
   void accept(raft::NodeId peer) { departure_.accepted(peer); }
@@ -209,6 +217,11 @@ class Replica {
   // Whether an entry that removes this member has been applied. It then serves no client, and ends
   // some election timeouts later, since it may be the only member that knows of the removal.
   bool is_removed() const { return departure_.is_removed(); }
+  // Whether process() fails because this data directory must never serve in the cluster again.
+  bool is_banished() const { return departure_.banishment().has_value(); }
+  // How often this member has given up its leadership because its paths were broken.
+  std::uint64_t abdications() const { return paths_.abdications(); }
+  std::uint64_t cluster_id() const { return core_.options.cluster_id; }
   // Whether this member's log lacks entries that it had acknowledged. Then process() fails.
   bool has_lost_log() const { return recovery_.has_lost_log() || histories_.has_lost_log(); }
   void halt() { core_.raft.halt(); }  // at the start, if an earlier run has halted
@@ -248,6 +261,7 @@ class Replica {
   QueueWrites queue_writes_{core_};
   watch::Streams watches_;
   Elections elections_{core_};
+  Paths paths_{core_};
   MemberChanges members_;
   Checkpoints checkpoints_;
   SnapshotExchange snapshots_{core_, checkpoints_, queue_writes_};

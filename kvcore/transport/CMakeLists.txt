@@ -15,8 +15,10 @@ add_library(conclave_transport_grpc STATIC ${peer}.pb.cc ${peer}.pb.h ${peer}.gr
 target_include_directories(conclave_transport_grpc SYSTEM PUBLIC $<BUILD_INTERFACE:${TRANSPORT_OUT}>)
 target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC::grpc++)
 
+# The simulation links this file without the rest.
+set_source_files_properties(copies.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_room(transport
-  SOURCES channels.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc
+  SOURCES channels.cc copies.cc describe.cc event_loop.cc handshake.cc incoming_link.cc snapshots/incoming_snapshot.cc links.cc
           outgoing_lane.cc snapshots/outgoing_snapshot.cc peer_certificate.cc peer_links.cc prober.cc snapshots/snapshot_fetch.cc
           snapshots/snapshot_offers.cc unary_calls.cc
           direct/direct_connection.cc direct/direct_hub.cc direct/direct_switch.cc direct/opening.cc

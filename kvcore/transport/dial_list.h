@@ -37,6 +37,7 @@ class DialList {
   }
 
   const Url& next() const { return urls_[next_]; }
+  bool is_former() const { return next_ >= advertised_; }  // next() is no longer advertised
   std::size_t size() const { return urls_.size(); }
   // The timeout of the next try. It begins short, so that a dead address does not hold up the
   // others, and doubles with each round, so that a distant one is reached in the end.
@@ -73,8 +74,6 @@ class DialList {
  private:
   static constexpr Milliseconds kFirstTimeout{250};
   static constexpr std::size_t kDoublingsMax = 8;
-
-  bool is_former() const { return next_ >= advertised_; }
 
   std::vector<Url> urls_;       // the advertised ones, then the former one
   std::size_t advertised_ = 0;  // how many of urls_ are advertised

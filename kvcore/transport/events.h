@@ -32,6 +32,9 @@ struct LinkRefusal {
   std::string reason;
   bool is_final = false;  // the refusal will stay for as long as the refusing member's cluster
                           // exists
+  // The incarnation of the refusing member, if it knows that the caller must never serve again.
+  // Events::refused() gets it only from a peer's advertised address.
+  std::uint64_t witness = 0;
 
   friend bool operator==(const LinkRefusal&, const LinkRefusal&) = default;
 };
@@ -79,6 +82,8 @@ class Events {
   // The peer does not accept links from this member: another cluster, another data directory.
   // Called once for each reason, until the peer accepts; the links go on trying, slowly.
   virtual void refused(MemberId peer, LinkRefusal refusal) = 0;
+  // A second process has called as this peer, and was refused. `text` names both addresses.
+  virtual void copy_refused(MemberId /*peer*/, const std::string& /*text*/) {}
   // A peer that had refused accepts links again.
   virtual void accepted(MemberId peer) = 0;
 

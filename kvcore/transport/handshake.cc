@@ -16,6 +16,7 @@ constexpr char kIncarnation[] = "conclave-incarnation";
 constexpr char kTo[] = "conclave-to";
 constexpr char kLane[] = "conclave-lane";
 constexpr char kLevel[] = "conclave-level";
+constexpr char kRun[] = "conclave-run";
 constexpr char kTicketName[] = "conclave-ticket";
 constexpr char kTicketKey[] = "conclave-ticket-key";
 
@@ -57,6 +58,7 @@ void write_hello(const Hello& hello, grpc::ClientContext& context) {
   context.AddMetadata(kTo, std::to_string(hello.to));
   if (hello.lane) context.AddMetadata(kLane, std::to_string(static_cast<int>(*hello.lane)));
   if (hello.level != kUnknownLevel) context.AddMetadata(kLevel, std::to_string(hello.level));
+  if (hello.run != 0) context.AddMetadata(kRun, std::to_string(hello.run));
 }
 
 std::optional<Hello> read_hello(const Metadata& client_metadata) {
@@ -69,12 +71,14 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
   return Hello{{*cluster_id, *member, *incarnation},
                *to,
                lane_of(lane),
-               level_in(client_metadata, lane.has_value())};
+               level_in(client_metadata, lane.has_value()),
+               number_in(client_metadata, kRun).value_or(0)};
 }
 
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {
   context.AddInitialMetadata(kIncarnation, std::to_string(greeting.incarnation));
   context.AddInitialMetadata(kLevel, std::to_string(greeting.level));
+  context.AddInitialMetadata(kRun, std::to_string(greeting.run));
   const Ticket& ticket = greeting.ticket;
   if (!ticket.name.empty()) context.AddInitialMetadata(kTicketName, ticket.name);
   if (!ticket.key.empty()) context.AddInitialMetadata(kTicketKey, ticket.key);
@@ -84,7 +88,8 @@ Greeting read_greeting(const Metadata& server_metadata) {
   const auto incarnation = number_in(server_metadata, kIncarnation);
   return {incarnation.value_or(0),
           level_in(server_metadata, incarnation.has_value()),
-          {text_in(server_metadata, kTicketName), text_in(server_metadata, kTicketKey)}};
+          {text_in(server_metadata, kTicketName), text_in(server_metadata, kTicketKey)},
+          number_in(server_metadata, kRun).value_or(0)};
 }
 
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {
@@ -100,12 +105,13 @@ std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) 
 }
 
 grpc::Status refusal_status(const LinkRefusal& refusal) {
-  return {refusal.is_final ? kFinal : kTemporary, refusal.reason};
+  return {refusal.is_final ? kFinal : kTemporary, refusal.reason, std::to_string(refusal.witness)};
 }
 
 std::optional<LinkRefusal> refusal_from_status(const grpc::Status& status) {
   if (status.error_code() != kFinal && status.error_code() != kTemporary) return std::nullopt;
-  return LinkRefusal{status.error_message(), status.error_code() == kFinal};
+  return LinkRefusal{status.error_message(), status.error_code() == kFinal,
+                     parse_integer<std::uint64_t>(status.error_details()).value_or(0)};
 }
 
 }  // namespace conclave::transport

@@ -21,6 +21,7 @@ struct Hello {
   std::optional<Lane> lane{};
   // Only for Link, too. If the caller states none, read_hello() tells it from the lane.
   Level level = kUnknownLevel;
+  std::uint64_t run = 0;
 };
 
 void write_hello(const Hello& hello, grpc::ClientContext& context);
@@ -34,6 +35,7 @@ struct Greeting {
   std::uint64_t incarnation = 0;  // of its data directory; 0: it sends no greeting
   Level level = kUnknownLevel;
   Ticket ticket{};  // for a direct connection; older members neither send nor read it
+  std::uint64_t run = 0;
 };
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
 // Call it after the first message has arrived. A member that states no level has kAccountsLevel if

@@ -65,10 +65,12 @@ IncomingLink::IncomingLink(Reception& reception)
 void IncomingLink::on_called(bool ok) {
   if (!ok) return;
   await(reception_);
+  caller_ = context_.peer();
   std::optional<grpc::Status> refusal = check_caller(context_, reception_, hello_);
   if (!refusal) {
-    const auto too_low = reception_.events.refuse_level(hello_.from.member, hello_.level);
-    if (too_low) refusal = refusal_status(*too_low);
+    auto why = reception_.events.refuse_level(hello_.from.member, hello_.level);
+    if (!why) why = reception_.refuse_copy(*this);
+    if (why) refusal = refusal_status(*why);
   }
   if (refusal) {
     stream_.Finish(*refusal, finished_.begin(shared_from_this()));
@@ -77,9 +79,9 @@ void IncomingLink::on_called(bool ok) {
   pass_ = admit_peer(context_.auth_context(), reception_.options.tls, [this] { cancel(); });
   writer_.emplace(reception_.options.waiting_bytes_max(hello_.lane.value_or(Lane::control)),
                   [this](LinkWriter::Batch batch) { write(std::move(batch)); });
-  write_greeting(
-      {reception_.options.self.incarnation, reception_.options.level, offer_direct_connection()},
-      context_);
+  write_greeting({reception_.options.self.incarnation, reception_.options.level,
+                  offer_direct_connection(), reception_.options.run},
+                 context_);
   writer_->open();
   read();
   reception_.link_opened(*this);
@@ -88,7 +90,6 @@ void IncomingLink::on_called(bool ok) {
 Ticket IncomingLink::offer_direct_connection() {
   const Options& options = reception_.options;
   if (!hello_.lane || !writer_ || !options.opens_direct_connections) return {};
-  caller_ = context_.peer();
   has_fallen_back_ =
       reception_.direct_failures.are_frequent(caller_, std::chrono::steady_clock::now());
   if (has_fallen_back_) return {};
@@ -96,7 +97,10 @@ Ticket IncomingLink::offer_direct_connection() {
       reception_.loop, reception_.hub,
       DirectSwitch::Link{
           *writer_, options.waiting_bytes_max(*hello_.lane), options.packet_bytes_max,
-          [this](std::string packet) { deliver(std::move(packet)); }, [this] { cancel(); }});
+          [this](std::string packet) { deliver(std::move(packet)); }, [this] { cancel(); },
+          [this] {
+            if (traffic_ != nullptr && hello_.lane == Lane::bulk) traffic_->has_bulk_bytes = true;
+          }});
   return direct_->offer(has_tls(context_));
 }
 

@@ -36,6 +36,7 @@ class IncomingLink final : public std::enable_shared_from_this<IncomingLink> {
   explicit IncomingLink(Reception& reception);
 
   const Hello& hello() const { return hello_; }
+  const std::string& address() const { return caller_; }
   // For sending packets back, if the hello names a lane. Keeps the link alive.
   std::shared_ptr<LinkWriter> writer() { return {shared_from_this(), &*writer_}; }
   const LinkWriter& own_writer() const { return *writer_; }

@@ -10,6 +10,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
@@ -117,6 +118,10 @@ Result<void> Links::Parts::listen() {
       Context{options, channels, events, *loop, *hub, disk, prober, *offers});
   reception->link_opened = [this](IncomingLink& link) { link_opened(link); };
   reception->link_broken = [this](const IncomingLink& link) { link_broken(link); };
+  reception->refuse_copy = [this](const IncomingLink& link) {
+    const std::shared_ptr<PeerLinks> peer = find(link.hello().from.member);
+    return peer != nullptr ? peer->refuse_copy(link) : std::nullopt;
+  };
   reception->traffic_with = [this](MemberId id) {
     const std::shared_ptr<PeerLinks> peer = find(id);
     return peer != nullptr ? peer->traffic() : nullptr;
@@ -239,6 +244,7 @@ std::shared_ptr<PeerLinks> Links::Parts::find_or_add(MemberId id) {
 
 Result<std::unique_ptr<Links>> Links::start(Options options, Events& events) {
   listener::keep_grpc_initialised();
+  options.run = random_seed() | 1;
   Result<ChannelMaker> channels = ChannelMaker::create(options);
   if (!channels) return std::move(channels).error();
   auto parts = std::make_unique<Parts>(std::move(options), events, *std::move(channels));

@@ -27,6 +27,7 @@ struct Peer {
 
 struct Options {
   Identity self;
+  std::uint64_t run = 0;                 // tells this process from a copy; start() draws it
   Level level = kOwnLevel;               // stated in the handshake
   std::vector<std::string> listen_urls;  // https needs `tls`; port 0 takes a free one
   tls::Files tls;  // for the links that a member accepts and for those that it dials

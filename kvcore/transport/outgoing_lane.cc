@@ -50,7 +50,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
       const Hello& hello = lane_->hello_;
       const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
       peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
-      lane_->call_accepted(*this, greeting.level);
+      lane_->call_accepted(*this, greeting);
       if (hello.lane == Lane::control) ask();
       dial_directly(greeting.ticket);
     }
@@ -83,7 +83,11 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     direct_ = std::make_shared<DirectSwitch>(
         lane_->shared_.loop, lane_->shared_.hub,
         DirectSwitch::Link{writer_, waiting_bytes_max_, options.packet_bytes_max, deliver,
-                           [this] { cancel(); }});
+                           [this] { cancel(); },
+                           [this] {
+                             if (lane_->hello_.lane == Lane::bulk)
+                               lane_->traffic_->has_bulk_bytes = true;
+                           }});
     direct_->dial(*reached, ticket, [this] {
       if (const auto owner = lane_->owner_.lock()) owner->lane_fell_back("none could be opened");
     });
@@ -193,19 +197,23 @@ void OutgoingLane::dial_now() {
   grpc::experimental::ChannelResetConnectionBackoff(channel_.get());
 }
 
+void OutgoingLane::hang_up() {
+  if (was_accepted_) call_->cancel();
+}
+
 void OutgoingLane::close() {
   closed_ = true;
   if (call_ != nullptr) call_->cancel();
 }
 
-void OutgoingLane::call_accepted(Call& call, Level level) {
+void OutgoingLane::call_accepted(Call& call, const Greeting& greeting) {
   was_accepted_ = true;
   was_refused_ = false;
   failed_lookups_ = 0;
   accepted_at_ = steady_clock::now();
   addresses_.reached();
   if (const auto owner = owner_.lock(); owner != nullptr && !closed_) {
-    owner->lane_opened(*hello_.lane, call.writer(), url_, call.address(), level);
+    owner->lane_opened(*hello_.lane, call.writer(), url_, call.address(), greeting);
   }
 }
 
@@ -230,7 +238,8 @@ void OutgoingLane::call_ended(const grpc::Status& status, const std::string& add
   if (closed_) return;
   const bool was_accepted = std::exchange(was_accepted_, false);
   if (has_new_addresses_ && !was_accepted) return dial();
-  const std::optional<LinkRefusal> refusal = refusal_from_status(status);
+  std::optional<LinkRefusal> refusal = refusal_from_status(status);
+  if (refusal && addresses_.is_former()) refusal->witness = 0;
   // The peer's former address may belong to another member by now.
   if (refusal && !refusal->is_final && addresses_.taken_by_another()) return dial();
   if (!was_accepted) addresses_.failed();

@@ -24,7 +24,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
    public:
     // `address` is where the peer was reached, in gRPC's form.
     virtual void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                             const std::string& address, Level level) = 0;
+                             const std::string& address, const Greeting& greeting) = 0;
     virtual void lane_broken(const LinkWriter& writer) = 0;
     // The peer sent something on the lane that this member dialled; its packets are delivered.
     virtual void lane_answered(const Identity& from, const LinkAnswer& answer) = 0;
@@ -45,6 +45,8 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void advertise(const std::vector<Url>& urls);
   // Skips the rest of the backoff and dials now. Call it when the peer appears to be up.
   void dial_now();
+  // Gives an established link up, and dials again.
+  void hang_up();
   void close();
 
  private:
@@ -59,7 +61,7 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void dial();
   void dial_after(std::chrono::milliseconds pause);
 
-  void call_accepted(Call& call, Level level);
+  void call_accepted(Call& call, const Greeting& greeting);
   void call_answered(const Identity& from, LinkAnswer& answer);
   void call_ending(const LinkWriter& writer);  // nothing more may be written
   void call_ended(const grpc::Status& status, const std::string& address);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/bytes.h"
 #include "conclave/transport/incoming_link.h"
 #include "conclave/transport/snapshots/snapshot_fetch.h"
 
@@ -13,6 +14,23 @@ namespace {
 constexpr std::chrono::milliseconds kLossReportPause{250};
 // At most this many different reasons are reported for an unreachable peer.
 constexpr std::size_t kReasonsMax = 16;
+// A refused caller tries again after a second.
+constexpr std::chrono::milliseconds kEchoTimeout{900};
+
+// gRPC writes "ipv4:10.0.0.1:2380" and "ipv6:%5B::1%5D:2380".
+std::string host_in(const std::string& address) {
+  std::string host = address.substr(address.find(':') + 1);
+  host = host.substr(0, host.rfind(':'));
+  return host.starts_with("%5B") ? host.substr(3, host.size() - 6) : host;
+}
+
+LinkEnd end_of(const IncomingLink& link) {
+  return {link.hello().run, host_in(link.address()), link.hello().lane};
+}
+
+std::uint64_t echo_clock() {
+  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+}
 
 }  // namespace
 
@@ -28,7 +46,11 @@ void PeerLinks::advertise(const std::vector<Url>& urls) {
   for (const Lane lane : {Lane::control, Lane::bulk}) {
     auto& dialled = lanes_.at(static_cast<std::size_t>(lane));
     if (dialled == nullptr) {
-      const Hello hello{.from = options.self, .to = id_, .lane = lane, .level = options.level};
+      const Hello hello{.from = options.self,
+                        .to = id_,
+                        .lane = lane,
+                        .level = options.level,
+                        .run = options.run};
       dialled = std::make_shared<OutgoingLane>(shared_, hello, traffic_, weak_from_this());
     }
     dialled->advertise(urls);
@@ -53,7 +75,7 @@ void PeerLinks::close() {
 
 // A packet that is too long or finds no room is lost alone.
 void PeerLinks::send(Lane lane, std::span<std::string> packets) {
-  const std::shared_ptr<LinkWriter> writer = newest(lane);
+  const std::shared_ptr<LinkWriter> writer = best_writer(lane);
   const auto is_too_long = [this](const std::string& packet) {
     return packet.size() > shared_.options.packet_bytes_max;
   };
@@ -68,11 +90,16 @@ void PeerLinks::send(Lane lane, std::span<std::string> packets) {
   }
 }
 
-std::shared_ptr<LinkWriter> PeerLinks::newest(Lane lane) const {
+std::shared_ptr<LinkWriter> PeerLinks::best_writer(Lane lane) const {
   const std::lock_guard lock(mutex_);
-  const auto found = std::find_if(open_.rbegin(), open_.rend(),
-                                  [lane](const OpenLink& link) { return link.lane == lane; });
-  return found == open_.rend() ? nullptr : found->writer;
+  const OpenLink* best = nullptr;
+  for (const OpenLink& link : open_) {
+    const bool is_outranked =
+        best != nullptr && best->end.is_dialled && !link.end.is_dialled &&
+        (link.end.run == 0 || link.end.run != best->end.run || link.end.host != best->end.host);
+    if (link.end.lane == lane && !is_outranked) best = &link;
+  }
+  return best == nullptr ? nullptr : best->writer;
 }
 
 std::shared_ptr<grpc::Channel> PeerLinks::connect() const {
@@ -86,7 +113,7 @@ std::shared_ptr<LinkWriter> PeerLinks::writer_if_undialable() const {
     const auto is_dialled = [](const OpenLink& link) { return link.incoming == nullptr; };
     if (std::ranges::any_of(open_, is_dialled)) return nullptr;
   }
-  return newest(Lane::control);
+  return best_writer(Lane::control);
 }
 
 bool PeerLinks::has_links() const {
@@ -98,6 +125,10 @@ void PeerLinks::add(OpenLink link, Level level) {
   {
     const std::lock_guard lock(mutex_);
     open_.push_back(std::move(link));
+  }
+  // A copy may have called first.
+  for (const OpenLink& each : open_) {
+    if (each.incoming != nullptr && refuse_copy(*each.incoming)) each.incoming->cancel();
   }
   presence_.link_opened();
   if (!closed_) shared_.events.greeted(id_, level);
@@ -115,7 +146,7 @@ void PeerLinks::remove(const LinkWriter& writer) {
     const auto found = std::ranges::find_if(
         open_, [&writer](const OpenLink& link) { return link.writer.get() == &writer; });
     if (found == open_.end()) return;
-    lane = found->lane;
+    lane = found->end.lane;
     open_.erase(found);
   }
   if (lane) note_loss();
@@ -127,9 +158,60 @@ void PeerLinks::remove(const LinkWriter& writer) {
   act_on(presence_.link_closed());
 }
 
+std::optional<LinkRefusal> PeerLinks::refuse_copy(const IncomingLink& link) {
+  using enum Copies::Verdict;
+  const LinkEnd caller = end_of(link);
+  std::vector<LinkEnd> ends;
+  for (const OpenLink& each : open_) {
+    if (each.incarnation == link.hello().from.incarnation) ends.push_back(each.end);
+  }
+  const Copies::Verdict verdict = copies_.judge(caller, ends, echo_clock());
+  if (verdict == member) return std::nullopt;
+  const OpenLink& dialled = *std::ranges::find(open_, nullptr, &OpenLink::incoming);
+  const Url url = url_.value_or(Url());
+  LinkRefusal refusal{"member " + hex(id_) + " answers at " + url.text() + " (" + dialled.end.host +
+                      "), so the process at " + caller.host};
+  // The caller may be the member at its new address, while the former process still runs.
+  if (is_advertised(url, dialled.end.host) && verdict == copy) {
+    refusal = {refusal.reason + " is a copy of it", true, shared_.options.self.incarnation};
+  } else {
+    refusal.reason += " may be a copy of it";
+  }
+  if (verdict == other_process) {
+    test_dialled_links();
+  } else if (reported_copies_.size() < kReasonsMax &&
+             reported_copies_.insert(refusal.reason).second) {
+    shared_.events.copy_refused(id_, refusal.reason);
+  }
+  return refusal;
+}
+
+// Each call also has the name looked up again, for the next call.
+bool PeerLinks::is_advertised(const Url& url, const std::string& host) const {
+  if (std::ranges::count(advertised_, url) == 0) return false;
+  const std::string target = ChannelMaker::target_of(url).value_or("");
+  return target.starts_with("dns:") || target.find(host + ":") != std::string::npos ||
+         target.find(host + "%5D") != std::string::npos;
+}
+
+// After a power cut, the links to the former process stay open, and would keep the new one out.
+void PeerLinks::test_dialled_links() {
+  const std::uint64_t asked_at = echo_clock();
+  if (std::ranges::count(open_, nullptr, &OpenLink::incoming) == 0) return;
+  for (const OpenLink& link : open_) {
+    if (link.end.is_dialled) link.writer->ask(asked_at);
+  }
+  shared_.loop.after(kEchoTimeout, [weak = weak_from_this(), asked_at] {
+    const auto self = weak.lock();
+    if (self == nullptr || self->copies_.has_echoed(asked_at)) return;
+    for (const auto& lane : self->lanes_) lane->hang_up();
+  });
+}
+
 void PeerLinks::incoming_opened(IncomingLink& link) {
+  if (link.hello().lane && link.hello().run == 0) test_dialled_links();
   link.count_in(traffic_);
-  add({link.hello().lane, link.writer(), &link}, link.hello().level);
+  add({end_of(link), link.writer(), &link, link.hello().from.incarnation}, link.hello().level);
   if (link.has_fallen_back()) lane_fell_back("they keep breaking");
 }
 
@@ -147,15 +229,21 @@ void PeerLinks::close_refused() {
 }
 
 void PeerLinks::lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                            const std::string& address, Level level) {
+                            const std::string& address, const Greeting& greeting) {
   not_reached_.clear();
+  reported_copies_.clear();
+  copies_.dialled();
   if (std::exchange(refusal_, {}) != LinkRefusal{} && !closed_) shared_.events.accepted(id_);
   if (auto reached = socket_address(address)) address_ = reached;
   {
     const std::lock_guard lock(mutex_);
     url_ = url;
   }
-  add({lane, std::move(writer)}, level);
+  add({{greeting.run, host_in(address), lane, true},
+       std::move(writer),
+       nullptr,
+       greeting.incarnation},
+      greeting.level);
 }
 
 void PeerLinks::lane_broken(const LinkWriter& writer) {
@@ -164,9 +252,9 @@ void PeerLinks::lane_broken(const LinkWriter& writer) {
 
 void PeerLinks::lane_answered(const Identity& from, const LinkAnswer& answer) {
   if (const std::uint64_t asked_at = answer.asked_at(); asked_at != 0) {
-    using std::chrono::steady_clock;
-    const auto now = static_cast<std::uint64_t>(steady_clock::now().time_since_epoch().count());
-    traffic_->round_trips.add(steady_clock::duration(static_cast<std::int64_t>(now - asked_at)));
+    const auto took = static_cast<std::int64_t>(echo_clock() - asked_at);
+    traffic_->round_trips.add(std::chrono::steady_clock::duration(took));
+    copies_.echoed(asked_at);
   }
   if (answer.offered_snapshot() != 0) fetch_snapshot(from, answer.offered_snapshot());
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "conclave/transport/context.h"
+#include "conclave/transport/copies.h"
 #include "conclave/transport/outgoing_lane.h"
 #include "conclave/transport/peer_traffic.h"
 #include "conclave/transport/presence.h"
@@ -24,8 +25,8 @@ class IncomingLink;
 class SnapshotFetch;
 
 // This member's view of one peer: the links to and from it, where it is dialled, and whether its
-// process is alive. A packet takes the last opened link of its lane, whichever side dialled it: if
-// the peer restarted or moved, only that link is sure to reach it.
+// process is alive. A packet takes the last opened link of its lane, whichever side dialled it. But
+// a dialled link comes first unless the caller is known to be the same process.
 //
 // Threads: send(), connect() and writer_if_undialable() from any thread, everything else on the
 // loop's thread.
@@ -44,6 +45,8 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   // Closes all links, also those that the peer dialled.
   void close();
 
+  // Refuses a caller that is not the process which answers at the peer's address.
+  std::optional<LinkRefusal> refuse_copy(const IncomingLink& link);
   void incoming_opened(IncomingLink& link);
   void incoming_broken(const IncomingLink& link);
   // Closes incoming links that the owner does not accept any more.
@@ -61,13 +64,14 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
  private:
   // One of the open links, which are kept in the order of their opening.
   struct OpenLink {
-    std::optional<Lane> lane;  // the lane whose packets may be sent on it
+    LinkEnd end;
     std::shared_ptr<LinkWriter> writer;
     IncomingLink* incoming = nullptr;  // set if the peer dialled it
+    std::uint64_t incarnation = 0;
   };
 
   void lane_opened(Lane lane, std::shared_ptr<LinkWriter> writer, const Url& url,
-                   const std::string& address, Level level) override;
+                   const std::string& address, const Greeting& greeting) override;
   void lane_broken(const LinkWriter& writer) override;
   void lane_answered(const Identity& from, const LinkAnswer& answer) override;
   void lane_not_opened(const std::string& reason) override;
@@ -76,8 +80,10 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
 
   void add(OpenLink link, Level level);
   void remove(const LinkWriter& writer);
-  std::shared_ptr<LinkWriter> newest(Lane lane) const;
+  std::shared_ptr<LinkWriter> best_writer(Lane lane) const;
   void fetch_snapshot(const Identity& from, std::uint64_t number);
+  bool is_advertised(const Url& url, const std::string& host) const;
+  void test_dialled_links();
   void act_on(Presence::Next next);
   void probe();
   void note_loss();  // any thread
@@ -103,6 +109,8 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   // The reasons reported since a lane last opened.
   std::set<std::string> not_reached_;
   LinkRefusal refusal_;
+  Copies copies_;
+  std::set<std::string> reported_copies_;
   Presence presence_;
   std::optional<SocketAddress> address_;  // where this peer last answered
   std::weak_ptr<SnapshotFetch> fetch_;

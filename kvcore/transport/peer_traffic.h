@@ -14,6 +14,8 @@ struct PeerTraffic {
   std::atomic<std::uint64_t> sent_bytes{0};  // of packets and snapshots
   std::atomic<std::uint64_t> received_bytes{0};
   std::atomic<std::uint64_t> send_failures{0};  // packets that no link took
+  // A piece of a snapshot or of a bulk packet has arrived. The reader clears this flag.
+  mutable std::atomic<bool> has_bulk_bytes{false};
   // Round trips, measured every few seconds on the link that this member has dialled.
   DurationHistogram round_trips{std::chrono::microseconds(100), 16};
 };

@@ -14,8 +14,20 @@ bool Departure::is_over(Instant now) {
   return now >= ends_at_;
 }
 
-void Departure::dismissed(raft::NodeId peer, std::string reason) {
-  dismissed_by_.insert(peer);
+std::optional<std::string> Departure::banishment() const {
+  for (const auto& [id, said] : dismissed_by_) {
+    const Member* peer = core_.state.membership().find(id);
+    if (said.witness == 0 || is_removed()) continue;
+    // A member that waits for its first snapshot has no record to compare with.
+    if (core_.state.membership().empty()) return said.reason;
+    if (peer == nullptr) continue;
+    if (peer->data_incarnation == said.witness) return said.reason;
+  }
+  return std::nullopt;
+}
+
+void Departure::dismissed(raft::NodeId peer, std::string reason, std::uint64_t witness) {
+  dismissed_by_[peer] = {reason, witness};
   const std::set<raft::NodeId>& voters = core_.raft.config().voters;
   std::size_t others = 0;
   std::size_t dismissing = 0;

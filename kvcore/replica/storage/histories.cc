@@ -124,13 +124,15 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
 std::string Histories::describe() const {
   std::map<raft::NodeId, Landmark> known = landmarks_;
   known[core_.raft.id()] = landmark_of(core_.state);
-  std::multimap<raft::Index, std::string, std::greater<>> by_length;
+  // Renewals of leases make entries too, but only changes of keys make revisions.
+  std::multimap<std::pair<std::int64_t, raft::Index>, std::string, std::greater<>> by_length;
   for (const Member& member : core_.state.membership().all()) {
     const Landmark& seen = known[member.id];
     const std::string length =
         std::to_string(seen.index()) + " entries, revision " + std::to_string(seen.revision());
-    by_length.emplace(seen.index(), (member.name.empty() ? hex(member.id) : member.name) + ": " +
-                                        (seen.index() == 0 ? "unknown" : length));
+    by_length.emplace(std::pair(seen.revision(), seen.index()),
+                      (member.name.empty() ? hex(member.id) : member.name) + ": " +
+                          (seen.index() == 0 ? "unknown" : length));
   }
   std::string text = "the members have two histories, and serve no clients. The longest first";
   for (const auto& [length, line] : by_length) text += "; " + line;

@@ -13,8 +13,12 @@ std::string describe(const Stall& stall) {
     text += "its disk has not finished a commit to the store";
   } else if (stall.defragmentation_hangs) {
     text += "its disk has not finished a defragmentation of the store";
-  } else {
+  } else if (stall.is_behind) {
     text += "it has been waiting for the cluster's new entries or for a snapshot";
+  } else if (stall.forward_hangs) {
+    text += "the network has not carried its writes to the Raft leader";
+  } else {
+    text += "no majority has acknowledged the Raft leader's new entries";
   }
   text += " for " + std::to_string(kStallTimeout.count()) + " s or more";
   if (stall.is_behind) text += "; it applies nothing, and sends its clients to other members";

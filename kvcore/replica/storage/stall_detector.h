@@ -28,8 +28,14 @@ struct Stall {
   bool is_behind = false;
   // Why the member has halted for good; see histories.h. Such a member counts as behind.
   std::string divergence{};
+  // These two come from Paths.
+  bool commit_hangs = false;   // the leader has entries that no majority acknowledges
+  bool forward_hangs = false;  // this follower's writes do not arrive at the leader
 
-  bool any() const { return log_hangs || store_hangs || defragmentation_hangs || is_behind; }
+  bool any() const {
+    return log_hangs || store_hangs || defragmentation_hangs || is_behind || commit_hangs ||
+           forward_hangs;
+  }
   friend bool operator==(const Stall&, const Stall&) = default;
 };
 

@@ -226,6 +226,7 @@ void Proposals::send_again(Instant now) {
 }
 
 void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
+  if (forward.term == 0) return;  // a probe; see Paths
   const auto refuse = [&](Refusal refusal) {
     core_.send(from, ForwardRefused{forward.incarnation, forward.sequence, refusal});
   };

@@ -83,6 +83,7 @@ bool DirectConnection::read_some() {
     owes_frame_ = owes_frame_ || found.has_data;
     if (found.has_ping) send_control_frame(kPongFrame);
   }
+  if (found.has_data && found.packets.empty() && settings_.progressed) settings_.progressed();
   for (std::string& packet : found.packets) settings_.deliver(std::move(packet));
   return has_more;
 }
@@ -98,6 +99,8 @@ bool DirectConnection::receive(FrameReader::Found& found) {
     const bool is_sound = socket_.tls == nullptr
                               ? reader_.add(bytes, found)
                               : socket_.tls->decrypt(bytes, plain) && reader_.add(plain, found);
+    // On a slow link, one record of TLS can take seconds.
+    found.has_data |= socket_.tls != nullptr && plain.empty();
     if (is_sound) return bytes.size() == buffer.size();
   }
   is_reading_ = false;

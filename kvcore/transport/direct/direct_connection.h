@@ -28,6 +28,8 @@ class DirectConnection {
     // and may send. `broken` is called once at most, and must not call the connection.
     std::function<void(std::string packet)> deliver;
     std::function<void()> broken;
+    // Called like `deliver`, when bytes have arrived that complete no packet.
+    std::function<void()> progressed{};
   };
   struct KeepAlive {
     std::chrono::milliseconds ping_interval{};

@@ -50,8 +50,8 @@ void DirectSwitch::switch_to(DirectSocket socket) {
       if (self != nullptr && !self->is_closed_) self->link_.cancel();
     });
   };
-  connection_ = hub_.add(std::move(socket),
-                         {link_.waiting_bytes_max, link_.packet_bytes_max, link_.deliver, broken});
+  connection_ = hub_.add(std::move(socket), {link_.waiting_bytes_max, link_.packet_bytes_max,
+                                             link_.deliver, broken, link_.progressed});
   link_.writer.switch_to(connection_);
 }
 

@@ -24,6 +24,7 @@ class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
     std::uint64_t packet_bytes_max = 0;
     std::function<void(std::string packet)> deliver;  // called on any thread
     std::function<void()> cancel;
+    std::function<void()> progressed;  // see DirectConnection::Settings
   };
 
   DirectSwitch(EventLoop& loop, DirectHub& hub, Link link)

@@ -30,7 +30,10 @@ class SinkFeeder {
   }
   // Writes a chunk, which must live until `then` is called on the loop's thread.
   void feed(const SnapshotChunk& chunk, Then then) {
-    if (traffic_ != nullptr) traffic_->received_bytes += chunk.data().size();
+    if (traffic_ != nullptr) {
+      traffic_->received_bytes += chunk.data().size();
+      traffic_->has_bulk_bytes = true;
+    }
     disk_.run_soon([&chunk, sink = sink_, &loop = loop_, then = std::move(then)] {
       Result<void> result;
       if (!chunk.data().empty()) result = sink->write(chunk.data());

@@ -1,7 +1,7 @@
 # The whole cluster on one seed: the program `sim`, and what of it every change runs.
 conclave_batch(sources conclave_sim
   clients/batch_client.cc channel.cc cluster.cc drains.cc clients/election_clients.cc faults.cc
-  forgotten_vote.cc clients/guest_client.cc clients/kv_clients.cc
+  forgotten_vote.cc member_copy.cc clients/guest_client.cc clients/kv_clients.cc
   clients/lease_clients.cc lease_deadlines.cc ledger.cc clients/lock_clients.cc network.cc member/node.cc member/node_disks.cc
   member/node_drain.cc member/node_snapshots.cc member/node_start.cc operator.cc plan.cc clients/registry_clients.cc run.cc
   clients/semaphore_clients.cc clients/shard_clients.cc space_keeper.cc clients/turn_call_client.cc turn_checker.cc
@@ -12,14 +12,14 @@ target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_sim PRIVATE conclave_warnings
                       PUBLIC conclave_replica conclave_test_support conclave_test_linearizability
                              conclave_client conclave_session conclave_plain_election conclave_registry
-                             conclave_semaphore conclave_shards)
+                             conclave_semaphore conclave_shards conclave_transport)
 
 conclave_program(sim SOURCES main.cc LINKS conclave_sim costly_checks)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(sim PRIVATE PkgConfig::JEMALLOC)
 endif()
 
-conclave_test(known_bugs_test SOURCES known_bugs_test.cc lost_volume_test.cc empty_store_test.cc rollback_test.cc stall_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
+conclave_test(known_bugs_test SOURCES known_bugs_test.cc lost_volume_test.cc empty_store_test.cc rollback_test.cc stall_test.cc paths_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster_quick COMMAND sim --seeds 12)
 add_test(NAME sim_cluster COMMAND sim --first 13 --seeds 28)

@@ -120,6 +120,13 @@ void Faults::strike(Fault fault) {
       return drains_.drain(node);
     case Fault::defragmentation:
       return defragment(node);
+    case Fault::narrow_path:
+      narrow_paths(node);
+      return world.after(world.between(1s, 10s),
+                         [this, &node] { cluster_.network().narrow(node.id(), false); });
+    case Fault::member_copy:
+      if (node.is_well()) copy(node);
+      return;
     case Fault::forgotten_vote:
       return forgotten_vote_.strike([this](SimNode& voter) {
         cluster_.plan().has(Fault::lost_volume) ? lose_volume(voter)
@@ -128,6 +135,14 @@ void Faults::strike(Fault fault) {
     default:
       return;
   }
+}
+
+void Faults::narrow_paths(SimNode& node) {
+  cluster_.network().narrow(node.id(), true);
+  etcdserverpb::DeleteRangeRequest request;
+  request.set_key(std::string(3000, '~'));
+  network_.call<etcdserverpb::DeleteRangeRequest, etcdserverpb::DeleteRangeResponse>(
+      cluster_.any_node(), std::move(request), 5s, [](const auto&) {});
 }
 
 void Faults::hang_disk(SimNode& node) {

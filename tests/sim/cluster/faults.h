@@ -1,12 +1,14 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <vector>
 
 #include "tests/sim/cluster/clients/lease_clients.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/drains.h"
 #include "tests/sim/cluster/forgotten_vote.h"
+#include "tests/sim/cluster/member_copy.h"
 #include "tests/sim/cluster/operator.h"
 
 namespace conclave::sim {
@@ -19,6 +21,9 @@ class Faults {
          const Operator& keeper, Drains& drains);
 
   void start();
+  // Narrows the member's paths, and gives any member a long write that changes nothing.
+  void narrow_paths(SimNode& node);
+  const MemberCopy& copy(SimNode& node) { return copies_.emplace_back(cluster_, node); }
 
  private:
   void strike();
@@ -43,6 +48,7 @@ class Faults {
   const Operator& keeper_;
   Drains& drains_;
   ForgottenVote forgotten_vote_;
+  std::list<MemberCopy> copies_;
   std::vector<Fault> at_moments_;
   bool has_started_ = false;
 };

@@ -6,12 +6,24 @@ namespace conclave::sim {
 
 void SimNetwork::send(raft::NodeId from, raft::NodeId to, std::uint64_t data_incarnation, Lane lane,
                       std::string bytes) {
+  if (diverted_.contains({from, to})) return;
+  if (lane == Lane::bulk && chokes({from, to}, bytes.size())) return;
   if (!is_open(from, to) || unlucky(weather_.lost)) {
     if (world_.chance(1, 2)) report_loss(from, to);
     return;
   }
   if (unlucky(weather_.doubled)) put_on_link({from, to}, lane, {data_incarnation, bytes});
   put_on_link({from, to}, lane, {data_incarnation, std::move(bytes)});
+}
+
+bool SimNetwork::chokes(Link link, std::size_t bytes) {
+  if (bytes > 1400 && is_narrow(link) && choked_.insert(link).second) {
+    world_.after(std::chrono::seconds(4), [this, link] {
+      choked_.erase(link);
+      report_loss(link.first, link.second);
+    });
+  }
+  return choked_.contains(link);
 }
 
 void SimNetwork::put_on_link(Link link, Lane lane, Packet packet) {
@@ -49,6 +61,8 @@ void SimNetwork::release(raft::NodeId from, raft::NodeId to) {
 
 void SimNetwork::join_all() {
   cut_.clear();
+  narrow_.clear();
+  choked_.clear();
   while (!stalled_.empty()) {
     const Link link = stalled_.begin()->first.first;
     release(link.first, link.second);

@@ -47,6 +47,14 @@ class SimNetwork {
   void cut(raft::NodeId from, raft::NodeId to) { cut_.insert({from, to}); }
   void join(raft::NodeId from, raft::NodeId to) { cut_.erase({from, to}); }
   void join_all();
+  // The member's paths lose long messages. As with TCP, everything behind such a message is lost
+  // too, until the link is given up and made anew.
+  void narrow(raft::NodeId member, bool is_narrow) {
+    if (is_narrow) narrow_.insert(member);
+    if (!is_narrow) narrow_.erase(member);
+  }
+  // A copy of `to` gets these messages for good.
+  void divert(raft::NodeId from, raft::NodeId to) { diverted_.insert({from, to}); }
   // Messages wait, as in the buffers of a connection that outlives a partition, and arrive after
   // release().
   void stall(raft::NodeId from, raft::NodeId to, Lane lane) { stalled_[{{from, to}, lane}]; }
@@ -59,12 +67,13 @@ class SimNetwork {
   bool damages_piece() { return unlucky(weather_.damaged); }
   // No link is cut, and no message is lost, doubled or late.
   bool is_calm() const {
-    return cut_.empty() && stalled_.empty() &&
+    return cut_.empty() && narrow_.empty() && choked_.empty() && stalled_.empty() &&
            weather_.lost + weather_.doubled + weather_.overtaken + weather_.delayed == 0;
   }
   bool is_open(raft::NodeId from, raft::NodeId to) const { return !cut_.contains({from, to}); }
   bool flows(raft::NodeId from, raft::NodeId to) const {
-    return is_open(from, to) && !stalled_.contains({{from, to}, Lane::control}) &&
+    return is_open(from, to) && !is_narrow({from, to}) && !choked_.contains({from, to}) &&
+           !stalled_.contains({{from, to}, Lane::control}) &&
            !stalled_.contains({{from, to}, Lane::bulk});
   }
   // The delay of one message, or piece of a stream, without the weather.
@@ -79,6 +88,10 @@ class SimNetwork {
     std::string bytes;
   };
 
+  bool is_narrow(Link link) const {
+    return narrow_.contains(link.first) || narrow_.contains(link.second);
+  }
+  bool chokes(Link link, std::size_t bytes);
   void put_on_link(Link link, Lane lane, Packet packet);
   void arrive(Link link, Lane lane, Packet packet);
   bool unlucky(std::uint64_t thousandths) {
@@ -88,6 +101,9 @@ class SimNetwork {
   World& world_;
   Weather weather_;
   std::set<Link> cut_;
+  std::set<Link> diverted_;
+  std::set<raft::NodeId> narrow_;
+  std::set<Link> choked_;
   std::map<std::pair<Link, Lane>, std::vector<Packet>> stalled_;
   std::map<Link, Instant> last_arrival_;
 };

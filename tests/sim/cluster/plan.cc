@@ -64,6 +64,10 @@ std::string_view name_of(Fault fault) {
       return "hung_disk";
     case Fault::lost_volume:
       return "lost_volume";
+    case Fault::narrow_path:
+      return "narrow_path";
+    case Fault::member_copy:
+      return "member_copy";
   }
   CONCLAVE_CHECK(false, "a fault without a name");
 }
@@ -99,6 +103,8 @@ Plan draw_plan(World& world, int nodes) {
   Random copy(world.random());
   plan.has_balancer = copy.chance(1, 3);
   if (copy.chance(1, 3)) plan.faults.insert(Fault::lost_volume);
+  if (copy.chance(1, 3)) plan.faults.insert(Fault::narrow_path);
+  if (copy.chance(1, 5)) plan.faults.insert(Fault::member_copy);
   return plan;
 }
 

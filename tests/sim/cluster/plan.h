@@ -40,8 +40,10 @@ enum class Fault : std::uint8_t {
   lost_parts,      // the log or the store of a member is gone, or both
   hung_disk,       // the store's commits, the log's writes or both do not end
   lost_volume,     // all members run under --initial-cluster-state auto, and some come back empty
+  narrow_path,     // loses only long messages
+  member_copy,     // see member_copy.h
 };
-constexpr int kFaultKinds = 27;  // those before lost_volume, which is drawn apart
+constexpr int kFaultKinds = 27;  // those before lost_volume; the rest are drawn apart
 std::string_view name_of(Fault fault);
 
 // The plan of a seed. Each seed has its own selection of faults, few or many, since faults that are

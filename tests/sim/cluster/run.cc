@@ -84,6 +84,7 @@ class Run {
     stop();
     advance(kQuietEnd);
     check_end();
+    check_one_bad_member();
     return result();
   }
 
@@ -154,6 +155,40 @@ class Run {
     }
     election_.check_progress(healed);
     guest_.check_progress(healed);
+  }
+
+  // Amid other faults, a majority is seldom well. So these two also strike once by themselves, and
+  // all other members must commit before a lock with the default TTL would be lost.
+  void check_one_bad_member() {
+    if (!plan_.has(Fault::narrow_path) && !plan_.has(Fault::member_copy)) return;
+    advance(30s);  // for so long, a member that has failed as a leader is not chosen again
+    SimNode* bad = cluster_.leader();
+    const std::vector<SimNode*> nodes = cluster_.nodes();
+    if (!trace_.violations().empty() || nodes.size() < 3) return;
+    if (bad == nullptr) return trace_.violation("nobody leads at the end");
+    const MemberCopy* copy =
+        plan_.has(Fault::member_copy) ? &faults_.copy(cluster_.any_node()) : nullptr;
+    if (plan_.has(Fault::narrow_path)) faults_.narrow_paths(*bad);
+    advance(100ms);
+    for (SimNode* node : nodes) {
+      if (node != bad) demand_commit(*node, world_.now() + 5s);
+    }
+    advance(6s);
+    if (copy != nullptr && !copy->is_banished()) trace_.violation("a copy of a member goes on");
+  }
+
+  void demand_commit(SimNode& node, Instant deadline) {
+    etcdserverpb::DeleteRangeRequest request;
+    request.set_key("~");
+    network_.call<etcdserverpb::DeleteRangeRequest, etcdserverpb::DeleteRangeResponse>(
+        node, request, deadline - world_.now(), [this, &node, deadline](const auto& reply) {
+          // In some plans, the long write alone fills a member's memory.
+          if (reply.refusal == api::Refusal::too_many_requests && world_.now() + 100ms < deadline) {
+            world_.after(100ms, [this, &node, deadline] { demand_commit(node, deadline); });
+          } else if (!reply.ok) {
+            trace_.violation("node ", node.id(), " does not commit beside one bad member");
+          }
+        });
   }
 
   void note_members() {

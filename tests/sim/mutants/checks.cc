@@ -38,6 +38,7 @@ constexpr CheckersBug kCheckersBugs[] = {
     {"catch_up_reads_store_alone", "an observer was told"},           // the election
     {"entry_needs_no_right", "of the guest was allowed"},             // rights
     {"own_changes_unseen", "does not see"},                           // long transactions
+    {"stuck_leader_stays", "beside one bad member"},                  // progress
 };
 constexpr std::uint64_t kSeedsForCheckers = 30;
 

@@ -1,4 +1,4 @@
-"""A member's disk is reset to an earlier snapshot, and the members then have two histories."""
+"""Members come back from an earlier state: a disk's snapshot, a clone, or a directory that was given up."""
 import shutil
 import subprocess
 
@@ -32,7 +32,7 @@ class RolledBackDisk(Rig):
             self.assertNotEqual(self.ask(name, "get", "owner", "--consistency", "s").returncode, 0)
             self.assertEqual(get(self.ports[name], "/livez")[0], 200, "a restart would not help")
 
-    def test_the_members_halt_until_the_operator_chooses_a_history(self):
+    def start_cluster(self):
         self.ports = {name: self.three_ports() for name in "abc"}
         self.members = {}
         for name in "abc":
@@ -41,6 +41,56 @@ class RolledBackDisk(Rig):
             self.until(f"the member {name}", lambda: get(self.ports[name], "/readyz")[0] == 200)
         for name in "abc":
             self.put(name, "nobody")
+
+    def start_copy(self, name, *flags):
+        """The copy advertises the original's address, but listens at another."""
+        self.kill(name)
+        shutil.copytree(self.folder / name, self.folder / "copy")
+        self.start_member(name)
+        self.until("the original", lambda: get(self.ports[name], "/readyz")[0] == 200)
+        words, port = list(self.members[name].args), self.three_ports()
+        for flag, value in (("--data-dir", self.folder / "copy"), ("--listen-client-urls", f"http://127.0.0.1:{port}"),
+                            ("--listen-peer-urls", f"http://127.0.0.1:{port + 1}")):
+            words[words.index(flag) + 1] = value
+        self.ports["copy"], self.members["copy"] = port, self.start(*words, *flags)
+
+    def expect_banished(self, name, reason):
+        self.until(f"the end of {name}", lambda: self.members[name].poll() == 1)
+        again = subprocess.run(self.members[name].args, text=True, stderr=subprocess.PIPE, timeout=60)
+        self.assertRegex(again.stderr, "stays stopped.*" + reason)
+
+    def test_members_that_were_given_up_stay_stopped_and_keep_their_data(self):
+        self.start_cluster()
+        self.kill("abc")
+        self.start_member("c", "--force-new-cluster")
+        self.put("c", "the survivor")
+        for name in "ab":
+            self.start_member(name)
+        for name in "ab":
+            self.expect_banished(name, "was removed")
+        self.start_member("a", "--force-new-cluster")
+        self.until("the former data", lambda: self.ask("a", "get", "owner", "--print-value-only").stdout == "nobody\n")
+
+    def test_a_copy_stops_and_its_original_goes_on(self):
+        self.start_cluster()
+        self.start_copy("a")
+        self.expect_banished("copy", f"127.0.0.1:{self.ports['a'] + 1}.*is a copy")
+        self.kill("c")
+        self.put("a", "the original")
+
+    def test_a_forced_copy_stops_nobody_and_is_a_split_from_either_side(self):
+        self.start_cluster()
+        self.start_copy("a", "--force-new-cluster")
+        for name in "copy", *"abc":
+            self.put(name, name)
+        self.kill("a")
+        self.put("b", "the cluster")
+        for names in ("b", "copy"), ("copy", "b"):
+            endpoints = ",".join(f"127.0.0.1:{self.ports[name]}" for name in names)
+            self.assertIn("is split", subprocess.run([BIN / "conclave", "--endpoints", endpoints, "status"], text=True, capture_output=True).stdout)
+
+    def test_the_members_halt_until_the_operator_chooses_a_history(self):
+        self.start_cluster()
         self.kill("bc")
         shutil.copytree(self.folder / "b", self.folder / "snapshot")
         self.start_member("b")
@@ -53,6 +103,8 @@ class RolledBackDisk(Rig):
         self.start_member("b")
         self.start_member("c")
         self.put("c", "second")
+        for _ in range(40):
+            self.ask("c", "lease", "grant", "600")  # This history has more entries, but fewer writes.
         self.start_member("a")
         self.await_halt("abc")
         self.until("the advice", lambda: "The longest first; a: " in " ".join(self.ask("c", "status").stdout.split()))

@@ -124,6 +124,17 @@ TEST(RepairTest, MemberThatMostOthersDismissStops) {
   EXPECT_EQ(processed.error(), (Error{Errc::refused, "three says so"}));
 }
 
+TEST(RepairTest, OneWitnessWithTheRecordedDataDirectoryBanishesAMember) {
+  test::MemoryStorage storage;
+  const auto replica = start(storage, Past::has_committed);
+  replica->dismiss(7, "a stranger says so", 107);
+  replica->dismiss(2, "another directory says so", 999);
+  EXPECT_TRUE(replica->process(kStart));
+  replica->dismiss(2, "two says so", 102);
+  EXPECT_FALSE(replica->process(kStart));
+  EXPECT_TRUE(replica->is_banished());
+}
+
 // Two members that have lost their data must not found a new cluster while the third is still
 // there.
 TEST(RepairTest, FounderThatHasFoundedNothingStopsWhenOneDismissesIt) {

@@ -127,6 +127,8 @@ class SimNode {
     bool store = false;
   };
   void lose_parts(Parts parts);
+  // Copies the store, and starts a second replica with this member's identity on the copy.
+  std::unique_ptr<replica::Replica> clone_into(test::MemoryStorage& storage);
   // The level of the program, from the next start on.
   void set_level(Level level) { level_ = level; }
   Level level() const { return level_; }
@@ -148,6 +150,12 @@ class SimNode {
   void peer_gone(raft::NodeId peer);
   void peer_greeted(raft::NodeId peer, Level level);
   void peer_parted(raft::NodeId peer);
+  void piece_arrived(raft::NodeId from) {
+    post([this, from] { replica_->piece_arrived(from); });
+  }
+  void hide_pieces(raft::NodeId peer) {
+    post([this, peer] { replica_->hide_pieces(peer); });
+  }
   // A snapshot's stream begins. False: another one is under way.
   bool begin_snapshot(std::uint64_t stream);
   bool add_snapshot_piece(std::uint64_t stream, const std::string& bytes);

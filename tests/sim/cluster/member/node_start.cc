@@ -228,6 +228,19 @@ void SimNode::retry_start(const Error& error) {
   });
 }
 
+std::unique_ptr<replica::Replica> SimNode::clone_into(test::MemoryStorage& storage) {
+  mvcc::Batch batch;
+  for (const auto table : {mvcc::Table::records, mvcc::Table::leases, mvcc::Table::meta}) {
+    const auto add = [&](std::string_view key, std::string_view value) {
+      batch.writes.push_back({table, std::string(key), std::string(value)});
+      return true;
+    };
+    storage_->scan(table, "", "", add).value();
+  }
+  storage.commit(batch).value();
+  return replica::Replica::create(replica_options(), storage, {}, Random(1), local_now()).value();
+}
+
 void SimNode::damage_log() {
   const auto names = disk_->model().list(kLogDirectory);
   if (state_ != State::stopped || names.empty()) return;

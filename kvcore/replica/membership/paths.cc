@@ -1,0 +1,173 @@
+#include "conclave/replica/membership/paths.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+namespace conclave::replica {
+namespace {
+
+// If all paths are broken, each member gets one try within this time.
+constexpr Duration kShunTime = std::chrono::seconds(30);
+constexpr std::size_t kLongProbeBytes = 10'000;                   // more than a jumbo frame
+constexpr Duration kSlowestByte = std::chrono::microseconds(32);  // 250 kbit/s
+
+bool is_heartbeat_or_response(const raft::Message& message) {
+  return message.kind == raft::MessageKind::heartbeat ||
+         message.kind == raft::MessageKind::heartbeat_response;
+}
+
+}  // namespace
+
+// TCP's own retries take this long, whatever the election timeout is.
+Duration Paths::patience() const {
+  return std::max<Duration>(core_.options.election_timeout(), std::chrono::seconds(1));
+}
+
+void Paths::follow_leader() {
+  if (reign_.term != core_.raft.term() || reign_.leader != core_.raft.leader())
+    reign_ = {.term = core_.raft.term(), .leader = core_.raft.leader()};
+}
+
+void Paths::sending(raft::NodeId to, PeerContent& content) {
+  follow_leader();
+  if (std::holds_alternative<Forward>(content) && to == reign_.leader) reign_.has_forwarded = true;
+  auto* message = std::get_if<raft::Message>(&content);
+  if (message == nullptr || !is_heartbeat_or_response(*message)) return;
+  message->arrivals = peers_[to].arrivals;
+  // The last heartbeat of a leader that steps down is sent only afterwards.
+  message->is_stuck = message->kind == raft::MessageKind::heartbeat
+                          ? reign_.is_stuck || !core_.leads()
+                          : overdue(to) >= patience();
+  message->wants_probe = core_.leads() && reign_.wants_probe;
+}
+
+void Paths::received(raft::NodeId from, const PeerContent& content) {
+  if (is_bulk(content)) return piece_arrived(from);
+  const auto* message = std::get_if<raft::Message>(&content);
+  if (message == nullptr || !is_heartbeat_or_response(*message)) return;
+  follow_leader();
+  if (message->term != reign_.term) return;
+  Path& path = reign_.paths[from];
+  path.silence = {};
+  path.is_leaving = message->leaving;
+  if (std::exchange(path.arrivals, message->arrivals) != message->arrivals) {
+    path.wait = {};
+    reign_.has_forwarded = false;
+  }
+  if (message->kind == raft::MessageKind::heartbeat_response) {
+    path.complaint = message->is_stuck ? std::max(path.complaint, patience()) : Duration();
+    return;
+  }
+  peers_[from].shunned_for = message->is_stuck ? kShunTime : Duration();
+  reign_.wants_probe = message->wants_probe;
+  reign_.committed = message->log_index;
+  // A leader of an earlier release does not say that it waits. But while it sends its time, there
+  // are leases, and it has to commit a timestamp twice a second.
+  reign_.is_stuck = message->arrivals != 0 ? message->is_stuck
+                                           : !message->context.empty() && message->log_index != 0;
+}
+
+void Paths::tick(std::uint64_t pending_bytes) {
+  follow_leader();
+  const std::uint64_t bytes = core_.leads() ? core_.raft.uncommitted_bytes() : pending_bytes;
+  time_for_bytes_ =
+      kSlowestByte * static_cast<std::int64_t>(std::min(bytes, core_.options.max_request_bytes));
+  const auto count_down = [this](Duration& rest) { rest -= std::min(rest, core_.options.tick); };
+  count_down(probe_pause_);
+  for (auto& [id, peer] : peers_) count_down(peer.shunned_for);
+  if (core_.has_leader() && core_.is_grouped()) core_.leads() ? tick_leader() : tick_follower();
+  if (reign_.is_stuck) stuck_time_ += core_.options.tick;
+  if (reign_.committed > stuck_at_ || (core_.is_ready() && !reign_.is_stuck)) stuck_time_ = {};
+  stuck_at_ = std::max(stuck_at_, reign_.committed);
+}
+
+void Paths::tick_leader() {
+  const raft::Log& log = core_.raft.log();
+  const Duration tick = core_.options.tick;
+  const bool waits = std::exchange(reign_.committed, log.committed()) == log.committed() &&
+                     log.committed() < log.last_index();
+  reign_.commit_wait = waits ? reign_.commit_wait + tick : Duration();
+  reign_.wants_probe = false;
+  Duration longest{};
+  const auto progress = core_.raft.progress();
+  for (auto& [id, path] : reign_.paths) {
+    const auto follower = progress.find(id);
+    path.silence += tick;
+    if (follower == progress.end() || path.silence > patience()) path = {.silence = path.silence};
+    if (path.arrivals == 0) continue;
+    // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
+    path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
+    // Making and loading a snapshot take time too, so such a wait alone proves nothing.
+    if (follower->second.state != raft::ProgressState::snapshot)
+      longest = std::max({longest, overdue(id), path.complaint + tick});
+    if (path.complaint == Duration()) continue;
+    path.complaint += tick;
+    // Only the other followers can show at which end of this path the fault is.
+    reign_.wants_probe = true;
+  }
+  const auto lacks_quorum_for = [this, longest](Duration length) {
+    raft::Votes sound{{core_.raft.id(), true}};
+    for (const auto& [id, path] : reign_.paths)
+      sound[id] = path.silence <= patience() && std::max(overdue(id), path.complaint) < length;
+    return longest >= length &&
+           raft::quorum_vote(core_.raft.config(), sound) != raft::VoteResult::won;
+  };
+  reign_.is_stuck =
+      reign_.commit_wait >= patience() + time_for_bytes_ || lacks_quorum_for(patience());
+  // The more terms have passed without a commit, the less likely another election is to help.
+  const raft::Term barren_terms = reign_.term - log.term_at(log.committed()).value_or(0);
+  const int factor = 1 << (std::clamp<raft::Term>(barren_terms, 2, 7) - 1);
+  if (lacks_quorum_for(factor * patience())) step_down(progress);
+}
+
+// An election helps only if the others can hold it without this member, whose log is the longest.
+void Paths::step_down(const std::map<raft::NodeId, raft::ProgressView>& progress) {
+  raft::Votes others;
+  raft::NodeId successor = 0;
+  for (const auto& [id, follower] : progress) {
+    const auto path = reign_.paths.find(id);
+    if (path == reign_.paths.end() || path->second.silence > patience()) continue;
+    if (follower.learner || follower.voteless || path->second.is_leaving) continue;
+    others[id] = true;
+    if (peers_[id].shunned_for > Duration()) continue;
+    if (successor == 0 || follower.match > progress.at(successor).match) successor = id;
+  }
+  if (successor == 0 || raft::quorum_vote(core_.raft.config(), others) != raft::VoteResult::won)
+    return;
+  peers_[successor].shunned_for = kShunTime;
+  ++abdications_;
+  core_.raft.abdicate(successor);
+}
+
+// A probe is a write for no term, which the leader counts and ignores. Short probes tell when the
+// path works again. A long one can block a narrow path for some seconds, so it is rare.
+void Paths::tick_follower() {
+  Path& path = reign_.paths[reign_.leader];
+  if (path.arrivals == 0) return;
+  if (reign_.has_forwarded) path.wait += core_.options.tick;
+  const bool is_waiting = 2 * path.wait >= patience();
+  // A blocked link is made anew within seconds, and then works until the next long write. So the
+  // time adds up, and is forgotten slowly.
+  const Duration step =
+      2 * overdue(reign_.leader) >= patience() ? core_.options.tick : -core_.options.tick / 3;
+  reign_.blocked_time =
+      std::clamp<Duration>(reign_.blocked_time + step, {}, kStallTimeout + patience());
+  // The count may have risen for an earlier write, while a later one is stuck.
+  const bool is_unsure = !reign_.has_forwarded && time_for_bytes_ > Duration();
+  if (!is_waiting && !is_unsure && !reign_.wants_probe) return;
+  const bool is_long = reign_.wants_probe && !is_waiting && probe_pause_ == Duration();
+  if (is_long) probe_pause_ = kShunTime;
+  core_.send(reign_.leader, Forward{.proposal = std::string(is_long ? kLongProbeBytes : 0, ' ')});
+}
+
+Duration Paths::overdue(raft::NodeId peer) const {
+  const auto path = reign_.paths.find(peer);
+  if (path == reign_.paths.end()) return {};
+  const auto known = peers_.find(peer);
+  if (known == peers_.end() || !known->second.hides_pieces) return path->second.wait;
+  return path->second.wait - time_for_bytes_;
+}
+
+}  // namespace conclave::replica
