@@ -227,7 +227,23 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (spares) spare_member(record, issuer, *listed, has_host(listed_host), *answers);
   const bool is_known = request.has_user || !request.hosts.empty() || name == kAdministratorName ||
                         std::ranges::count(record, name, &IssuedCertificate::machine) > 0;
-  if (spares && (!is_known || (address == listed_host && !has_host(address)))) {
+  // A restore on new machines leaves the list of members as it is, so only the certificates show
+  // that another machine has had this name and address.
+  const bool has_earlier_key = std::ranges::any_of(record, [&](const IssuedCertificate& one) {
+    return one.machine == name && !one.facts.hosts.empty() &&
+           issuer.revocations.covering(one.facts).empty();
+  });
+  if (spares && address == listed_host && !has_host(address)) {
+    if (!has_earlier_key) {
+      return refusal(
+          "nothing is revoked, because " + name +
+          " is a running member, and no earlier certificate of it is valid. If its "
+          "present key has leaked, run conclave setup cluster, install the new bundle, "
+          "and repeat this command. To check the earlier revocations, leave the name out");
+    }
+    request.hosts.push_back(address);
+  }
+  if (spares && !is_known) {
     return refusal("nothing is revoked, because " + name +
                    " is a running member. For a former member of release 0.5, write " + name +
                    "=ADDRESS. Otherwise stop it, or run conclave setup remove " + name);

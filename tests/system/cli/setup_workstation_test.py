@@ -218,6 +218,16 @@ class Revoking(Workstation):
         self.expect_refused("leaked", "member", "a")
         self.assertTrue(self.shown_certificate("a", "member", self.ports["a"]))
 
+    def test_a_former_machine_with_the_name_and_the_address_of_a_running_member(self) -> None:
+        self.make_site()
+        self.install("a", "stolen")
+        self.assertIn("setup cluster", self.setup("revoke a=127.0.0.1", 1))
+        self.setup("cluster")
+        self.install("a")
+        self.until("the revocation", lambda: "Every member" in self.run_line("conclave setup revoke a=127.0.0.1 || true"))
+        self.expect_refused("stolen", "member", "a")
+        self.assertTrue(self.shown_certificate("a", "member", self.ports["a"]))
+
     def test_a_former_member_without_a_record_whose_name_a_successor_has(self) -> None:
         self.replace_stolen_member("127.0.0.3")
         self.run_line("rm -r conclave-ca/issued; sed -i /^former/d conclave-ca/cluster")
