@@ -8,6 +8,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} has no leader, and takes no writes."}
+      - alert: ConclaveSeveralLeaders
+        expr: count by (job, cluster_id) (max by (job, cluster_id, member_id) (conclave_raft_leader) == 1) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "The cluster {{ $labels.cluster_id }} has several Raft leaders, so two clients can hold one lock."}
       - alert: ConclaveMemberDown
         expr: up == 0 and on (job, instance) last_over_time(conclave_keys[1d])
         for: 3m
@@ -42,7 +47,7 @@ groups:
         expr: max_over_time(conclave_member_stalled[1m]) == 1
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "The disk of {{ $labels.instance }} hangs, or it cannot apply entries; its log says which."}
+        annotations: {summary: "The disk of {{ $labels.instance }} hangs, or it cannot commit or apply entries; its log says which."}
   - name: conclave-recipes
     rules:
       - alert: ConclaveConsoleDown

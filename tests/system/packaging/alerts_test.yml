@@ -45,3 +45,14 @@ tests:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: '{instance="sick"}', value: 19}]
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_raft_leader{cluster_id="split",member_id="a"}', values: 1x10}
+      - {series: 'conclave_raft_leader{cluster_id="split",member_id="b"}', values: 1x10}
+      - {series: 'conclave_raft_leader{cluster_id="whole",member_id="a",instance="one"}', values: 1x10}
+      - {series: 'conclave_raft_leader{cluster_id="whole",member_id="a",instance="two"}', values: 1x10}
+      - {series: 'conclave_raft_leader{cluster_id="whole",member_id="b"}', values: 0x9 1}
+    promql_expr_test:
+      - expr: count by (cluster_id) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{cluster_id="split"}', value: 1}]

@@ -74,6 +74,8 @@ TEST(Findings, OfAMemberThatAloneHasNoRaftLeader) {
                              {.name = "b", .role = Role::follower, .knows_leader = false}},
                  .has_leader = true};
   EXPECT_THAT(briefly(findings_of(now)), ElementsAre("!b cut_off"));
+  now.cluster.members = {{.role = MemberState::Role::leader}, {.role = MemberState::Role::leader}};
+  EXPECT_THAT(briefly(findings_of(now)), ElementsAre("! several_leaders"));
 }
 
 TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {

@@ -4,6 +4,7 @@
 #include <future>
 #include <optional>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "conclave/api/revocation_report.h"
@@ -124,6 +125,20 @@ bool are_copies(Client& client, const std::string& one, const std::string& other
   return !std::ranges::is_sorted(indexes);
 }
 
+// --force-new-cluster keeps the id of the cluster, but drops the other members. Those still list
+// the survivor, so only its own list shows the split.
+bool has_given_up(Client& client, const std::string& endpoint, const EndpointAnswer& answer,
+                  const EndpointAnswer& own, const CallOptions& options) {
+  if (!answer.status || !own.status || own.status->leader() == 0 || answer.status->leader() == 0 ||
+      own.status->leader() == answer.status->leader()) {
+    return false;
+  }
+  const auto list = client::call_at<api::MemberListCall>(client, endpoint, {}, options);
+  return list && std::ranges::none_of(list->members(), [&own](const etcdserverpb::Member& one) {
+           return one.id() == own.member_id || one.id() == own.status->leader();
+         });
+}
+
 // Takes the answers of other clusters out of `answers`, and names their endpoints in `cluster`.
 void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallOptions& options,
                       EndpointAnswers& answers, ClusterState& cluster) {
@@ -143,8 +158,8 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   cluster.own_endpoint = own_endpoint;
   for (const auto& [endpoint, answer] : answers) {
     if (answer.cluster_id == 0 || endpoint == cluster.own_endpoint) continue;
-    // --force-new-cluster keeps the id of the cluster, but drops the other members.
-    const bool has_seceded = is_listed(own) && answer.leads() && !is_listed(answer);
+    const bool has_seceded = (is_listed(own) && answer.leads() && !is_listed(answer)) ||
+                             has_given_up(client, endpoint, answer, own, options);
     if (answer.cluster_id != own.cluster_id || has_seceded ||
         (answer.member_id == own.member_id &&
          are_copies(client, cluster.own_endpoint, endpoint, own.member_id, options))) {
@@ -271,6 +286,47 @@ void describe_member(MemberState& member, const etcdserverpb::StatusResponse& st
   member.knows_leader = status.leader() != 0;
 }
 
+// The answers from before and after a hand-over name two leaders, so those members are asked again.
+void confirm_leaders(Client& client, const CallOptions& options, EndpointAnswers& answers) {
+  if (std::ranges::count_if(answers, [](const auto& one) { return one.second.leads(); }) < 2)
+    return;
+  for (auto& [endpoint, answer] : answers) {
+    if (!answer.leads()) continue;
+    MemberLink link(client, {endpoint, answer.cluster_id, answer.member_id}, options);
+    if (auto status = link.call<api::StatusCall>()) answer.status = std::move(status);
+  }
+}
+
+// etcd does not say that it is stalled. So a member that lacks entries has to apply one.
+void find_stalled_etcd(Client& client, const ClusterState& before, const CallOptions& options,
+                       const EndpointAnswers& answers, ClusterState& cluster) {
+  const client::MemberError stall{
+      client::MemberError::Kind::stalled,
+      "stalled: it applies none of the cluster's new entries; it may be waiting for a snapshot"};
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+  for (const auto& [endpoint, answer] : answers) {
+    const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
+    if (!answer.status || member == cluster.members.end() || !member->is_etcd || member->lag == 0 ||
+        !member->knows_leader || answer.status->islearner() || !member->errors.empty()) {
+      continue;
+    }
+    // The console asks again and again, and does not wait for the same stall twice.
+    const auto earlier = std::ranges::find(before.members, member->id, &MemberState::id);
+    const bool is_known = earlier != before.members.end() &&
+                          earlier->errors == std::vector{stall} && earlier->lag <= member->lag;
+    MemberLink link(client, {endpoint, answer.cluster_id, answer.member_id}, options);
+    for (auto status = link.call<api::StatusCall>();
+         status && status->raftappliedindex() == answer.status->raftappliedindex();
+         status = link.call<api::StatusCall>()) {
+      if (is_known || std::chrono::steady_clock::now() >= end) {
+        member->errors = {stall};
+        break;
+      }
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    }
+  }
+}
+
 void find_stale_endpoints(const EndpointAnswers& answers, ClusterState& cluster) {
   const auto is_silent = [](const MemberState& one) {
     return one.role == MemberState::Role::unreachable;
@@ -357,6 +413,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
   recognize_restored(client, list, options, cluster, heard);
   find_misaddressed(client, list, before, options, heard, answers, cluster);
   find_splits(client, options, heard, answers, cluster);
+  confirm_leaders(client, options, answers);
   std::uint64_t newest_index = 0;
   for (const auto& [endpoint, answer] : answers) {
     const auto member = std::ranges::find(cluster.members, answer.member_id, &MemberState::id);
@@ -377,6 +434,7 @@ ClusterState read_cluster(Client& client, const ClusterState& before, const std:
       if (is_it && answer.is_refused()) member.role = MemberState::Role::unknown;
     }
   }
+  find_stalled_etcd(client, before, options, answers, cluster);
   find_stale_endpoints(answers, cluster);
   find_lacking_revocations(client, options, answers, cluster);
   measure_history(client, options, cluster);

@@ -149,6 +149,9 @@ std::vector<Finding> findings_of(const StoreState& state) {
   if (answers && !state.cluster.has_leader) {
     add(Section::cluster, "", {true, "no_leader", "has no leader"});
   }
+  if (std::ranges::count(members, MemberState::Role::leader, &MemberState::role) > 1) {
+    add(Section::cluster, "", {true, "several_leaders", "has more than one Raft leader"});
+  }
   if (const auto& foreign = state.cluster.foreign_endpoints; !foreign.empty()) {
     add(Section::cluster, "",
         {true, "split",
