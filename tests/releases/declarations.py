@@ -3,8 +3,8 @@
 
     tests/releases/declarations.py SOURCE > declarations.txt
 
-A line has a kind, a qualified name and a type, separated by tabs. Comments, bodies, default values and the names of
-parameters are left out, so they may change.
+A line has a kind, a qualified name and a type, separated by tabs. Comments, bodies, default values, marks of
+lifetimes and the names of parameters are left out, so they may change.
 """
 import collections
 import json
@@ -18,6 +18,7 @@ from typing import NamedTuple
 # A parameter that ends in one of these words has no name.
 TYPE_WORDS = {"bool", "char", "short", "int", "long", "unsigned", "float", "double", "auto", "const"}
 TYPE_WITH_PARENTHESES = re.compile(r"std::function<([^()]*)(\([^()]*\))>|decltype\((?:[^()]|\([^()]*\))*\)")
+COMMENT_OR_MARK = re.compile(r"(?<!\S)//.*|\bCONCLAVE_LIFETIME_BOUND\b")
 
 
 class Declaration(NamedTuple):
@@ -71,7 +72,7 @@ def tags_in(headers: list[pathlib.Path]) -> list[dict[str, str]]:
     with tempfile.TemporaryDirectory() as folder:
         copies = [pathlib.Path(folder, f"{number}.h") for number in range(len(headers))]
         for header, copy in zip(headers, copies):
-            copy.write_text(TYPE_WITH_PARENTHESES.sub(hide, re.sub(r"(?<!\S)//.*", "", header.read_text())))
+            copy.write_text(TYPE_WITH_PARENTHESES.sub(hide, re.sub(COMMENT_OR_MARK, "", header.read_text())))
         lines = subprocess.run(["ctags-universal", "--options=NONE", "--output-format=json", "--language-force=C++",
                                 "--kinds-C++=cfmpst", "--fields=+Saz", "--sort=no", "-f", "-", *copies],
                                capture_output=True, text=True, check=True).stdout

@@ -1,6 +1,7 @@
 #include "conclave/base/result.h"
 
 #include <memory>
+#include <sstream>
 
 #include <gtest/gtest.h>
 
@@ -46,6 +47,19 @@ TEST(Result, TakesAResultThatItsOwnValueOwns) {
 
 TEST(ResultDeathTest, AccessToTheWrongSideEndsTheProcess) {
   EXPECT_DEATH((void)*half(3), "value of a Result that holds an error");
+}
+
+TEST(Result, ValueOrReplacesAnErrorAndMovesAValue) {
+  const Result<int> odd = half(3);
+  EXPECT_EQ(odd.value_or(7), 7);
+  EXPECT_EQ(half(4).value_or(7), 2);
+  EXPECT_EQ(*Result<std::unique_ptr<int>>(std::make_unique<int>(5)).value_or(nullptr), 5);
+}
+
+TEST(Result, AnErrorPrintsItsCodeAndMessage) {
+  std::ostringstream out;
+  out << half(3).error();
+  EXPECT_EQ(out.str(), "invalid_argument: number: must be even");
 }
 
 }  // namespace
