@@ -22,13 +22,16 @@ AddressRotation::AddressRotation(Executor& executor, std::string host, Duration 
 void AddressRotation::next(Done done) {
   waiters_.push_back(std::move(done));
   if (timer_ != 0) return;
-  take_answers();  // of a lookup that ended after its wait
-  if (!lookups_.is_busy()) {
-    // The lookup's thread inherits the mask.
-    const ScopedSignalMask blocked;
-    lookups_.ask(host_);
-  }
+  refresh();
   poll(executor_.now() + std::min(timeout_, kLongestLookupWait));
+}
+
+void AddressRotation::refresh() {
+  take_answers();  // of a lookup that ended after its wait
+  if (lookups_.is_busy()) return;
+  // The lookup's thread inherits the mask.
+  const ScopedSignalMask blocked;
+  lookups_.ask(host_);
 }
 
 void AddressRotation::take_answers() {

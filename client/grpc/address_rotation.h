@@ -29,6 +29,8 @@ class AddressRotation {
   // Resolves the name again, and calls `done` as a task. If the lookup fails, or takes longer than
   // `timeout` or 200 ms, the last known addresses are used. `done` must not destroy this object.
   void next(Done done);
+  // Starts a lookup, unless one is running.
+  void refresh();
 
  private:
   void take_answers();

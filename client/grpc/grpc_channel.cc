@@ -17,6 +17,7 @@
 #include "conclave/api/token_text.h"
 #include "conclave/api/txn_batch.h"
 #include "conclave/api/txn_stream.h"
+#include "conclave/base/backoff.h"
 #include "conclave/base/os/dial_target.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/client/core/txn_batcher.h"
@@ -315,8 +316,13 @@ class GrpcChannel final : public Channel {
         stub_(channel_),
         batcher_(executor, *this, [this](TxnBatcher::Txn txn, std::string_view token) {
           start_call(api::kTxnPath, txn.request, token, txn.deadline, std::move(txn.done));
-        }) {}
+        }) {
+    if (host_.empty() || resolve_host(host_, 0, AI_NUMERICHOST)) return;
+    rotation_.emplace(executor, host_, dial_timeout, random_seed());
+    look_up_ahead();
+  }
   ~GrpcChannel() override {
+    executor_->cancel(lookup_timer_);
     for (const auto& call : calls_) call->abandon();
     for (const auto& weak : streams_) {
       if (const auto stream = weak.lock()) stream->abandon();
@@ -350,10 +356,7 @@ class GrpcChannel final : public Channel {
       dials_ = 0;
     }
     renew();
-    if (!rotation_ && !host_.empty() && !resolve_host(host_, 0, AI_NUMERICHOST)) {
-      rotation_.emplace(*executor_, host_, dial_timeout_, random_seed());
-    }
-    wants_next_address_ = rotation_.has_value();
+    wants_next_address_ = rotates_ = rotation_.has_value();
   }
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
@@ -412,6 +415,17 @@ class GrpcChannel final : public Channel {
   // A proxy may accept a connection although no member is behind it, so being ready is not enough.
   bool has_working_connection() const { return has_answered_ && connected(); }
 
+  // The failure that sends a client to this endpoint may also have struck a name server. So the
+  // addresses must be known before they are needed.
+  void look_up_ahead() {
+    target_.refresh();
+    const Result<std::string>& known = target_.get();
+    const bool has_several = known && known->find(',') != std::string::npos;
+    if (has_several && rotation_) rotation_->refresh();
+    lookup_timer_ =
+        executor_->run_at(executor_->now() + lookup_pauses_.next(), [this] { look_up_ahead(); });
+  }
+
   // Asks for the host's addresses again. Calls `found` once `channel_` has some, or else `failed`.
   void look_up(Instant deadline, const std::function<void()>& found, const ConnectDone& failed) {
     target_.refresh();
@@ -439,7 +453,7 @@ class GrpcChannel final : public Channel {
       if (has_working_connection()) {
         abandoned_.reset();
       } else {
-        wants_next_address_ = rotation_.has_value();
+        wants_next_address_ = rotates_;
       }
       if (status.code == 0) return done(status);
       const std::string suspicion =
@@ -534,7 +548,10 @@ class GrpcChannel final : public Channel {
   bool has_answered_ = false;                 // a probe on `channel_` got an answer
   std::shared_ptr<grpc::Channel> abandoned_;  // kept until it is tried again or a new one answers
   int dials_ = 0;                             // attempts to connect since `abandoned_` was set
-  std::optional<AddressRotation> rotation_;   // only for a host name, and only once it is needed
+  std::optional<AddressRotation> rotation_;   // only for a host name
+  bool rotates_ = false;                      // once a connection was given up
+  Backoff lookup_pauses_{std::chrono::seconds(1), std::chrono::minutes(5)};
+  Executor::TimerId lookup_timer_ = 0;
   bool wants_next_address_ = false;
   UnaryCall::Registry calls_;
   std::vector<std::weak_ptr<StreamCall>> streams_;

@@ -1,5 +1,6 @@
 #include "conclave/base/os/host_lookups.h"
 
+#include <chrono>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -8,29 +9,55 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/ipv4_resolver.h"
+
 namespace conclave {
 
 struct HostLookups::Shared {
   static constexpr std::size_t kThreadsMax = 16;
+  static constexpr std::chrono::milliseconds kIpv6Patience{500};
 
   std::uint16_t port = 0;
   int flags = 0;
-  std::mutex mutex;  // for the four below
+  std::mutex mutex;  // for the five below
   std::condition_variable_any answered;
   std::deque<std::string> waiting;
   std::vector<Answer> answers;
   std::size_t threads = 0;
+  std::size_t unanswered = 0;
+
+  // Some name servers drop questions for IPv6 addresses, and the C library then withholds the IPv4
+  // ones for many seconds. So a slow lookup gets a rival that asks only for those.
+  void look_up(const std::string& host) {
+    bool is_answered = false;  // under mutex
+    const auto answer = [&](Result<std::vector<SocketAddress>> addresses) {
+      const std::lock_guard lock(mutex);
+      if (std::exchange(is_answered, true)) return;
+      --unanswered;
+      answers.push_back({host, std::move(addresses), BootClock::now()});
+      answered.notify_all();
+    };
+    std::jthread rival;
+    try {
+      rival = std::jthread([&] {
+        std::unique_lock lock(mutex);
+        if (answered.wait_for(lock, kIpv6Patience, [&] { return is_answered; })) return;
+        lock.unlock();
+        if (auto addresses = resolve_ipv4_host(host, port, flags)) answer(std::move(addresses));
+      });
+    } catch (const std::system_error&) {  // NOLINT(bugprone-empty-catch): one lookup has to do
+    }
+    answer(resolve_host(host, port, flags));
+  }
 
   void work() {
     std::unique_lock lock(mutex);
     while (!waiting.empty()) {
-      std::string host = std::move(waiting.front());
+      const std::string host = std::move(waiting.front());
       waiting.pop_front();
       lock.unlock();
-      auto addresses = resolve_host(host, port, flags);
+      look_up(host);
       lock.lock();
-      answers.push_back({std::move(host), std::move(addresses), BootClock::now()});
-      answered.notify_all();
     }
     --threads;
   }
@@ -58,6 +85,7 @@ void HostLookups::ask(std::string host, bool is_urgent) {
     shared_->answered.notify_all();
     return;
   }
+  ++shared_->unanswered;
   auto& waiting = shared_->waiting;
   waiting.insert(is_urgent ? waiting.begin() : waiting.end(), std::move(host));
 }
@@ -73,7 +101,7 @@ std::vector<HostLookups::Answer> HostLookups::await_answers(Instant deadline,
 
 bool HostLookups::is_busy() const {
   const std::lock_guard lock(shared_->mutex);
-  return shared_->threads > 0 || !shared_->answers.empty();
+  return shared_->unanswered > 0 || !shared_->answers.empty();
 }
 
 }  // namespace conclave

@@ -9,6 +9,8 @@
 #include <netdb.h>
 #include <netinet/in.h>
 
+#include "conclave/base/os/ipv4_resolver.h"
+
 namespace conclave {
 
 SocketAddress SocketAddress::of_socket(int fd) {
@@ -28,9 +30,12 @@ std::uint16_t SocketAddress::port() const {
                                     : reinterpret_cast<const sockaddr_in&>(storage).sin_port);
 }
 
-Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::uint16_t port,
-                                                int flags) {
+namespace {
+
+Result<std::vector<SocketAddress>> resolve_in_family(int family, const std::string& host,
+                                                     std::uint16_t port, int flags) {
   addrinfo hints{};
+  hints.ai_family = family;
   // Without a type, each address would come once for each protocol.
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags | AI_NUMERICSERV;
@@ -55,6 +60,18 @@ Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::ui
     std::memcpy(&address.storage, one->ai_addr, one->ai_addrlen);
   }
   return addresses;
+}
+
+}  // namespace
+
+Result<std::vector<SocketAddress>> resolve_host(const std::string& host, std::uint16_t port,
+                                                int flags) {
+  return resolve_in_family(AF_UNSPEC, host, port, flags);
+}
+
+Result<std::vector<SocketAddress>> resolve_ipv4_host(const std::string& host, std::uint16_t port,
+                                                     int flags) {
+  return resolve_in_family(AF_INET, host, port, flags);
 }
 
 Result<std::vector<InterfaceAddress>> interface_addresses() {

@@ -2,6 +2,7 @@
 
     python3 -m tests.system.containers.lookup_test BUILD
 """
+import collections
 import os
 import subprocess
 
@@ -39,7 +40,12 @@ def tell() -> None:
     for name, text in FILES.items():
         (ROOT / name).write_text(text)
         mount("--bind", str(ROOT / name), f"/etc/{name}")
-    NameServer(lambda name: ADDRESSES.get(name, []), ttl_s=0, zone="cluster.local")
+    asked: collections.Counter[str] = collections.Counter()
+
+    def addresses_of(name: str) -> list[str]:
+        asked[name] += 1
+        return ADDRESSES.get(name, [])
+    NameServer(addresses_of, ttl_s=0, zone="cluster.local")
 
     say("Three members serve, although the lookups of the other two hang")
     cluster = "d=http://d.outside:2380,e=http://e.outside:2380," + ",".join(f"{name}=http://{name}.members:2380" for name in MEMBERS)
@@ -53,6 +59,15 @@ def tell() -> None:
         status, said = conclave(endpoints, "lock", "deploy", "--", "env")
         expect(status == 0 and "GRPC_DNS" not in said, f"{endpoints}: {status} {said}")
     expect(conclave("a.members:2379,b.members:2379", "endpoint", "status")[0] == 0, "a member gives no status")
+
+    say("A client knows its other endpoint's address before the lookups hang")
+    ADDRESSES["spare.cluster.local"] = ["127.0.1.2"]
+    with subprocess.Popen([BUILD / "bin/conclave", "--endpoints", "127.0.1.8:2379,spare:2379", "pipe"], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as pipe:
+        until("the lookup of an endpoint that is not in use", lambda: asked["spare.cluster.local"] > 2, 60)
+        del ADDRESSES["spare.cluster.local"]
+        said = pipe.communicate('{"id":1,"op":"get","key":"greeting"}\n', timeout=60)[0]
+        expect('"value"' in said, f"the client has not reached its second endpoint: {said}")
 
     say("A failed lookup is named")
     for endpoint, cause in ("x.outside:2379", "the name servers have not answered"), ("gone.cluster.local.:2379", "Name or service not known"):

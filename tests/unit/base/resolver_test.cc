@@ -26,15 +26,23 @@ namespace {
 
 constexpr int kNoNamespaces = 77;
 
-// Answers "the name exists, but has no such record", unless the name begins with "silent".
+// Answers "the name exists, but has no such record", unless the name begins with "silent". A name
+// that begins with "ipv4" has such an address, and other questions about it are dropped.
 [[noreturn]] void answer_without_records(int socket) {
   for (;;) {
     std::array<unsigned char, 512> packet{};
     SocketAddress from{.size = sizeof(sockaddr_storage)};
-    const ssize_t size = ::recvfrom(socket, packet.data(), packet.size(), 0,
-                                    reinterpret_cast<sockaddr*>(&from.storage), &from.size);
+    ssize_t size = ::recvfrom(socket, packet.data(), packet.size() / 2, 0,
+                              reinterpret_cast<sockaddr*>(&from.storage), &from.size);
     constexpr std::size_t kNameOffset = 13;
     if (size < 4 || std::memcmp(&packet[kNameOffset], "silent", 6) == 0) continue;
+    if (std::memcmp(&packet[kNameOffset], "ipv4", 4) == 0) {
+      if (packet[size - 3] != 1) continue;
+      constexpr unsigned char kRecord[] = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 127, 0, 0, 7};
+      std::memcpy(&packet[size], kRecord, sizeof(kRecord));
+      size += std::ssize(kRecord);
+      packet[7] = 1;
+    }
     packet[2] = 0x85;
     packet[3] = 0x80;
     ::sendto(socket, packet.data(), static_cast<std::size_t>(size), 0, from.get(), from.size);
@@ -61,7 +69,7 @@ void expect_in_own_network(const std::function<bool()>& holds) {
   std::ofstream(etc + "/hosts") << "127.0.0.1 twice\n127.0.0.1 twice\n";
   std::ofstream(etc + "/host.conf") << "multi on\n";
   std::ofstream(etc + "/nsswitch.conf") << "hosts: files dns\n";
-  std::ofstream(etc + "/resolv.conf") << "nameserver 127.0.0.1\n";
+  std::ofstream(etc + "/resolv.conf") << "nameserver 127.0.0.1\noptions timeout:30\n";
   const pid_t child = ::fork();
   if (child == 0) ::_exit(!enter_own_network(etc) ? kNoNamespaces : holds() ? 0 : 1);
   int status = -1;
@@ -98,6 +106,16 @@ TEST(HostLookups, ALookupThatHangsHoldsUpNoOther) {
     return lookups.await_answers(late, stop.get_token()).empty() &&
            lookups.await_answers(BootClock::now() + std::chrono::milliseconds(1), {}).empty() &&
            lookups.is_busy();
+  });
+}
+
+TEST(HostLookups, ADroppedQuestionForIpv6DoesNotHoldBackTheOtherAddress) {
+  expect_in_own_network([] {
+    HostLookups lookups;
+    lookups.ask("ipv4.test");
+    const auto answers = lookups.await_answers(BootClock::now() + std::chrono::seconds(20), {});
+    return answers.size() == 1 && answers[0].addresses &&
+           answers[0].addresses->front().ip() == "127.0.0.7" && !lookups.is_busy();
   });
 }
 
