@@ -1,13 +1,23 @@
 #include "conclave/store/caller_runs.h"
 
+#include <cerrno>
+#include <chrono>
+#include <ctime>
 #include <utility>
 
+#include "conclave/base/timeout.h"
 #include "conclave/store/store.h"
 
 namespace conclave::caller_runs {
 namespace {
 
 thread_local DeferredWakeups* deferred_wakeups = nullptr;
+
+timespec monotonic_time_in(Timeout timeout) {
+  const Duration time = std::chrono::steady_clock::now().time_since_epoch() + timeout.length();
+  return {.tv_sec = static_cast<time_t>(time / std::chrono::seconds(1)),
+          .tv_nsec = static_cast<long>((time % std::chrono::seconds(1)).count())};
+}
 
 }  // namespace
 
@@ -32,7 +42,9 @@ void request_stop(Executor& executor, std::stop_source source) {
   source.request_stop();
 }
 
-Wakeup::Wakeup(Executor& executor) : loop_(dynamic_cast<CallerRunsExecutor*>(&executor)) {}
+Wakeup::Wakeup(Executor& executor) : loop_(dynamic_cast<CallerRunsExecutor*>(&executor)) {
+  ::sem_init(&wake_, 0, 0);
+}
 
 void Wakeup::notify() {
   {
@@ -42,7 +54,7 @@ void Wakeup::notify() {
     if (loop_ != nullptr) loop_->count_sleepers(-1);
   }
   if (deferred_wakeups != nullptr) return deferred_wakeups->wakeups_.push_back(shared_from_this());
-  wake_.notify_one();
+  ::sem_post(&wake_);
 }
 
 void Wakeup::wait(std::optional<Duration> timeout) {
@@ -51,12 +63,13 @@ void Wakeup::wait(std::optional<Duration> timeout) {
   if (!is_notified_) {
     has_sleeper_ = true;
     if (loop_ != nullptr) loop_->count_sleepers(+1);
-    const auto is_notified = [this] { return is_notified_.load(); };
-    if (timeout) {
-      wake_.wait_for(lock, *timeout, is_notified);
-    } else {
-      wake_.wait(lock, is_notified);
+    lock.unlock();
+    const timespec end = monotonic_time_in(timeout.value_or(Duration::max()));
+    // A wait that has timed out may have left a post behind.
+    while ((::sem_clockwait(&wake_, CLOCK_MONOTONIC, &end) == 0 || errno == EINTR) &&
+           !is_notified_) {
     }
+    lock.lock();
     if (std::exchange(has_sleeper_, false) && loop_ != nullptr) loop_->count_sleepers(-1);
   }
   is_notified_ = false;
@@ -66,7 +79,7 @@ DeferredWakeups::DeferredWakeups() : outer_(std::exchange(deferred_wakeups, this
 
 DeferredWakeups::~DeferredWakeups() {
   deferred_wakeups = outer_;
-  for (const std::shared_ptr<Wakeup>& wakeup : wakeups_) wakeup->wake_.notify_one();
+  for (const std::shared_ptr<Wakeup>& wakeup : wakeups_) ::sem_post(&wakeup->wake_);
 }
 
 }  // namespace conclave::caller_runs

@@ -1,12 +1,13 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
 #include <vector>
+
+#include <semaphore.h>
 
 #include "conclave/store/executor.h"
 
@@ -67,8 +68,9 @@ void request_stop(Executor& executor, std::stop_source source);
 class Wakeup : public std::enable_shared_from_this<Wakeup> {
  public:
   // Only with an executor does the waiting thread run its tasks.
-  Wakeup() = default;
+  Wakeup() { ::sem_init(&wake_, 0, 0); }
   explicit Wakeup(Executor& executor);
+  ~Wakeup() { ::sem_destroy(&wake_); }
 
   // From any thread.
   void notify();
@@ -81,7 +83,7 @@ class Wakeup : public std::enable_shared_from_this<Wakeup> {
   // May be null. It is used only while a thread is in wait(), which keeps it alive.
   CallerRunsExecutor* loop_ = nullptr;
   std::mutex mutex_;
-  std::condition_variable wake_;
+  sem_t wake_{};  // a condition variable would cost the woken thread one more system call
   std::atomic<bool> is_notified_ = false;  // changed under mutex_
   bool has_sleeper_ = false;               // guarded by mutex_
 };
