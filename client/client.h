@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/client/tls_options.h"
 #include "conclave/store/store.h"
@@ -135,7 +136,7 @@ class Client {
   }
   Result<TxnResult> txn(Txn txn, const CallOptions& options = {});
   // Builds a transaction; see txn.h.
-  TxnBuilder txn();
+  TxnBuilder txn() CONCLAVE_LIFETIME_BOUND;
   // Returns the store's revision. With `physical` it returns only when the space can be reused.
   Result<std::int64_t> compact(std::int64_t revision, bool physical = false,
                                const CallOptions& options = {});
@@ -160,9 +161,9 @@ class Client {
 
   // Returns the asynchronous interface on which recipes run; it lives as long as the client. You
   // can also pass the client itself as a Store, as in Session::open(client).
-  Store& store();
-  operator Store&() & { return store(); }
-  const ClientOptions& options() const;
+  Store& store() CONCLAVE_LIFETIME_BOUND;
+  operator Store&() & CONCLAVE_LIFETIME_BOUND { return store(); }
+  const ClientOptions& options() const CONCLAVE_LIFETIME_BOUND;
   // For the application's metrics; see store/monitor.h. Does not block.
   ClientCounters counters() const;
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/client/client.h"
 #include "conclave/store/types.h"
 
@@ -22,9 +23,9 @@ class TxnBuilder {
  public:
   explicit TxnBuilder(Client& client) : client_(&client) {}
 
-  TxnBuilder& when(Compare compare);
-  TxnBuilder& then(Op op);
-  TxnBuilder& otherwise(Op op);
+  TxnBuilder& when(Compare compare) CONCLAVE_LIFETIME_BOUND;
+  TxnBuilder& then(Op op) CONCLAVE_LIFETIME_BOUND;
+  TxnBuilder& otherwise(Op op) CONCLAVE_LIFETIME_BOUND;
 
   // Blocks like Client::txn(), and has the same errors.
   Result<TxnResult> commit(const CallOptions& options = {}) {

@@ -25,6 +25,8 @@ constexpr Duration kTimeForAnswer = milliseconds(250);
 
 // Logins are costly, and a server may be silent because it is overloaded.
 constexpr Duration kSpareLoginPause = std::chrono::seconds(30);
+// So no login is left out in the first 10 s of a refusal, which a usual session can outlast.
+constexpr Duration kLeastLoginPause = milliseconds(2500);
 
 constexpr std::string_view kAuthenticate = "/etcdserverpb.Auth/Authenticate";
 constexpr char kSilence[] = "the cluster has not answered in time";
@@ -377,7 +379,11 @@ void Caller::authenticate() {
     add(credentials_.fallback_password);
   }
   if (passwords.empty()) passwords.emplace_back();
-  log_in(std::move(passwords));
+  if (std::exchange(tried_passwords_, passwords) != passwords) refused_until_ = Instant::min();
+  if (executor_->now() >= refused_until_) return log_in(std::move(passwords));
+  executor_->post([this, alive = std::weak_ptr(alive_)] {
+    if (!alive.expired()) authenticated(login_error_);
+  });
 }
 
 void Caller::log_in(std::vector<std::string> passwords) {
@@ -400,6 +406,13 @@ void Caller::log_in(std::vector<std::string> passwords) {
     // The store may have got the new password before the file, so a later login may succeed.
     if (is_refused && credentials_.read_passwords && !accepted_password_.empty()) {
       reply = Error{Errc::unavailable, reply.error().message, ErrorReason::login_refused};
+    }
+    if (reply) refusal_ = {};
+    if (is_refused) {
+      login_error_ = reply.error();
+      // Half, so that a recipe's own pause does not end just before this one.
+      const Duration pause = refusal_.pause(executor_->now(), login_error_, {}) / 2;
+      if (pause >= kLeastLoginPause) refused_until_ = executor_->now() + pause;
     }
     authenticated(std::move(reply));
   };

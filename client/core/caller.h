@@ -19,6 +19,7 @@
 #include "conclave/client/core/retry_delays.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/store/executor.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/write_timeout.h"
 
 namespace conclave::client {
@@ -166,6 +167,11 @@ class Caller {
   bool authentication_off_ = false;  // the cluster has authentication switched off
   bool authenticating_ = false;
   Instant next_spare_login_ = Instant::min();
+  // Until `refused_until_`, a login with the same passwords gets the last one's error unasked.
+  std::vector<std::string> tried_passwords_;
+  Error login_error_{};
+  Instant refused_until_ = Instant::min();
+  LastingRefusal refusal_;
   std::vector<TokenDone> token_waiters_;
   // Guards the callbacks: the endpoints may outlive the Caller and deliver late responses.
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

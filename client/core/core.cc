@@ -85,10 +85,8 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, C
                                          options.dial_timeout)),
       watches_(std::make_unique<WatchHub>(executor, *endpoints_, *dialer_, *caller_, random_,
                                           options.dial_timeout)),
-      probe_(std::make_unique<EndpointProbe>(executor, *endpoints_, *caller_, [this] {
-        renewer_->move_to_current_endpoint();
-        watches_->move_to_current_endpoint();
-      })) {}
+      probe_(
+          std::make_unique<EndpointProbe>(executor, *endpoints_, *caller_, *renewer_, *watches_)) {}
 
 void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
   endpoints_->answered_by(cluster_id);

@@ -16,11 +16,12 @@ constexpr Duration kProbeTimeout = std::chrono::seconds(2);
 }  // namespace
 
 EndpointProbe::EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller,
-                             std::function<void()> on_moved)
+                             Renewer& renewer, WatchHub& watches)
     : executor_(&executor),
       endpoints_(&endpoints),
       caller_(&caller),
-      on_moved_(std::move(on_moved)),
+      renewer_(&renewer),
+      watches_(&watches),
       candidates_(endpoints.size()) {}
 
 void EndpointProbe::note_write() {
@@ -32,6 +33,7 @@ void EndpointProbe::note_write() {
   }
   if (++writes_ < kBusyWrites || now < next_round_) return;
   next_round_ = now + kPause;
+  watches_->prepare_move();
   unfinished_ = candidates_.size();
   for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
     candidates_[index].cost = Duration::max();
@@ -99,7 +101,8 @@ void EndpointProbe::finish(Endpoints::Index index, Duration cost) {
 void EndpointProbe::conclude() {
   const Endpoints::Index current = endpoints_->current();
   const Duration usual = candidates_[current].cost;
-  Duration to_beat = usual == Duration::max() ? Duration::zero() : usual - usual / 5;
+  const bool stays = usual == Duration::max() || !watches_->can_move();
+  Duration to_beat = stays ? Duration::zero() : usual - usual / 5;
   for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
     Candidate& candidate = candidates_[index];
     candidate.channel.reset();
@@ -111,7 +114,8 @@ void EndpointProbe::conclude() {
   if (endpoints_->current() == current) return;
   // An idle connection can die unnoticed, so a later failover must not rely on this one.
   endpoints_->channel(current).abandon_connection();
-  on_moved_();
+  renewer_->move_to_current_endpoint();
+  watches_->move_to_current_endpoint();
 }
 
 }  // namespace conclave::client

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -9,6 +8,8 @@
 
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/renewer.h"
+#include "conclave/client/core/watch_hub.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::client {
@@ -20,7 +21,8 @@ namespace conclave::client {
 // nearer takes writes just as fast, and answers a lock's reads sooner. So an endpoint's cost is its
 // round trip, doubled for a follower. The probes are reads that a member answers alone: they risk
 // no write of the user's, and their times do not depend on the cluster's load.
-// A client that seldom writes sends no probe, and stays where it is.
+// A client that seldom writes sends no probe, and stays where it is. So does a client whose watches
+// cannot move along, because only its calls and renewals would notice that their member hangs.
 //
 // Threads: the executor's tasks.
 class EndpointProbe {
@@ -35,9 +37,8 @@ class EndpointProbe {
   // For each endpoint in a round. The quickest counts, since the first has to connect.
   static constexpr int kProbes = 5;
 
-  // `on_moved` is called after another endpoint has become the current one.
-  EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller,
-                std::function<void()> on_moved);
+  EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller, Renewer& renewer,
+                WatchHub& watches);
 
   void note_write();
 
@@ -58,7 +59,8 @@ class EndpointProbe {
   Executor* executor_;
   Endpoints* endpoints_;
   Caller* caller_;
-  std::function<void()> on_moved_;
+  Renewer* renewer_;
+  WatchHub* watches_;
   int writes_ = 0;  // since counting_since_
   Instant counting_since_ = Instant::min();
   Instant next_round_ = Instant::min();

@@ -96,9 +96,19 @@ std::unique_ptr<WatchHandle> WatchHub::watch(Watch watch, Sink sink) {
   return std::make_unique<Handle>(*this, id);
 }
 
-void WatchHub::move_to_current_endpoint() {
-  constexpr Duration kYoung = std::chrono::seconds(10);
-  if (stream_.opened_at() > executor_->now() - kYoung) stream_.move_to_current_endpoint();
+bool WatchHub::can_move() const {
+  constexpr Duration kRecent = std::chrono::seconds(10);
+  return !stream_.is_open() || caught_up_at_ > executor_->now() - kRecent;
+}
+
+void WatchHub::prepare_move() {
+  if (!can_move()) ask_progress();
+}
+
+// A failed call takes the client to another member. No call would then notice if this one hung.
+bool WatchHub::is_left_behind() const {
+  const Endpoints::Index current = endpoints_->current();
+  return stream_.endpoint() != current && endpoints_->channel(current).connected();
 }
 
 void WatchHub::end(WatchId id) {
@@ -124,7 +134,7 @@ void WatchHub::schedule_progress() {
   progress_timer_ = executor_->run_at(executor_->now() + kPlainProgressInterval, [this] {
     schedule_progress();
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
-    if (executor_->now() >= progress_asked_at_ + kFollowerProgressInterval ||
+    if (executor_->now() >= progress_asked_at_ + kFollowerProgressInterval || is_left_behind() ||
         std::ranges::any_of(entries_, is_plain)) {
       ask_progress();
     }
@@ -169,10 +179,19 @@ void WatchHub::advance(Entry& entry, std::int64_t revision) const {
   entry.seen_revision = revision;
 }
 
+void WatchHub::on_stream_progress(std::int64_t revision) {
+  if (*trusts_progress_ != true) return;
+  for (auto& [id, entry] : entries_) {
+    if (entry.is_asked && entry.phase == Phase::standing) advance(entry, revision);
+  }
+  caught_up_at_ = executor_->now();
+  if (is_left_behind()) move_to_current_endpoint();
+}
+
 void WatchHub::stream_opened() {
   CONCLAVE_CHECK(creating_.empty() && unsent_.empty(), "a new stream has no open creation");
   trusts_progress_ = std::make_shared<std::optional<bool>>();
-  progress_asked_at_ = executor_->now();
+  caught_up_at_ = progress_asked_at_ = executor_->now();
   schedule_progress();
   // Creations that got no answer go last, so that they cannot hold up the others on every stream.
   std::vector<std::pair<std::optional<Instant>, WatchId>> order;
@@ -310,12 +329,7 @@ void WatchHub::dispatch(etcdserverpb::WatchResponse& reply) {
     if (found == by_server_id_.end()) return;
     id = found->second;
   }
-  if (id == kWholeStream && !reply.canceled()) {
-    for (auto& [own_id, entry] : entries_) {
-      if (entry.is_asked && entry.phase == Phase::standing)
-        advance(entry, reply.header().revision());
-    }
-  }
+  if (id == kWholeStream && !reply.canceled()) return on_stream_progress(reply.header().revision());
   if (!entries_.contains(id)) return;
   if (reply.canceled()) return on_canceled(id, reply);
   if (reply.events_size() > 0 || reply.fragment() || !entries_.at(id).fragments.empty()) {

@@ -52,8 +52,11 @@ class WatchHub {
 
   using Sink = std::function<void(const WatchNotice& notice)>;
   std::unique_ptr<WatchHandle> watch(Watch watch, Sink sink);
-  // Only young watches move. An old one might find its revision compacted, and then would fail.
-  void move_to_current_endpoint();
+  // Whether the watches would resume at a recent revision. An old one may have been compacted.
+  bool can_move() const;
+  // Makes can_move() true within two round trips, if the server reports its progress.
+  void prepare_move();
+  void move_to_current_endpoint() { stream_.move_to_current_endpoint(); }
 
  private:
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
@@ -101,6 +104,8 @@ class WatchHub {
   void schedule_progress();
   void ask_progress();
   void ask_version();
+  void on_stream_progress(std::int64_t revision);
+  bool is_left_behind() const;
   void advance(Entry& entry, std::int64_t revision) const;
 
   void received(std::string_view bytes);
@@ -144,6 +149,7 @@ class WatchHub {
   Executor::TimerId silence_timer_ = 0;
   Executor::TimerId progress_timer_ = 0;
   Instant progress_asked_at_{};
+  Instant caught_up_at_{};  // when the stream opened, or last reported its progress
   // About the server of the present stream. nullopt: it has not told its version yet.
   std::shared_ptr<std::optional<bool>> trusts_progress_;
   // Watches whose store may have been replaced, each with the newest revision that it has seen. The

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/store/executor.h"
 #include "conclave/store/monitor.h"
@@ -90,7 +91,7 @@ class Store {
 
   virtual ~Store() = default;
 
-  virtual Executor& executor() = 0;
+  virtual Executor& executor() CONCLAVE_LIFETIME_BOUND = 0;
   // The id of the cluster that answered last; 0: none has answered yet. It changes when another
   // cluster, restored from a backup perhaps, has taken the place of the first. Leases and locks of
   // the first mean nothing there.
@@ -120,7 +121,7 @@ class Store {
                                              std::function<void(const WatchNotice&)> sink) = 0;
 
   // Null if this store collects neither events nor counters.
-  virtual Monitor* monitor() { return nullptr; }
+  virtual Monitor* monitor() CONCLAVE_LIFETIME_BOUND { return nullptr; }
 
   // How long a write may need at present, to judge by the recent ones; 0: not known. The recipes
   // give each attempt at least this time, so that they make progress on a slow cluster.

@@ -450,6 +450,28 @@ TEST_F(AuthenticationTest, TriesTheCurrentPasswordAndThenTheFormerOne) {
   expect_authentication_and_answer("t3", "newer");
 }
 
+TEST_F(AuthenticationTest, ARefusedPasswordIsTriedLessAndLessButANewOneAtOnce) {
+  std::vector<std::string> file{"wrong"};
+  open({"a:1"}, {.user = "ann", .read_passwords = [&] { return file; }});
+  const auto logins_in = [&](int seconds) {
+    int logins = 0;
+    for (int i = 0; i < seconds; ++i) {
+      got_.reset();
+      get();
+      for (; network_.has_call(); ++logins) expect_authentication_and_refuse("wrong");
+      executor_.advance(kSecond);
+      EXPECT_EQ(got_.value().error().reason, ErrorReason::login_refused);
+    }
+    return logins;
+  };
+  EXPECT_EQ(logins_in(10), 10);
+  EXPECT_LE(logins_in(60), 10);
+  EXPECT_EQ(logins_in(60), 4);
+  file = {"secret"};
+  put();
+  expect_authentication_and_answer("t1");
+}
+
 TEST_F(AuthenticationTest, WrongPasswordIsSaidToEveryWaiter) {
   open({"a:1", "b:1"}, {.user = "ann", .password = "secret"});
   get();

@@ -71,6 +71,24 @@ class EndpointProbeTest : public CoreFixture {
     executor_.run();
     return watch;
   }
+
+  // Lets the watches' stream grow old, on a server of this version.
+  void age_stream(const char* version) {
+    executor_.advance(4 * kSecond);
+    etcdserverpb::StatusResponse status;
+    status.set_version(version);
+    network_.take_call().answer(status);
+    executor_.advance(61 * kSecond);
+    network_.stream().received.clear();
+  }
+
+  void answer_progress(std::int64_t revision) {
+    EXPECT_TRUE(network_.stream().take<etcdserverpb::WatchRequest>().has_progress_request());
+    etcdserverpb::WatchResponse progress;
+    progress.set_watch_id(-1);
+    progress.mutable_header()->set_revision(revision);
+    network_.stream().reply(progress);
+  }
 };
 
 TEST_F(EndpointProbeTest, ABusyWriterMovesToTheQuickestMemberWithoutARetry) {
@@ -170,14 +188,36 @@ TEST_F(EndpointProbeTest, AYoungWatchMovesAlongAndMissesNoRevision) {
             41);
 }
 
-TEST_F(EndpointProbeTest, AnOldWatchStaysBecauseItsRevisionMayBeCompacted) {
+TEST_F(EndpointProbeTest, NothingMovesIfAWatchsRevisionMayBeCompacted) {
   open({"a:1", "b:1"});
   const auto watch = watch_key();
-  executor_.advance(60 * kSecond);
-  while (network_.has_call()) network_.take_call();
+  age_stream("3.4.23");
+  probe_round({{"a:1", {4}}, {"b:1", {2}}});
+  EXPECT_EQ(write_once(), "a:1");
+  EXPECT_EQ(network_.stream().endpoint, "a:1");
+}
+
+TEST_F(EndpointProbeTest, AnOldWatchMovesAlongFromThePresentRevision) {
+  open({"a:1", "b:1"});
+  const auto watch = watch_key();
+  age_stream("3.7.0");
+  executor_.run_at(in(std::chrono::milliseconds(4)), [this] { answer_progress(90); });
   probe_round({{"a:1", {4}}, {"b:1", {2}}});
   EXPECT_EQ(write_once(), "b:1");
-  EXPECT_EQ(network_.stream().endpoint, "a:1");
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+  EXPECT_EQ(network_.stream().take<etcdserverpb::WatchRequest>().create_request().start_revision(),
+            91);
+}
+
+TEST_F(EndpointProbeTest, AWatchFollowsAClientThatAFailedCallHasMoved) {
+  open({"a:1", "b:1"});
+  const auto watch = watch_key();
+  age_stream("3.7.0");
+  core_->endpoints().failed(0);
+  executor_.advance(4 * kSecond);
+  answer_progress(90);
+  executor_.run();
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
 }
 
 }  // namespace
