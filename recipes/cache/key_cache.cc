@@ -171,6 +171,12 @@ KeyCache::~KeyCache() {
   executor.post([core = std::move(core_)] { core->stop(); });
 }
 
+std::optional<KeyValue> KeyCache::get(std::string_view key) const {
+  const KeyView newest = view();
+  const KeyValue* found = newest.find(key);
+  return found != nullptr ? std::optional(*found) : std::nullopt;
+}
+
 KeyView KeyCache::view() const {
   return core_->state().view;
 }

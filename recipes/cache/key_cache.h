@@ -6,6 +6,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
@@ -71,7 +72,11 @@ class KeyCache {
   KeyCache& operator=(KeyCache&& other) noexcept;
   ~KeyCache();
 
-  // The newest view. It does not ask the cluster, and copies no key.
+  // A copy of the key from the newest view; nullopt if there is no such key. It does not ask the
+  // cluster.
+  std::optional<KeyValue> get(std::string_view key) const;
+  // The newest view, for several keys at one revision. It does not ask the cluster, and copies no
+  // key. Keep the view in a variable for as long as you use the pointers from its find() or list().
   KeyView view() const;
   KeyCacheStatus status() const;
 

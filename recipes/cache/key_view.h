@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/store/types.h"
 
 namespace conclave {
@@ -38,10 +39,11 @@ class KeyView {
   // A restore of the store can make the revision of a later view lower.
   std::int64_t revision() const { return revision_; }
   std::size_t size() const { return size_; }
-  // nullptr if the view does not have the key. Takes logarithmic time.
-  const KeyValue* find(std::string_view key) const;
+  // nullptr if the view does not have the key. Takes logarithmic time. The result of
+  // `cache.view().find(key)` dangles at the end of its statement, so write `cache.get(key)`.
+  const KeyValue* find(std::string_view key) const CONCLAVE_LIFETIME_BOUND;
   // The keys that begin with `prefix`, in their order.
-  std::vector<const KeyValue*> list(std::string_view prefix = {}) const;
+  std::vector<const KeyValue*> list(std::string_view prefix = {}) const CONCLAVE_LIFETIME_BOUND;
 
   // The keys that differ from those in `earlier`, in their order. A key that was written again
   // differs even if its value is the same. The time depends on the number of changes, unless the

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/election/failover_types.h"
@@ -121,7 +122,7 @@ class Election {
  public:
   Election(Session& session, std::string name);
 
-  const std::string& name() const { return name_; }
+  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // Blocks until we lead. Errors: those of Mutex::acquire(); no key is left after any of them.
   Result<Leadership> campaign(std::string value, std::stop_token stop = {});

@@ -94,6 +94,8 @@ void SingleTermCampaign::start() {
                                                                         const Turn& turn) mutable {
     if (order.kind == Order::Kind::lead) {
       core->post([](CandidateCore& self) { self.on_report(Report::promoted); });
+      turn->allow_last_commit(
+          machine::if_alive(*core, [core] { core->post(&CandidateCore::resign); }));
       inbox->push(turn);
     } else if (order.kind == Order::Kind::stop && order.reason == StopReason::hand_over) {
       asked.request_stop();

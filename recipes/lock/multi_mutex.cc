@@ -18,7 +18,7 @@ std::vector<Guard> MultiLock::guards() const {
 GuardedTxn MultiLock::txn() const {
   std::vector<Guard> others = guards();
   others.erase(others.begin());
-  return {store(), guard(), std::move(others)};
+  return attach({store(), guard(), std::move(others)});
 }
 
 MultiMutex::MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options)

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/handler.h"
@@ -70,7 +71,7 @@ class MultiMutex {
   // names, every attempt to acquire fails with invalid_argument.
   MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options = {});
 
-  const std::vector<std::string>& names() const { return names_; }
+  const std::vector<std::string>& names() const CONCLAVE_LIFETIME_BOUND { return names_; }
 
   // These work like the methods of Mutex. WaitStatus::name is the lock that the caller waits for.
   Result<MultiLock> acquire(std::stop_token stop = {});

@@ -5,11 +5,20 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/lock/held_locks.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
+namespace {
+
+// No key has this revision. A fence of 0 would hold, since it stands for an absent key.
+Guard failing_guard(const std::string& name) {
+  return {name + "/", Fence{-1}};
+}
+
+}  // namespace
 
 Mutex::Mutex(Session& session, std::string name, MutexOptions options)
     : session_(session.source()), name_(std::move(name)), options_(std::move(options)) {}
@@ -42,11 +51,11 @@ Result<Lock> Mutex::try_acquire() {
   return Lock(*std::move(turn));
 }
 
-Result<Lock> Mutex::try_acquire_until(Instant deadline, std::stop_token stop) {
-  if (deadline <= session_->executor().now()) return try_acquire();
+Result<Lock> Mutex::try_acquire_until(AnyInstant deadline, std::stop_token stop) {
+  if (deadline.instant() <= session_->executor().now()) return try_acquire();
   AcquireOptions options;
   options.stop = std::move(stop);
-  options.deadline = deadline;
+  options.deadline = deadline.instant();
   return acquire(options);
 }
 
@@ -87,27 +96,31 @@ void Mutex::unlock() noexcept {
   CONCLAVE_CHECK(released, "unlock() by a thread that has not locked");
 }
 
-const Lock& Mutex::held() const {
-  const std::lock_guard guard(mutex_);
-  const auto found = held_.find(std::this_thread::get_id());
-  CONCLAVE_CHECK(found != held_.end(), "only for a thread that has locked the mutex with lock()");
-  return found->second;
-}
-
 Fence Mutex::fence() const {
-  return held().fence();
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->fence() : Fence();
 }
 bool Mutex::valid() const {
-  return held().valid();
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr && lock->valid();
 }
 std::stop_token Mutex::lost() const {
-  return held().lost();
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->lost() : locks::fired_token();
 }
 Guard Mutex::guard() const {
-  return held().guard();
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->guard() : failing_guard(name_);
 }
 GuardedTxn Mutex::txn() const {
-  return held().txn();
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->txn()
+                         : GuardedTxn(session_->latest()->store(), failing_guard(name_));
 }
 
 Result<QueueState> Mutex::list(Store& store, const std::string& name) {

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
@@ -73,9 +74,8 @@ struct MutexOptions {
 //   Mutex mutex(session, "deploy", {.label = "rollout 7"});
 //   Result<Lock> lock = mutex.acquire(stop);
 //   if (!lock) return lock.error();
-//   Result<TxnResult> done = lock->txn().then(Put{.key = "deployed", .value = "7"}).commit();
+//   auto done = lock->txn().then(Put{.key = "deployed", .value = "7"}).commit_and_release();
 //   if (!done) return done.error();  // not_held: somebody else's turn, and nothing was written
-//   return lock->release();
 class Mutex {
  public:
   // An empty name makes every acquire fail with invalid_argument.
@@ -83,7 +83,7 @@ class Mutex {
   Mutex(const Mutex&) = delete;
   Mutex& operator=(const Mutex&) = delete;
 
-  const std::string& name() const { return name_; }
+  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // Blocks until we hold the lock. During a store outage it keeps waiting for as long as the
   // session lives. After an error nothing is held and no key is left. Errors: cancelled: `stop` was
@@ -102,7 +102,7 @@ class Mutex {
   // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
   Result<Lock> try_acquire();
   // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
-  Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
+  Result<Lock> try_acquire_until(AnyInstant deadline, std::stop_token stop = {});
   Result<Lock> try_acquire_for(Timeout timeout, std::stop_token stop = {});
 
   // For std::lock_guard and std::unique_lock (std TimedLockable). lock() throws Failure where
@@ -125,8 +125,10 @@ class Mutex {
   // key.
   void unlock() noexcept;
 
-  // These concern the lock that this thread has taken with lock() or a try_ call. They end the
-  // process if it has taken none.
+  // These concern the lock that this thread has taken with lock() or a try_lock call. On any other
+  // thread, and in a callback of lost(), they concern the oldest such lock that is not unlocked.
+  // So give a thread that may outlast your turn a copy of the fence or the guard, not the Mutex.
+  // Without any lock, the fence is 0, valid() is false, lost() has fired, and the guard fails.
   Fence fence() const;
   bool valid() const;
   std::stop_token lost() const;
@@ -146,7 +148,6 @@ class Mutex {
  private:
   session::TurnConfig turn_config() const;
   bool lock_for(Timeout timeout);
-  const Lock& held() const;
   void hold(Lock lock);
 
   std::shared_ptr<session::SessionSource> session_;

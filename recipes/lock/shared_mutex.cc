@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "conclave/base/check.h"
+#include "conclave/lock/held_locks.h"
 #include "conclave/lock/lock_token.h"
 #include "conclave/session/turn/turn.h"
 
@@ -13,7 +14,7 @@ Guard ReadWriteLock::guard() const {
 }
 
 GuardedTxn ReadWriteLock::txn() const {
-  return {store(), guard()};
+  return attach({store(), guard()});
 }
 
 Result<void> ReadWriteLock::downgrade(Timeout timeout) {
@@ -100,6 +101,22 @@ void SharedMutex::unlock() noexcept {
   const auto [first, end] = held_.equal_range(std::this_thread::get_id());
   CONCLAVE_CHECK(first != end, "unlock() by a thread that has not locked");
   released = held_.extract(std::prev(end));
+}
+
+Fence SharedMutex::fence() const {
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->fence() : Fence();
+}
+bool SharedMutex::valid() const {
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr && lock->valid();
+}
+std::stop_token SharedMutex::lost() const {
+  const std::lock_guard guard(mutex_);
+  const auto* lock = locks::lock_in_question(held_);
+  return lock != nullptr ? lock->lost() : locks::fired_token();
 }
 
 ReadWriteLock& SharedMutex::held() {

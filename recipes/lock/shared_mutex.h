@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/lock/mutex.h"
@@ -89,7 +90,7 @@ class SharedMutex {
   SharedMutex(const SharedMutex&) = delete;
   SharedMutex& operator=(const SharedMutex&) = delete;
 
-  const std::string& name() const { return name_; }
+  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // These acquire the lock as a writer. They work like the methods of Mutex.
   Result<ReadWriteLock> acquire(std::stop_token stop = {});
@@ -129,10 +130,15 @@ class SharedMutex {
   }
   void unlock_shared() noexcept { unlock(); }
 
+  // Any thread may ask these at any time, as with a Mutex.
+  Fence fence() const;
+  bool valid() const;
+  std::stop_token lost() const;
+
   // Returns the handle of the lock that this thread has taken with the methods above, so that it
   // can call fence(), txn() or downgrade(). Both unlock methods release it, even after a downgrade.
   // Aborts the process if this thread holds no such lock.
-  ReadWriteLock& held();
+  ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND;
 
  private:
   // If `options` is null, the call only tries to take the lock, and does not wait.
@@ -145,7 +151,7 @@ class SharedMutex {
   std::string name_;
   MutexOptions options_;
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::multimap<std::thread::id, ReadWriteLock> held_;  // guarded by mutex_
 };
 

@@ -159,12 +159,13 @@ void PrefixFollower::advance(const std::vector<Event>& events) {
 
 void PrefixFollower::retry_or_end(Instant now, const Error& error) {
   if (is_transient(error.code)) {
-    retry_at_ = now + backoff_.next();
+    retry_at_ = now + refusal_.pause(now, error, backoff_.next());
     return;
   }
   problem_ = error;
   actions_.emplace_back(FollowFailed{error});
-  retry_at_ = options_.retries_refusals ? now + kPauseAfterFailure : Instant::max();
+  const Duration pause = refusal_.pause(now, error, kPauseAfterFailure);
+  retry_at_ = options_.retries_refusals ? now + pause : Instant::max();
   if (!options_.retries_refusals) phase_ = Phase::ended;
 }
 
@@ -197,7 +198,7 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
     if (is_future_revision(answer.error())) return reload(now);
     if (answer.error().code == Errc::compacted) return;
     problem_ = answer.error();
-    probe_at_ = now + kPauseAfterFailure;
+    probe_at_ = now + refusal_.pause(now, answer.error(), kPauseAfterFailure);
     return;
   }
   note_answer(sent.sent_at);

@@ -14,6 +14,7 @@
 #include "conclave/base/result.h"
 #include "conclave/machine/actions.h"
 #include "conclave/machine/range_digest.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::machine {
@@ -30,7 +31,8 @@ struct FollowOptions {
   std::int64_t page_size = 0;
   std::uint64_t cluster_id = 0;    // the cluster that `after` refers to, or 0 if unknown
   Detail detail = Detail::values;  // what to read initially; watch events always include values
-  // If the store refuses a request, retry once a second instead of ending.
+  // If the store refuses a request, retry instead of ending: once a second, or less often while
+  // it refuses the login or a right.
   bool retries_refusals = false;
   // If a periodic read finds changes that the watch has not delivered, restart the watch instead of
   // reloading the range. Set this if seeing every change matters more than having the latest state.
@@ -152,6 +154,7 @@ class PrefixFollower {
   Instant retry_at_ = Instant::max();
   Instant reload_at_ = Instant::max();
   Backoff backoff_ = kRetryBackoff;
+  LastingRefusal refusal_;
   Instant answered_at_ = Instant::min();
   std::optional<Error> problem_;
 

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/lock/mutex.h"
@@ -42,9 +43,9 @@ struct OnceOptions {
 // after another has taken over. Write through lock().txn(), or under lock().fence().
 class [[nodiscard]] ActiveRun {
  public:
-  const JobRun& record() const { return run_; }
-  Lock& lock() { return lock_; }
-  const Lock& lock() const { return lock_; }
+  const JobRun& record() const CONCLAVE_LIFETIME_BOUND { return run_; }
+  Lock& lock() CONCLAVE_LIFETIME_BOUND { return lock_; }
+  const Lock& lock() const CONCLAVE_LIFETIME_BOUND { return lock_; }
 
   // Records the run's result and releases the lock. `status` 0 means success; any other value lets
   // the next machine retry. Waits up to `timeout` for the store. You may call it after losing the

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/random.h"
 #include "conclave/registry/directory_view.h"
 
@@ -58,9 +59,9 @@ class [[nodiscard]] Pick {
   // False if the service has no available instance.
   explicit operator bool() const { return known_ != nullptr; }
   // The Pick must hold an instance.
-  const Instance& operator*() const { return known_->instance; }
-  const Instance* operator->() const { return &known_->instance; }
-  const InstancePointer& known() const { return known_; }
+  const Instance& operator*() const CONCLAVE_LIFETIME_BOUND { return known_->instance; }
+  const Instance* operator->() const CONCLAVE_LIFETIME_BOUND { return &known_->instance; }
+  const InstancePointer& known() const CONCLAVE_LIFETIME_BOUND { return known_; }
 
  private:
   friend class Balancer;

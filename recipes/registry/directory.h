@@ -10,6 +10,7 @@
 #include <string>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/registry/directory_view.h"
 #include "conclave/session/handler.h"
@@ -142,7 +143,7 @@ class DirectoryReader {
   explicit DirectoryReader(const Directory& directory);
 
   // Valid until the next call.
-  const std::shared_ptr<const DirectoryView>& view();
+  const std::shared_ptr<const DirectoryView>& view() CONCLAVE_LIFETIME_BOUND;
 
  private:
   std::shared_ptr<registry::DirectoryCore> core_;

@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/registry/instance.h"
 
 namespace conclave {
@@ -54,12 +55,15 @@ class ServiceView {
   // `instances` by id.
   explicit ServiceView(std::vector<InstancePointer> instances);
 
-  std::span<const InstancePointer> instances() const { return instances_; }  // by id
+  std::span<const InstancePointer> instances() const CONCLAVE_LIFETIME_BOUND {
+    return instances_;
+  }  // by id
   // Those that get requests, by id.
-  std::span<const InstancePointer> available() const {
+  std::span<const InstancePointer> available() const CONCLAVE_LIFETIME_BOUND {
     return available_ ? *available_ : instances_;
   }
-  std::span<const InstancePointer> available_in(std::string_view zone) const;
+  std::span<const InstancePointer> available_in(std::string_view zone) const
+      CONCLAVE_LIFETIME_BOUND;
   // nullptr: there is none.
   InstancePointer find(std::string_view id) const;
   // The instances that match. To follow them, DirectoryOptions::selector costs less.
@@ -85,9 +89,9 @@ class DirectoryView {
   std::shared_ptr<const ServiceView> service(std::string_view name) const;
   // The services that have at least one instance. The first call for a view copies their names, so
   // who follows many services uses changed_services() and service() instead.
-  const Services& services() const;
+  const Services& services() const CONCLAVE_LIFETIME_BOUND;
   // An explanation for each key that cannot be read. Its instance is not shown.
-  std::span<const std::string> unreadable() const { return *unreadable_; }
+  std::span<const std::string> unreadable() const CONCLAVE_LIFETIME_BOUND { return *unreadable_; }
 
  private:
   friend class registry::DirectoryState;

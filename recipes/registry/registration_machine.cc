@@ -327,7 +327,7 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
       if (writes_key_) may_come_back_ = true;
     }
     problem_ = answer.error();
-    retry_at_ = now + backoff_.next();
+    retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
     return act(now);
   }
   // A full store answers reads and deletes, which says nothing about the next write.

@@ -13,6 +13,7 @@
 #include "conclave/registry/instance.h"
 #include "conclave/registry/other_forms.h"
 #include "conclave/registry/registration.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::registry {
@@ -126,6 +127,7 @@ class RegistrationMachine final
 
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal refusal_;
   std::optional<Error> problem_;
   RegistrationStatus reported_;
 };

@@ -44,7 +44,8 @@ void RegistryCore::on_opened(const Result<void>& opened) {
                    [](const Result<Renewal>&) {});
     }
     tell(0, opened.error());
-    return run_within(std::chrono::seconds(1), &RegistryCore::open_session);
+    return run_within(refusal_.pause(executor().now(), opened.error(), std::chrono::seconds(1)),
+                      &RegistryCore::open_session);
   }
   session_->enlist(shared_from_this());
   if (!std::exchange(had_session_, true)) return tell_present_lease();

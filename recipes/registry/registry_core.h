@@ -12,6 +12,7 @@
 #include "conclave/base/result.h"
 #include "conclave/registry/registration_core.h"
 #include "conclave/session/session_core.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::registry {
 
@@ -60,6 +61,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   session::SessionConfig config_;
   OtherForms forms_;
   Random random_;
+  LastingRefusal refusal_;
   std::shared_ptr<session::SessionCore> session_;  // also set while the session is opening
   bool had_session_ = false;
   LeaseId lease_ = 0;       // the lease last passed to the registrations

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/rollout/plan.h"
 #include "conclave/rollout/rollout_state.h"
@@ -217,7 +218,7 @@ class Rollout {
  public:
   Rollout(Store& store, std::string name);
 
-  const std::string& name() const { return name_; }
+  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // Requests a permit without queueing. Blocks for at most 5 s, plus 3 s if the store's reply to
   // the transaction that takes the permit is lost. A host that already holds a permit gets that

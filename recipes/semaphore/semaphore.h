@@ -11,11 +11,13 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/semaphore/limit.h"
 #include "conclave/semaphore/permit.h"
 #include "conclave/semaphore/semaphore_state.h"
+#include "conclave/session/queue.h"
 #include "conclave/session/session.h"
 #include "conclave/store/store.h"
 
@@ -108,7 +110,7 @@ class Semaphore {
  public:
   Semaphore(Session& session, std::string name, SemaphoreOptions options = {});
 
-  const std::string& name() const { return name_; }
+  const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
   // Blocks until there is room. Errors, after each of which nothing is held: those of
   // Mutex::acquire(), and invalid_argument: a name, zone or id that is empty or has control
@@ -120,7 +122,7 @@ class Semaphore {
   // waits for a release. Simultaneous tries are admitted one after the other, within 5 s.
   Result<Permit> try_acquire(PermitOptions options = {});
   // Like acquire() with a deadline. If the deadline has already passed, they act as try_acquire().
-  Result<Permit> try_acquire_until(Instant deadline, std::stop_token stop = {});
+  Result<Permit> try_acquire_until(AnyInstant deadline, std::stop_token stop = {});
   Result<Permit> try_acquire_for(Timeout timeout, std::stop_token stop = {});
   // acquire() with a handler (session/handler.h); on_wait is not called.
   void async_acquire(PermitOptions options, Handler<Permit> done);

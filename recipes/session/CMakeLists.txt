@@ -5,4 +5,3 @@ conclave_room(session
           turn/kept_watches.cc turn/key_removal.cc turn/queue_place.cc turn/turn.cc turn/turn_key.cc turn/turn_machine.cc
   DEPENDS base store machine
   PUBLIC_HEADERS asio.h fence.h handler.h holding.h queue.h session.h)
-conclave_optimize_lightly(conclave_session)

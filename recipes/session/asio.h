@@ -25,6 +25,7 @@
 #define CONCLAVE_ASIO_HAS_CANCELLATION_SLOTS 1
 #endif
 
+#include "conclave/session/fence.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/session.h"
 #include "conclave/store/types.h"
@@ -298,6 +299,21 @@ auto async_commit(Transaction txn, asio_detail::CommitOptionsOf<Transaction> opt
 template <class Transaction, class Token>
 auto async_commit(Transaction txn, Token&& token) {
   return conclave::async_commit(std::move(txn), {}, std::forward<Token>(token));
+}
+
+// Commits the txn() of a lock or a leadership and releases it, like commit_and_release().
+template <class Token>
+auto async_commit_and_release(GuardedTxn txn, AsyncOptions options, Token&& token) {
+  return asio_detail::initiate<Result<TxnResult>>(
+      std::move(options),
+      [txn = std::move(txn)](auto own, auto done) {
+        txn.async_commit_and_release(std::move(own), std::move(done));
+      },
+      std::forward<Token>(token));
+}
+template <class Token>
+auto async_commit_and_release(GuardedTxn txn, Token&& token) {
+  return conclave::async_commit_and_release(std::move(txn), {}, std::forward<Token>(token));
 }
 
 template <class ClientType, class Token>

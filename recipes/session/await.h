@@ -46,14 +46,14 @@ T await_inline(Store& store, Begin begin, const WaitLimit& limit) {
 
 // Like await_inline(), for a task that gives something back. That task runs however late it is, so
 // giving up means unknown_outcome.
-template <class Begin>
-Result<void> await_giving_back(Store& store, Begin begin, Instant deadline, Duration slack) {
+template <class T = void, class Begin>
+Result<T> await_giving_back(Store& store, Begin begin, Instant deadline, Duration slack) {
   Executor& executor = store.executor();
   if (!executor.runs_here()) return forked_child_error();
-  const auto reply = std::make_shared<Reply<Result<void>>>(executor);
+  const auto reply = std::make_shared<Reply<Result<T>>>(executor);
   reply->begin();
   caller_runs::run_or_post(store, [reply, begin = std::move(begin)]() mutable {
-    begin([reply](Result<void> result) { reply->set(std::move(result)); });
+    begin([reply](Result<T> result) { reply->set(std::move(result)); });
   });
   return reply->wait(executor, {.deadline = deadline, .is_write = true, .slack = slack});
 }

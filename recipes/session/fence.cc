@@ -4,12 +4,22 @@
 #include <variant>
 
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/await.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_machine.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
+namespace {
+
+Error nothing_to_release() {
+  return {Errc::invalid_argument,
+          "commit_and_release() needs the txn() of a lock or a leadership; use commit()"};
+}
+
+}  // namespace
 
 GuardedTxn& GuardedTxn::when(Compare compare) {
   inner_.compares.push_back(std::move(compare));
@@ -70,6 +80,40 @@ void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) con
   const Errc if_under_way = is_read_only(inner_) ? Errc::cancelled : Errc::unknown_outcome;
   call_with_handler<TxnResult>(executor, std::move(options.stop), if_under_way, start,
                                std::move(done));
+}
+
+Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
+  if (!claim_) return nothing_to_release();
+  const Instant deadline = timeout.deadline_from(store_->executor().now());
+  if (machine::is_own_thread(store_->executor())) {
+    async_commit_and_release({.deadline = deadline}, [](const Result<TxnResult>&) {});
+    return machine::background_error("the commit");
+  }
+  claim_->announce_release();
+  auto start = [claim = claim_, txn = build(), deadline](Handler<TxnResult> finish) mutable {
+    claim->commit_and_release(std::move(txn), deadline, std::move(finish));
+  };
+  return read(session::await_giving_back<TxnResult>(*store_, std::move(start), deadline,
+                                                    Patience::kUsualSlack));
+}
+
+void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const {
+  Executor& executor = store_->executor();
+  const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
+  if (claim_) claim_->announce_release();
+  auto start = [&executor, claim = claim_, txn = build(),
+                deadline](Handler<TxnResult> finish) mutable {
+    machine::mark_own_thread(executor);
+    if (!claim) return finish(nothing_to_release());
+    claim->commit_and_release(std::move(txn), deadline, std::move(finish));
+  };
+  auto finish = [self = *this, deadline, done = std::move(done)](Result<TxnResult> answer) {
+    const bool is_unsent = !answer && answer.error().code == Errc::cancelled;
+    if (is_unsent && self.claim_) self.claim_->end_hold(deadline, [] {});
+    done(self.read(std::move(answer)));
+  };
+  call_with_handler<TxnResult>(executor, std::move(options.stop), Errc::unknown_outcome,
+                               std::move(start), std::move(finish));
 }
 
 }  // namespace conclave

@@ -2,11 +2,13 @@
 
 #include <compare>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/handler.h"
@@ -15,6 +17,9 @@
 namespace conclave {
 
 class Store;
+namespace session {
+class Claim;
+}
 
 // A number that grows with each new holder of a name: the store's revision at which the holder's
 // key was created. Send it along with each write to a resource of your own, which must remember the
@@ -43,7 +48,7 @@ class Guard {
     return guard;
   }
 
-  const std::string& key() const { return key_; }
+  const std::string& key() const CONCLAVE_LIFETIME_BOUND { return key_; }
   Fence fence() const { return fence_; }
   Compare compare() const {
     return unchanged_ ? modified_at(key_, fence_.revision) : created_at(key_, fence_.revision);
@@ -70,9 +75,9 @@ class GuardedTxn {
   GuardedTxn(Store& store, Guard guard, std::vector<Guard> others)
       : store_(&store), guard_(std::move(guard)), others_(std::move(others)) {}
 
-  GuardedTxn& when(Compare compare);
-  GuardedTxn& then(Op operation);
-  GuardedTxn& otherwise(Op operation);
+  GuardedTxn& when(Compare compare) CONCLAVE_LIFETIME_BOUND;
+  GuardedTxn& then(Op operation) CONCLAVE_LIFETIME_BOUND;
+  GuardedTxn& otherwise(Op operation) CONCLAVE_LIFETIME_BOUND;
 
   // The transaction for the store, if you send it yourself. Give the answer to read().
   Txn build() const;
@@ -90,14 +95,34 @@ class GuardedTxn {
   // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
   void async_commit(AsyncOptions options, Handler<TxnResult> done) const;
 
+  // Commits, and gives the lock or the leadership back in the same transaction. That saves one of a
+  // turn's three writes, and the next holder sees what you wrote.
+  //
+  // Whatever the result, the name is no longer held: valid() turns false before anything is sent,
+  // lost() does not fire, and a later release() or unlock() has nothing left to do. If the
+  // transaction fails or gets no answer, the session removes the key as after release(). Results
+  // and errors are those of commit(). After unknown_outcome, acquire again as the only holder, and
+  // read: the write cannot take effect later than that.
+  //
+  // Your operations must not write the holder's own key. A term from Election::stand() commits
+  // first and then resigns, so that a hand-over works; keep that handle until the result has come.
+  // A transaction of a permit, a shard or a Candidate, or one that you have constructed, fails
+  // with invalid_argument, and neither writes nor releases.
+  Result<TxnResult> commit_and_release(Timeout timeout = std::chrono::seconds(5)) const;
+  // The same with a handler, like async_commit(). The name is released even after a stop.
+  void async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const;
+
   // Turns the store's answer to build() into the result or error that commit() returns.
   Result<TxnResult> read(Result<TxnResult> answer) const;
 
  private:
+  friend class Holding;
+
   Store* store_;
   Guard guard_;
   std::vector<Guard> others_;
   Txn inner_;
+  std::shared_ptr<session::Claim> claim_;  // null if commit_and_release() is not possible
 };
 
 }  // namespace conclave

@@ -20,6 +20,7 @@ namespace conclave {
 //   async_ calls, and calls that never block   work as usual
 //   destructors, including the Client's        finish their work in the background
 //   release, resign, withdraw, leave, close    finish in the background, and return unknown_outcome
+//   commit_and_release()                       does the same
 //   next() and wait()                          return a result that is ready, or else fail as below
 //   all other blocking calls                   fail with invalid_argument; lock() etc. throw
 //

@@ -84,7 +84,12 @@ Guard Holding::guard() const {
 
 GuardedTxn Holding::txn() const {
   CONCLAVE_CHECK(claim_, "txn() of a handle that was moved from");
-  return GuardedTxn(claim_->store(), claim_->guard());
+  return attach({claim_->store(), claim_->guard()});
+}
+
+GuardedTxn Holding::attach(GuardedTxn txn) const {
+  if (claim_->allows_last_commit()) txn.claim_ = claim_;
+  return txn;
 }
 
 LeaseId Holding::lease() const {

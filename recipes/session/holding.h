@@ -9,6 +9,7 @@
 #include <string>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
@@ -42,7 +43,7 @@ class Holding {
   Fence fence() const;
   std::int64_t revision() const { return fence().revision; }
   // The key in the queue while the name is held. A later hold of this session may have it again.
-  const std::string& key() const;
+  const std::string& key() const CONCLAVE_LIFETIME_BOUND;
 
   // True if the name is held and, by this machine's clock, the session has surely not expired.
   bool valid() const;
@@ -68,7 +69,8 @@ class Holding {
   // stopped and may wake up later, so the caveat above applies.
   void heartbeat(Timeout within) const;
 
-  // A condition, and a transaction, that hold only while the name is held; see fence.h.
+  // A condition, and a transaction, that hold only while the name is held; see fence.h. End your
+  // last transaction with commit_and_release(), which also gives the name back.
   Guard guard() const;
   GuardedTxn txn() const;
 
@@ -82,6 +84,8 @@ class Holding {
   Holding& operator=(Holding&&) noexcept;
   ~Holding();
 
+  // Returns `txn`, whose commit_and_release() then releases this handle.
+  GuardedTxn attach(GuardedTxn txn) const;
   Result<void> give_back(Timeout timeout);
   // heartbeat() with a task that runs on the executor just before the name is lost.
   void expect_heartbeat(Timeout within, std::function<void()> on_overdue) const;

@@ -7,6 +7,7 @@
 #include <stop_token>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 #include "conclave/session/handler.h"
 #include "conclave/store/types.h"
@@ -129,6 +130,7 @@ class Session {
   //   lease_gone        somebody has revoked the lease, or the store has lost it
   //   store_replaced    another cluster answers, such as one that was restored from a backup
   //   login_refused     the password has changed
+  //   missing_right     the user may no longer write one of the keys that the session holds
   //   loop_blocked      a callback of yours is blocking the thread that renews the session
   //   session_closed    you have closed the session, or destroyed its client
   std::optional<Error> why_lost() const;
@@ -151,8 +153,12 @@ class Session {
   void async_close(Handler<void> done);
 
   // For the handles of recipes. core() is always the first session of a lasting handle.
-  const std::shared_ptr<session::SessionCore>& core() const { return core_; }
-  const std::shared_ptr<session::SessionSource>& source() const { return source_; }
+  const std::shared_ptr<session::SessionCore>& core() const CONCLAVE_LIFETIME_BOUND {
+    return core_;
+  }
+  const std::shared_ptr<session::SessionSource>& source() const CONCLAVE_LIFETIME_BOUND {
+    return source_;
+  }
 
  private:
   Session(std::shared_ptr<session::SessionCore> core, const SessionOptions& options);

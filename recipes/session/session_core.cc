@@ -77,7 +77,12 @@ std::optional<Error> SessionCore::why_lost() const {
              "stalled",
              ErrorReason::loop_blocked};
   }
-  return loss_.value_or(overdue_renewal_error());
+  return loss_.value_or(refusal_.value_or(overdue_renewal_error()));
+}
+
+std::optional<Error> SessionCore::refusal() const {
+  const std::lock_guard lock(mutex_);
+  return refusal_;
 }
 
 void SessionCore::note_loss(const Error& reason) {
@@ -144,6 +149,8 @@ void SessionCore::before_actions() {
   jeopardy_at_ns_ = machine_.jeopardy_at().time_since_epoch().count();
   valid_until_ns_ = machine_.valid_until().time_since_epoch().count();
   catching_up_ = machine_.is_catching_up();
+  const std::lock_guard lock(mutex_);
+  refusal_ = machine_.refusal();
 }
 
 void SessionCore::tell_monitor(ClientEvent::Kind kind, const std::string& what) {

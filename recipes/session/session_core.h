@@ -139,6 +139,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   bool valid() const { return state() != SessionState::lost; }
   Instant valid_until() const;
   std::optional<Error> why_lost() const;
+  std::optional<Error> refusal() const;  // as in SessionMachine
   // As Session::next_state().
   Result<SessionState> next_state(SessionState seen, const std::stop_token& stop,
                                   std::optional<Instant> deadline);
@@ -198,6 +199,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   mutable std::mutex mutex_;
   std::condition_variable_any state_changed_;
   mutable std::optional<Error> loss_;  // under mutex_
+  std::optional<Error> refusal_;       // under mutex_
 
   std::optional<std::stop_callback<std::function<void()>>> on_shutdown_;
 

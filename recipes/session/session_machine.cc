@@ -23,6 +23,14 @@ constexpr Duration kGrantRetry = 100ms;
 constexpr Duration kGrantTimeout = 1s;
 constexpr Duration kFirstShortGrantDelay = 250ms;
 
+std::optional<Error> refused_renewal(const Error& error) {
+  const bool is_login = error.reason == ErrorReason::login_refused;
+  if (!is_login && (is_transient(error.code) || error.code == Errc::not_found)) return std::nullopt;
+  const std::string what = is_login ? "the login that a renewal needs" : "to renew the session";
+  return Error{Errc::session_lost, "the cluster refuses " + what + ": " + error.message,
+               error.reason == ErrorReason::none ? ErrorReason::renewal_overdue : error.reason};
+}
+
 }  // namespace
 
 Error overdue_renewal_error() {
@@ -135,7 +143,7 @@ void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
   const Duration interval = config_.renew_interval > 0s ? config_.renew_interval : ttl / 3;
   renewal_due_ = sent_at + interval;
   catching_up_ = false;
-  last_error_.reason = ErrorReason::none;
+  refusal_.reset();
   next_send_ = std::min(relaxed_ ? sent_at + ttl / 3 : renewal_due_, valid_until);
   if (phase_ == Phase::opening) {
     if (now >= valid_until_) return send_renew(now);
@@ -150,6 +158,7 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
   if (answer) return acknowledge(now, answer->sent_at, answer->ttl);
   const Error& error = answer.error();
   last_error_ = error;
+  refusal_ = refused_renewal(error);
   if (error.code == Errc::not_found) {
     if (phase_ == Phase::open) {
       return lose(now, {Errc::session_lost, "the store has no such lease any more",
@@ -166,12 +175,7 @@ void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
 
 bool SessionMachine::expire(Instant now) {
   if (phase_ != Phase::open || now < valid_until()) return false;
-  Error reason = overdue_renewal_error();
-  if (last_error_.reason == ErrorReason::login_refused) {
-    reason.message = "the cluster refuses the login that a renewal needs: " + last_error_.message;
-    reason.reason = last_error_.reason;
-  }
-  lose(now, std::move(reason));
+  lose(now, refusal_.value_or(overdue_renewal_error()));
   return true;
 }
 

@@ -116,6 +116,8 @@ class SessionMachine {
   Instant jeopardy_at() const { return jeopardy_at_; }
   // The reason of the fact Lost, as soon as the machine has decided on it.
   const std::optional<Error>& loss() const { return loss_; }
+  // Set while the cluster refuses the renewals. It becomes the reason of the loss.
+  const std::optional<Error>& refusal() const { return refusal_; }
   bool is_relaxed() const { return relaxed_; }
   // It was relaxed, and the renewal that renew_interval asks for has not been acknowledged yet.
   bool is_catching_up() const { return catching_up_; }
@@ -140,6 +142,7 @@ class SessionMachine {
   bool granted_ = false;
   bool awaits_grant_ = false;  // no answer has come since the last send_grant()
   Error last_error_{Errc::timed_out, "no answer from the cluster"};
+  std::optional<Error> refusal_;
   std::optional<Error> loss_;
   Instant open_deadline_{};
   Instant close_deadline_{};

@@ -221,7 +221,7 @@ void SessionSource::on_opened(const Result<void>& opened) {
     open_error_ = opened.error();
     lock.unlock();
     wake();
-    return open_after(kPauseAfterFailure);
+    return open_after(refusal_.pause(executor().now(), opened.error(), kPauseAfterFailure));
   }
   open_error_.reset();
   usable_at_ = usable_at;

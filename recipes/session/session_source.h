@@ -15,6 +15,7 @@
 #include "conclave/machine/wait_list.h"
 #include "conclave/session/handler.h"
 #include "conclave/session/session_core.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::session {
 
@@ -138,8 +139,9 @@ class SessionSource final : public SessionMember,
 
   const Core first_;
   const std::optional<SessionConfig> reopen_with_;
-  // Only the executor's tasks use these two.
+  // Only the executor's tasks use these three.
   Core opening_;
+  LastingRefusal refusal_;
   std::shared_ptr<machine::WaitList> async_waits_;
 
   mutable std::mutex mutex_;  // guards the fields below

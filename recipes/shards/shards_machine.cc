@@ -346,7 +346,7 @@ void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnR
     if (changed && revision_ < done_at_) follower_.expect_write(now);
   } else {
     done_at_ = std::numeric_limits<std::int64_t>::max();
-    wait_until_ = now + backoff_.next();
+    wait_until_ = now + refusal_.pause(now, answer.error(), backoff_.next());
   }
   act(now);
 }

@@ -12,6 +12,7 @@
 #include "conclave/machine/prefix_follower.h"
 #include "conclave/shards/shard_member.h"
 #include "conclave/shards/share.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::shards {
@@ -134,6 +135,7 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
   std::int64_t done_at_ = 0;
   Instant wait_until_ = Instant::min();
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal refusal_;
 };
 
 }  // namespace conclave::shards

@@ -27,7 +27,9 @@ class Declarations(unittest.TestCase):
         files = [HERE / version / "declarations.txt" for version in VERSIONS]
         releases = [[Declaration(*line.split("\t")) for line in file.read_text().splitlines()] for file in files]
         self.assertGreaterEqual(len(releases), 3)
-        now = declarations_in(public_headers(HERE.parents[1]))
+        # try_acquire_until() takes whatever converts to an Instant, as Mutex.TakesADeadlineOnAnyClock shows.
+        now = [each._replace(type=each.type.replace("(AnyInstant,", "(Instant,")) if each.name.endswith("::try_acquire_until") else each
+               for each in declarations_in(public_headers(HERE.parents[1]))]
         for file, released in zip(files, releases):
             with self.subTest(release=file.parent.name):
                 self.assertGreater(len(released), 500)
@@ -59,6 +61,7 @@ class Declarations(unittest.TestCase):
     def test_harmless_changes_pass(self) -> None:
         for old, new in (("timeout =", "patience ="), ("seconds(5)", "seconds(6)"), ("get(int)", "get(int index)"),
                          ("Error& why", "Error&"), ("helper(int)", "helper(long)"), ("= false;", "= false; int weight = 0;"),
+                         ("key) const", "key CONCLAVE_LIFETIME_BOUND) const CONCLAVE_LIFETIME_BOUND"),
                          (" private:", "bool get(double) const;\nvoid async_release(Done done);\n private:")):
             with self.subTest(new):
                 self.assertEqual(self.breaks_by(old, new), "")

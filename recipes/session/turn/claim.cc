@@ -16,6 +16,17 @@ Error overdue_error() {
   return {Errc::not_held, "no heartbeat came in time"};
 }
 
+struct LastCommit {
+  void finish_part() {
+    if (--open_parts == 0) done(std::move(answer));
+  }
+
+  Store::Done<TxnResult> done;
+  std::vector<RemoveKey> keys{};
+  Result<TxnResult> answer = TxnResult();
+  int open_parts = 2;  // the transaction and the release
+};
+
 }  // namespace
 
 Error error_of_wait(Error error, Duration waited) {
@@ -127,6 +138,57 @@ void Claim::release(Instant deadline, Done done) {
   run();
 }
 
+void Claim::end_hold(Instant deadline, std::function<void()> done) {
+  const auto ended = [done = std::move(done)](const auto&) { done(); };
+  if (!resign_) return release(deadline, ended);
+  resign_();
+  // The claim cancels its waits when it has ended.
+  add_wait({.deadline = deadline, .attempt = [] { return false; }, .fail = ended});
+}
+
+void Claim::commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult> done) {
+  if (is_overdue()) check_heartbeat();
+  const auto end_with = [self = shared_from_this(), deadline,
+                         done](const Result<TxnResult>& answer) {
+    self->end_hold(deadline, [done, answer] { done(answer); });
+  };
+  // This is the answer to a guard that has failed.
+  if (is_lost_ || machine_->phase() != ClaimMachine::Phase::holding) return end_with(TxnResult());
+  if (resign_) return store().txn(std::move(txn), deadline, end_with);
+
+  // The release can end first, by its deadline or with the session. Only the answer tells whether
+  // the write was made, so the user hears of it when both have come.
+  const auto last = std::make_shared<LastCommit>(LastCommit{std::move(done)});
+  withheld_ = &last->keys;
+  release(deadline, [last](const Result<void>&) { last->finish_part(); });
+  withheld_ = nullptr;
+  // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
+  for (const RemoveKey& own : last->keys) txn.success.emplace(txn.success.begin(), Delete{own.key});
+  store().txn(std::move(txn), deadline,
+              [self = shared_from_this(), last](Result<TxnResult> answer) {
+                self->settle_last_commit(last->keys, answer);
+                last->answer = std::move(answer);
+                last->finish_part();
+              });
+}
+
+void Claim::settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& answer) {
+  const bool has_deleted = answer && answer->succeeded && answer->results.size() > keys.size();
+  if (has_deleted) {
+    answer->results.erase(answer->results.begin(), answer->results.begin() + std::ssize(keys));
+  } else {
+    returns_nonce_ = false;  // the transaction may still be under way
+  }
+  for (const RemoveKey& own : keys) {
+    // An uncertain key may be created once more, and its removal watches for that.
+    if (has_deleted && !own.uncertain) {
+      on_removed(own.key == key_, {.found = true, .first_attempt = true});
+    } else {
+      remove_key(own);
+    }
+  }
+}
+
 void Claim::on_session_lost(const Error& reason) {
   if (!machine_) return;
   machine_->on_session_lost(reason);
@@ -146,6 +208,11 @@ void Claim::after_actions() {
 
 void Claim::report(RemoveKey remove) {
   ++removals_;
+  if (withheld_ != nullptr) return withheld_->push_back(std::move(remove));
+  remove_key(std::move(remove));
+}
+
+void Claim::remove_key(RemoveKey remove) {
   auto removed = machine::if_alive(*this, [this, own_key = remove.key == key_](Removed outcome) {
     on_removed(own_key, outcome);
   });

@@ -45,12 +45,25 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   // claim of the session, whose keys were each created and deleted at the first attempt.
   Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys = false);
 
+  // Lets the user call commit_and_release(). Call it before the user gets the claim. If `resign` is
+  // set, the transaction deletes nothing, and `resign` has to end the hold after it.
+  void allow_last_commit(std::function<void()> resign = nullptr) {
+    allows_last_commit_ = true;
+    resign_ = std::move(resign);
+  }
+  bool allows_last_commit() const { return allows_last_commit_; }
+
   // Calls `done` once: with success when the claim is granted, otherwise with the error, as soon as
   // the claim's keys are removed or half a second has passed. The session then goes on removing
   // them. `waiting` (may be empty) is called whenever another claim comes first.
   void start(Done done, std::function<void()> waiting);
   void cancel();
   void release(Instant deadline, Done done);
+  // Sends `txn`, whose compares must guard all of the claim's keys, with the deletion of those keys
+  // added to it. `done` gets the answer to `txn` alone. The hold ends whatever that answer is.
+  void commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult> done);
+  // Like release(), but through the `resign` of allow_last_commit(), if there is one.
+  void end_hold(Instant deadline, std::function<void()> done);
   bool is_lost() const { return is_lost_; }
   void on_session_lost(const Error& reason) override;
 
@@ -89,6 +102,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void report(Ended ended);
   void report(ClaimLost lost);
 
+  void remove_key(RemoveKey remove);
+  void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& answer);
   void on_removed(bool own_key, Removed removed);
   bool is_overdue() const;
   void check_heartbeat();
@@ -117,6 +132,9 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   int removals_ = 0;                     // keys that are being removed
   bool own_key_found_ = true;            // whether the removal found our key
   std::shared_ptr<KeyRemover> remover_;  // removes a key that outlives the session
+  bool allows_last_commit_ = false;
+  std::function<void()> resign_;
+  std::vector<RemoveKey>* withheld_ = nullptr;  // collects the removals for commit_and_release()
   // Limits how long the user waits for keys to be removed.
   Executor::TimerId grace_timer_ = 0;
 

@@ -28,7 +28,7 @@ void ClaimMachine::on_txn(Moment moment, std::uint64_t request, const Result<Txn
 void ClaimMachine::retry(Instant now, const Error& error) {
   answered_ = false;
   last_error_ = error;
-  retry_at_ = now + backoff_.next();
+  retry_at_ = now + refusal_.pause(now, error, backoff_.next());
 }
 
 void ClaimMachine::cancel() {

@@ -11,6 +11,7 @@
 #include "conclave/base/result.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/fence.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {
@@ -151,6 +152,7 @@ class ClaimMachine {
   Error last_error_{Errc::unavailable, "no answer from the cluster"};
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal refusal_;
   std::vector<ClaimAction> actions_;
 
  private:

@@ -38,7 +38,7 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
     const bool is_only_suspected = what_.uncertain && what_.create_revision == 0;
     if (is_only_suspected && answer.error().code == Errc::permission_denied) return finish();
     if (answer.error().code != Errc::unavailable) maybe_removed_ = true;
-    retry_at_ = now + backoff_.next();
+    retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
     return;
   }
   backoff_.reset();

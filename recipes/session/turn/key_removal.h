@@ -11,6 +11,7 @@
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::session {
@@ -62,6 +63,7 @@ class KeyRemoval {
   std::uint64_t request_ = 0;
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal refusal_;
   std::vector<KeyRemovalAction> actions_;
 };
 

@@ -107,7 +107,9 @@ std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfi
     config.nonce = nonce;
     return std::make_unique<TurnMachine>(std::move(config));
   };
-  return std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
+  auto turn = std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);
+  turn->allow_last_commit();
+  return turn;
 }
 
 Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,

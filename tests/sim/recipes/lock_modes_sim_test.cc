@@ -31,8 +31,17 @@ struct ModesHold {
   int answers = 0;
   bool detached = false;
   Instant token_valid_until = Instant::min();  // by the process's clock
+  bool has_written = false;                    // by its last commit
+  bool may_write = true;
+
+  std::string data_key() const { return "data-" + std::to_string(turn->fence().revision); }
 };
 using HoldPointer = std::shared_ptr<ModesHold>;
+
+struct ModesHandle : Holding {
+  explicit ModesHandle(const ModesHold& hold) : Holding(hold.turn) {}
+  using Holding::attach;
+};
 
 // What the processes of a run share, and the checks against the true state of the store.
 struct ModesWorld final : Simulation {
@@ -47,7 +56,22 @@ struct ModesWorld final : Simulation {
     });
   }
 
+  void check_last_commits() {
+    std::erase_if(committing, [this](const HoldPointer& hold) {
+      hold->has_written = server.store().find(hold->data_key()) != nullptr;
+      if (!hold->has_written) {
+        hold->may_write = hold->may_write && !lacks_a_key(*hold);
+        return false;
+      }
+      if (!hold->may_write) fail(hold->data_key() + " was written after its turn or its failure");
+      if (!lacks_a_key(*hold)) fail(hold->data_key() + " was written without the release");
+      apply(Delete{.key = hold->data_key()});
+      return true;
+    });
+  }
+
   void check() override {
+    check_last_commits();
     for (const HoldPointer& hold : holds) {
       const session::Claim& turn = *hold->turn;
       const Instant until = hold->detached ? hold->token_valid_until : turn.session().valid_until();
@@ -90,7 +114,8 @@ struct ModesWorld final : Simulation {
   }
 
   std::list<HoldPointer> holds;
-  std::set<std::string> broken;  // keys that an operator has deleted
+  std::list<HoldPointer> committing;  // their last commit has not been carried out
+  std::set<std::string> broken;       // keys that an operator has deleted
   // A waiter may take a second to notice that one of its keys is gone, and keeps the others.
   std::map<std::int64_t, Instant> may_overlook_break_until;
   std::set<std::int64_t> granted;
@@ -187,6 +212,7 @@ class ModesProcess final : public RecipeProcess {
 
   void work(const HoldPointer& hold) {
     if (world_.chance(1, 6)) return detach(hold);
+    if (world_.chance(1, 4)) return commit_and_release(hold);
     if (hold->shared || world_.chance(1, 2)) return release(hold);
     hold->shared = true;
     call(hold, TokenVerb::downgrade, [this, hold](const Result<Instant>& done) {
@@ -198,6 +224,34 @@ class ModesProcess final : public RecipeProcess {
   void release(const HoldPointer& hold) {
     all_.holds.remove(hold);
     session::async_release(hold->turn, 2s, [this](const Result<void>&) { rest(); });
+  }
+
+  void commit_and_release(const HoldPointer& hold) {
+    all_.holds.remove(hold);
+    all_.committing.push_back(hold);
+    const ModesHandle handle(*hold);
+    std::vector<Guard> guards;
+    guards.reserve(hold->names.size());
+    for (const std::string& name : hold->names)
+      guards.emplace_back(session::sibling_key(name, handle.key()), handle.fence());
+    GuardedTxn txn = handle.attach({client_, handle.guard(), guards});
+    if (world_.chance(1, 8)) txn.when(exists("nothing"));
+    txn.then(Put{.key = hold->data_key()});
+    txn.async_commit_and_release(draw_options(), [this, hold](const Result<TxnResult>& done) {
+      if (++hold->answers > 2) return all_.fail("a handler is called twice");
+      --waits_;
+      if (!done && done.error().code == Errc::unknown_outcome) {
+        all_.count(hold->has_written ? "last commits without an answer" : "lost last commits");
+        return rest();
+      }
+      all_.count(done ? "last commits" : "refused last commits");
+      hold->may_write = false;
+      if (done.has_value() != hold->has_written) all_.fail("a last commit has the wrong result");
+      if (done && hold->turn->lost().stop_requested()) all_.fail("a release counts as a loss");
+      rest();
+    });
+    ++waits_;
+    if (handle.valid()) all_.fail("a handle is valid during its last commit");
   }
 
   void detach(const HoldPointer& hold) {
@@ -266,6 +320,7 @@ void disturb_modes(ModesWorld& all, std::list<ModesProcess>& processes, bool cal
 //   reader and nobody is ahead of a writer. That is exclusion and fairness.
 // - A handle keeps its keys until it is released, also after one of them was taken away.
 // - A token frees no key but its own, is not renewed once stale, and no key of it comes back.
+// - A last commit writes only together with its release, and its result is true.
 // - Each handler is called once; an observer misses no change.
 // - Without faults (`calm`), nobody waits for long who could hold. After the faults no key is left,
 //   and nobody waits: there is no deadlock.
@@ -306,9 +361,11 @@ SimReport run_lock_modes(std::uint64_t seed) {
 }
 
 TEST(LockModes, HoldUnderFaults) {
-  expect_no_violation(120, run_lock_modes,
-                      {"readers", "writers", "sets", "downgrades", "detached", "stale tokens",
-                       "changes", "cancelled", "timed_out", "would_block"});
+  expect_no_violation(
+      120, run_lock_modes,
+      {"readers", "writers", "sets", "downgrades", "detached", "stale tokens", "changes",
+       "cancelled", "timed_out", "would_block", "last commits", "refused last commits",
+       "lost last commits", "last commits without an answer"});
 }
 
 TEST(LockModes, FindsEachPlantedBug) {
@@ -322,6 +379,8 @@ TEST(LockModes, FindsEachPlantedBug) {
                      {PLANTED_BUG(session, set_leaves_keys)},
                      {PLANTED_BUG(session, set_drops_all_on_loss)},
                      {PLANTED_BUG(session, cancel_only_answers)},
+                     {PLANTED_BUG(session, unanswered_commit_keeps_key)},
+                     {PLANTED_BUG(session, unanswered_commit_is_refused), "wrong result"},
                      {PLANTED_BUG(lock, stale_token_takes_head)},
                      {PLANTED_BUG(lock, detach_keeps_lease)},
                      {PLANTED_BUG(lock, renew_ignores_missing)},

@@ -90,6 +90,9 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${page})
 file(READ ${page} text)
 string(REGEX MATCH "```cpp\n([^`]*run_scheduler[^`]*)```" block "${text}")
 file(CONFIGURE OUTPUT manual_service.h CONTENT "${CMAKE_MATCH_1}" @ONLY)
+string(REGEX MATCH "```cpp\n([^`]*fails_after_a_loss[^`]*)```" block "${text}")
+file(CONFIGURE OUTPUT manual_lost_lock.h CONTENT "${CMAKE_MATCH_1}" @ONLY)
+target_include_directories(recipes_lock_modes_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 conclave_test(recipes_library_test
   SOURCES bounds_test.cc long_running_test.cc
   LINKS conclave_client conclave_lock conclave_election conclave_once conclave_registry conclave_rollout

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <shared_mutex>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/use_future.hpp>
 #include <gtest/gtest.h>
 
 #include "conclave/client/client.h"
@@ -23,6 +25,7 @@
 #include "conclave/semaphore/semaphore.h"
 #include "conclave/session/asio.h"
 
+#include "manual_lost_lock.h"
 #include "tests/support/etcd_cluster.h"
 
 namespace conclave {
@@ -207,6 +210,69 @@ TEST_F(LockModesTest, AHandlerMayDropItsLockButNotBlock) {
   });
   ASSERT_TRUE(test::wait_until([&] { return refused->load(); }));
   EXPECT_TRUE(mutex.try_acquire_for(30s));
+}
+
+TEST_F(LockModesTest, EachKindOfHolderWritesAndReleasesInOneRevision) {
+  const auto expect_one_revision = [&](const auto& held) {
+    const GuardedTxn txn = held.txn().when(exists(held.key())).then(Put{.key = "data"});
+    const TxnResult done = async_commit_and_release(txn, boost::asio::use_future).get().value();
+    EXPECT_EQ(done.revision, held.fence().revision + 1);
+    const GetResult left = client_->get(Get{.key = "a", .range_end = "z"}).value();
+    ASSERT_EQ(left.kvs.size(), 1U);
+    EXPECT_EQ(left.kvs.front().mod_revision, left.revision);
+    EXPECT_FALSE(held.valid() || held.why_lost());
+  };
+  expect_one_revision(Mutex(*session_, "n").acquire().value());
+  expect_one_revision(SharedMutex(*session_, "n").acquire().value());
+  expect_one_revision(SharedMutex(*session_, "n").acquire_shared().value());
+  expect_one_revision(MultiMutex(*session_, {"m", "n"}).acquire().value());
+  expect_one_revision(Election(*session_, "e").campaign("me").value());
+}
+
+TEST_F(LockModesTest, ARefusedLastCommitReleasesAndWritesNothing) {
+  MultiMutex mutex(*session_, {"a", "b"});
+  for (const Errc code : {Errc::mismatch, Errc::not_held, Errc::invalid_argument}) {
+    const MultiLock both = mutex.try_acquire().value();
+    GuardedTxn txn = both.txn().then(Put{.key = "data"});
+    if (code == Errc::mismatch) txn.when(exists("nothing"));
+    if (code == Errc::not_held) Mutex::break_holder(*client_, "b", both.fence()).value();
+    if (code == Errc::invalid_argument) txn.then(Put{.key = both.key()});
+    EXPECT_EQ(txn.commit_and_release().error().code, code);
+    EXPECT_EQ(client_->get(Get{.key = "a", .range_end = "z"}).value().count, 0);
+  }
+  const Permit permit =
+      Semaphore(*session_, "s", {.limit = SemaphoreLimit{.total = {1}}}).acquire().value();
+  EXPECT_EQ(permit.txn().commit_and_release().error().code, Errc::invalid_argument);
+  EXPECT_TRUE(permit.valid());
+}
+
+TEST_F(LockModesTest, ALastCommitCompletesAHandOver) {
+  Election election(*session_, "e");
+  Leadership term = election.stand("first").value();
+  const auto stand = [&](const char* value, std::size_t place) {
+    auto won = std::async(std::launch::async,
+                          [&election, value] { return election.stand(value).value(); });
+    EXPECT_TRUE(test::wait_until(
+        [&] { return Election::list(*client_, "e").value().contenders.size() == place; }));
+    return won;
+  };
+  auto second = stand("second", 2);
+  auto third = stand("third", 3);
+  auto asked =
+      std::async(std::launch::async, [&] { return Election::hand_over(*client_, "e", "third"); });
+  EXPECT_TRUE(test::wait_until([&] { return term.asked_to_resign().stop_requested(); }));
+  EXPECT_TRUE(term.txn().then(Put{.key = "data"}).commit_and_release());
+  EXPECT_EQ(asked.get().value().leader.value, "third");
+  EXPECT_FALSE(term.valid() || term.lost().stop_requested());
+  EXPECT_TRUE(term.resign());
+  EXPECT_TRUE(third.get().txn().commit_and_release());
+  EXPECT_TRUE(second.get().valid());
+}
+
+TEST_F(LockModesTest, TheManualsTestTellsAGuardedWriteFromAPlainOne) {
+  EXPECT_TRUE(fails_after_a_loss(
+      *client_, [](Lock& lock) { return lock.txn().then(Put{.key = "data"}).commit(); }));
+  EXPECT_FALSE(fails_after_a_loss(*client_, [&](Lock&) { return client_->put("data", ""); }));
 }
 
 }  // namespace

@@ -87,6 +87,16 @@ TEST_F(ServiceTest, ACacheReportsWholeTransactions) {
   EXPECT_EQ(one.next({}).value().size(), 1U);
 }
 
+TEST_F(ServiceTest, AValueFromACacheOutlastsItsKey) {
+  Client client = connect();
+  ASSERT_TRUE(client.put("config/a", std::string(100, 'a')));
+  const KeyCache cache = KeyCache::open(client, config_keys()).value();
+  const std::optional<KeyValue> kept = cache.get("config/a");
+  ASSERT_TRUE(client.erase("config/a"));
+  ASSERT_TRUE(wait_until([&] { return !cache.get("config/a"); }));
+  EXPECT_EQ(kept.value().value, std::string(100, 'a'));
+}
+
 TEST_F(ServiceTest, ACacheNamesWhyItCannotOpenOrWait) {
   std::optional<Client> client = connect();
   EXPECT_EQ(KeyCache::open(*client, {}).error().code, Errc::invalid_argument);

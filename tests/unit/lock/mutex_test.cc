@@ -1,6 +1,7 @@
 #include "conclave/lock/mutex.h"
 
 #include <atomic>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -12,6 +13,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/lock/detached_lock.h"
+#include "conclave/lock/shared_mutex.h"
 
 #include "tests/support/completion.h"
 #include "tests/support/local_store.h"
@@ -244,6 +246,98 @@ TEST(Mutex, NeedsAName) {
   test::LocalStore store;
   Session session = open(store);
   EXPECT_EQ(Mutex(session, "").acquire().error().code, Errc::invalid_argument);
+}
+
+TEST(Mutex, TakesADeadlineOnAnyClock) {
+  test::LocalStore store;
+  Session session = open(store);
+  Mutex mutex(session, "n");
+  using Steady = std::chrono::steady_clock;
+  const Lock lock = mutex.try_acquire_until(Steady::time_point::max()).value();
+  EXPECT_EQ(mutex.try_acquire_until(Steady::time_point::min()).error().code, Errc::would_block);
+  EXPECT_EQ(mutex.try_acquire_until(std::chrono::system_clock::now()).error().code,
+            Errc::would_block);
+  const auto end = Steady::now() + 50ms;
+  EXPECT_FALSE(mutex.try_acquire_until(end));
+  EXPECT_GE(Steady::now(), end);
+  // These forms compiled when the parameter was an Instant.
+  EXPECT_FALSE(mutex.try_acquire_until({}));
+  EXPECT_FALSE(mutex.try_acquire_until(std::atomic<Instant>()));
+  EXPECT_FALSE(mutex.try_acquire_until(std::chrono::floor<std::chrono::seconds>(BootClock::now())));
+  EXPECT_FALSE(std::async(&Mutex::try_acquire_until, &mutex, Instant(), std::stop_token()).get());
+}
+
+template <class AnyMutex>
+void expect_answers_on_any_thread() {
+  test::LocalStore store;
+  Session session = open(store);
+  AnyMutex mutex(session, "n");
+  EXPECT_FALSE(mutex.valid());
+  EXPECT_EQ(mutex.fence(), Fence());
+  EXPECT_TRUE(mutex.lost().stop_requested());
+  const std::lock_guard held(mutex);
+  const auto is_valid_elsewhere = [&] {
+    return std::async(std::launch::async, [&] { return mutex.valid(); }).get();
+  };
+  EXPECT_TRUE(is_valid_elsewhere());
+  test::Completion<Fence> lost;
+  const std::stop_callback on_lost(mutex.lost(), [&] { lost.set(mutex.fence()); });
+  ASSERT_TRUE(Mutex::break_holder(store, "n", mutex.fence()));
+  EXPECT_EQ(lost.wait(), mutex.fence());
+  const std::jthread next([&] {
+    const std::lock_guard own(mutex);
+    EXPECT_TRUE(mutex.valid());
+    EXPECT_FALSE(is_valid_elsewhere()) << "that thread may work for the former holder";
+  });
+}
+
+TEST(Mutex, AnswersOnAnyThread) {
+  expect_answers_on_any_thread<Mutex>();
+  expect_answers_on_any_thread<SharedMutex>();
+}
+
+TEST(Mutex, WritesNothingWithoutALock) {
+  test::LocalStore store;
+  Session session = open(store);
+  EXPECT_EQ(Mutex(session, "n").txn().then(Put{.key = "k"}).commit().error().code, Errc::not_held);
+}
+
+TEST(Mutex, ALastCommitNeedsNoFurtherRequest) {
+  test::LocalStore store;
+  Session session = open(store);
+  Mutex mutex(session, "n");
+  Lock lock = mutex.acquire().value();
+  const GuardedTxn last = lock.txn().then(Put{.key = "k"});
+  EXPECT_EQ(last.commit_and_release().value().results.size(), 1U);
+  store.set_away(true);
+  EXPECT_TRUE(lock.release());
+  EXPECT_EQ(last.commit_and_release().error().code, Errc::not_held);
+  store.set_away(false);
+  const Lock next = mutex.try_acquire().value();
+  EXPECT_EQ(next.revision(), lock.revision() + 2);
+  EXPECT_EQ(next.key(), lock.key()) << "only a key that went at the first attempt is used again";
+  EXPECT_FALSE(lock.lost().stop_requested());
+}
+
+TEST(Mutex, ALastCommitThatFailsStillReleases) {
+  test::LocalStore store;
+  Session session = open(store);
+  Mutex mutex(session, "n");
+  for (const Errc code : {Errc::unknown_outcome, Errc::unavailable, Errc::permission_denied}) {
+    const std::lock_guard held(mutex);
+    store.fail_transactions({code});
+    EXPECT_EQ(mutex.txn().then(Put{.key = "k"}).commit_and_release().error().code, code);
+    EXPECT_FALSE(mutex.valid());
+    EXPECT_TRUE(Mutex::list(store, "n").value().contenders.empty());
+  }
+  const Lock lock = mutex.acquire().value();
+  std::stop_source stop;
+  stop.request_stop();
+  test::Completion<Result<TxnResult>> done;
+  lock.txn().async_commit_and_release(
+      {.stop = stop.get_token()}, [&](Result<TxnResult> result) { done.set(std::move(result)); });
+  EXPECT_EQ(done.wait().error().code, Errc::cancelled);
+  EXPECT_TRUE(mutex.try_acquire_for(60s));
 }
 
 }  // namespace

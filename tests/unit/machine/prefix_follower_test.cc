@@ -432,5 +432,24 @@ TEST(BlockingFollower, ReportsKeysChangesAndAnOutageInOrder) {
   EXPECT_EQ(updates(1s), "AAA");
 }
 
+TEST(PrefixFollower, AsksLessAndLessWhileItsRightIsMissing) {
+  PrefixFollower follower({.key = "k", .retries_refusals = true});
+  const Error denied{Errc::permission_denied, "no"};
+  std::map<std::int64_t, int> requests;  // by minute
+  run_for(5min, follower, [&](Instant now, const FollowAction& action) {
+    if (const auto* send = std::get_if<SendGet>(&action)) {
+      follower.on_get(now, send->request,
+                      requests.empty() ? Result<GetResult>(GetResult()) : denied);
+    } else if (std::holds_alternative<StartWatch>(action)) {
+      follower.on_watch(now, {.kind = WatchNotice::Kind::failed, .error = denied});
+    } else {
+      return;
+    }
+    ++requests[now.time_since_epoch() / 1min];
+  });
+  EXPECT_LE(requests[0], 20);
+  EXPECT_EQ(requests[4], 4) << "a watch and a probe, twice each";
+}
+
 }  // namespace
 }  // namespace conclave::machine

@@ -242,5 +242,18 @@ TEST_F(SessionMachineTest, AnUnknownRevocationIsReported) {
   EXPECT_EQ(take<Closed>()->result.error().code, Errc::unknown_outcome);
 }
 
+TEST_F(SessionMachineTest, NamesARefusalAsTheCauseOfTheLoss) {
+  open();
+  const Error denied{Errc::permission_denied, "permission denied", ErrorReason::missing_right};
+  machine_.on_renew(kStart + 4s, denied);
+  machine_.on_renew(kStart + 5s, Renewal{kStart + 5s, 10s});
+  EXPECT_FALSE(machine_.refusal());
+  machine_.on_renew(kStart + 9s, denied);
+  machine_.on_timer(kStart + 14s);
+  const Error cause = take<Lost>().value().reason;
+  EXPECT_EQ(cause.reason, ErrorReason::missing_right);
+  EXPECT_EQ(cause.message, "the cluster refuses to renew the session: permission denied");
+}
+
 }  // namespace
 }  // namespace conclave::session

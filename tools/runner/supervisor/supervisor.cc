@@ -245,6 +245,8 @@ Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) cons
       report.line = (end.started ? program : "cannot run " + program + ": it") + " " + flaw;
   }
   if (!report.line.empty()) remark(report.line);
+  if (const auto refusal = session_ ? session_->core()->refusal() : std::nullopt)
+    remark(refusal->message);
   return report.outcome;
 }
 

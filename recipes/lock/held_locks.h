@@ -1,0 +1,28 @@
+#pragma once
+
+#include <algorithm>
+#include <iterator>
+#include <stop_token>
+#include <thread>
+
+namespace conclave::locks {
+
+// The lock that a question to a mutex is about, or null. `held` maps threads to their locks. A
+// thread without a lock gets the oldest, so that a former holder's helper never hears that all is
+// well because the next holder has come.
+template <class Map>
+const typename Map::mapped_type* lock_in_question(const Map& held) {
+  const auto [first, end] = held.equal_range(std::this_thread::get_id());
+  if (first != end) return &std::prev(end)->second;
+  const auto oldest =
+      std::ranges::min_element(held, {}, [](const auto& one) { return one.second.fence(); });
+  return oldest == held.end() ? nullptr : &oldest->second;
+}
+
+inline std::stop_token fired_token() {
+  std::stop_source source;
+  source.request_stop();
+  return source.get_token();
+}
+
+}  // namespace conclave::locks
