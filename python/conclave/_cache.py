@@ -1,14 +1,16 @@
 from __future__ import annotations
 
 import base64
+import copy
 import os
 import sys
+import threading
 import zlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple, Optional
 
-from ._child import Child, Message, Ticket, fork_lock
+from ._child import Child, Message, Ticket, fork_lock, may_wait
 from ._errors import Closed, Error, InvalidArgument, Unavailable
 from ._flag import Flag
 from ._link import Link
@@ -21,6 +23,8 @@ _SHIFTS = (0, 4, 8, 12)
 _MASK = 15
 
 _RETRY_PAUSE_S = 1.0
+_REFUSAL_PAUSE_MAX_S = 30.0
+_POLL_PAUSE_S = 0.1
 
 
 def _hash_of(key: str) -> int:
@@ -91,6 +95,11 @@ class View(Mapping[str, bytes]):
         """The keys whose values differ, in their order, with the new value or None if deleted."""
         return dict(sorted(_differences(earlier._trie, self._trie)))
 
+    def _stale(self) -> View:
+        view = copy.copy(self)
+        view.current = False
+        return view
+
     def _after(self, answer: Message) -> View:
         base, view = View() if answer["complete"] else self, View()
         updates: _Updates = []
@@ -110,21 +119,87 @@ class Update(NamedTuple):
     changes: dict[str, bytes | None]  # since the previous update; None for a deleted key
 
 
+class _Follower:
+    """A thread that keeps one request waiting, so that the child sends each change at once.
+
+    It asks again only when it has applied an answer, so changes cannot pile up in the pipe.
+    """
+
+    def __init__(self, link: Link, keys: Message, view: View) -> None:
+        self.link = link
+        self.pid = os.getpid()
+        self.view = view
+        self.error: Error | None = None  # of the latest request
+        self.changed = Flag()  # Take it before you read the view. It is replaced, and then set.
+        self._name = os.urandom(16).hex()
+        self._request = {"op": "cache", "name": self._name, **keys}
+        self._child: Child | None = None
+        self._closed = Flag()
+        self._polls = False
+        threading.Thread(target=self._run, name="conclave-cache", daemon=True).start()
+
+    def close(self) -> None:
+        if self.pid == os.getpid():
+            self._closed._set()
+            self.changed._set()
+            if child := self._child:
+                child.send(child.ticket(), {"op": "close_cache", "name": self._name})
+
+    def has_given_up(self) -> bool:
+        return self.error is not None and not self.view._version
+
+    def _run(self) -> None:
+        pause_s = _RETRY_PAUSE_S
+        # Under gevent, this thread is a greenlet and goes on after a fork.
+        while not self._closed and self.pid == os.getpid():
+            try:
+                self._publish(self.view._after(self._next_answer()))
+                pause_s = _RETRY_PAUSE_S
+            except Exception as cause:
+                error = cause if isinstance(cause, Error) else Unavailable(repr(cause))
+                self._publish(self.view._stale(), error)
+                if isinstance(error, Closed) or self.has_given_up():
+                    return
+                self._closed.wait(pause_s)
+                if not isinstance(error, Unavailable):
+                    pause_s = min(2 * pause_s, _REFUSAL_PAUSE_MAX_S)
+        self.close()  # A request that has crossed close() has opened the cache again.
+
+    def _next_answer(self) -> Message:
+        request = {**self._request, "seen": self.view._version}
+        if self._polls:
+            self._closed.wait(_POLL_PAUSE_S)
+        elif self.view._version:
+            wait = {"wait": True, "while_current" if self.view.current else "while_stale": True}
+            with suppress(InvalidArgument):
+                return self.link.call({**request, **wait}, self._note_child).answer
+            self._polls = True  # The child of release 0.7 cannot wait for an outage.
+        return self.link.call(request, self._note_child).answer
+
+    def _note_child(self, ticket: Ticket) -> None:
+        if ticket.child is not self._child:
+            self._child = ticket.child
+            self.view = self.view._stale()
+
+    def _publish(self, view: View, error: Error | None = None) -> None:
+        self.view, self.error = view, error
+        changed, self.changed = self.changed, Flag()
+        changed._set()
+
+
 class Cache:
     """A copy of a key or a prefix, which follows the cluster through outages and restores.
 
-    `with`, or else the first call, reads the keys within the connection's `command_timeout`. The
-    child process then follows the changes until close() or the end of `with`. Threads and tasks can
-    share a cache.
+    `with`, or else the first call, reads the keys within the connection's `command_timeout`. A
+    thread then applies the changes until close() or the end of `with`. Threads and tasks can share
+    a cache.
     """
 
     def __init__(self, link: Link, key: str, prefix: bool) -> None:
         self._link = link
-        self._name = os.urandom(16).hex()
         self._key = key
         self._prefix = prefix
-        self._view = View()
-        self._child: Child | None = None
+        self._follower: _Follower | None = None
         self._is_closed = False
         if not key and not prefix:
             raise InvalidArgument("key must not be empty, unless it is a prefix")
@@ -135,18 +210,16 @@ class Cache:
     def view(self) -> View:
         """The newest view. While the cluster is unreachable, it is the last one, and not `current`.
 
-        Raises Unavailable only if the keys have never been read.
+        It waits, and can raise Unavailable, only if the keys have never been read. A forked process
+        begins with its parent's view, which is not `current` until the process has caught up.
         """
-        try:
-            return self._read(self._view, wait=False)
-        except Unavailable as error:
-            return self._stale_view(error)
+        return self._next(None)
 
     async def view_async(self) -> View:
-        try:
-            return await self._read_async(self._view, wait=False)
-        except Unavailable as error:
-            return self._stale_view(error)
+        import asyncio
+
+        await asyncio.sleep(0)  # A loop of reads must let other tasks run.
+        return await self._next_async(None)
 
     def __iter__(self) -> Iterator[Update]:
         """Yields all keys at once, and then an update after each change.
@@ -158,9 +231,7 @@ class Cache:
         with suppress(Closed):
             while True:
                 try:
-                    view = self._view
-                    if last is None or not view.changes_since(last):
-                        view = self._read(view, wait=last is not None)
+                    view = self._next(last)
                 except Unavailable:
                     Flag().wait(_RETRY_PAUSE_S)
                     continue
@@ -173,9 +244,7 @@ class Cache:
         with suppress(Closed):
             while True:
                 try:
-                    view = self._view
-                    if last is None or not view.changes_since(last):
-                        view = await self._read_async(view, wait=last is not None)
+                    view = await self._next_async(last)
                 except Unavailable:
                     await Flag().wait_async(_RETRY_PAUSE_S)
                     continue
@@ -186,8 +255,8 @@ class Cache:
     def close(self) -> None:
         """Stops following, without waiting. The views remain usable."""
         self._is_closed = True
-        if child := self._child:
-            child.send(child.ticket(), {"op": "close_cache", "name": self._name})
+        if follower := self._follower:
+            follower.close()
 
     def __del__(self) -> None:
         if not self._is_closed and not sys.is_finalizing():
@@ -207,43 +276,51 @@ class Cache:
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
-    def _read(self, seen: View, wait: bool) -> View:
-        try:
-            return self._keep(seen, self._link.call(self._request(seen, wait), self._note_child))
-        finally:
-            self._check_open()
+    def _next(self, seen: View | None) -> View:
+        follower = self._follow()
+        while isinstance(found := self._look(follower, seen), Flag):
+            if not may_wait():
+                raise Closed("no call can wait while Python exits or collects garbage")
+            found.wait()
+            follower = follower if follower.has_given_up() else self._follow()
+        return found
 
-    async def _read_async(self, seen: View, wait: bool) -> View:
-        try:
-            ticket = await self._link.call_async(self._request(seen, wait), self._note_child)
-            return self._keep(seen, ticket)
-        finally:
-            self._check_open()
+    async def _next_async(self, seen: View | None) -> View:
+        follower = self._follow()
+        while isinstance(found := self._look(follower, seen), Flag):
+            await found
+            follower = follower if follower.has_given_up() else self._follow()
+        return found
 
-    def _request(self, seen: View, wait: bool) -> Message:
+    def _look(self, follower: _Follower, seen: View | None) -> View | Flag:
+        """Returns a view other than `seen`, or else what to wait for."""
+        changed = follower.changed
+        view, error = follower.view, follower.error
         self._check_open()
-        keys = {"name": self._name, "key": self._key, "prefix": self._prefix}
-        return {"op": "cache", **keys, "seen": seen._version, "wait": wait}
-
-    def _note_child(self, ticket: Ticket) -> None:
-        self._child = ticket.child
+        if error and not (view._version and isinstance(error, Unavailable)):
+            raise type(error)(*error.args)
+        return view if view._version and view is not seen else changed
 
     def _check_open(self) -> None:
-        if self._is_closed:
-            self.close()  # A request that has crossed close() has opened the cache again.
-            raise Closed("the cache was closed")
+        if self._is_closed or self._link.is_closed:
+            what = "cache" if self._is_closed else "connection"
+            if follower := self._follower:
+                follower.close()  # It may have been started while close() ran.
+            raise Closed(f"the {what} was closed")
 
-    def _keep(self, seen: View, ticket: Ticket) -> View:
-        view = seen._after(ticket.answer)
+    def _follow(self) -> _Follower:
+        link = self._link
+        while link.stand_in:
+            link = link.stand_in
+        former = self._follower
+        is_same_cluster = former and former.link is link
+        if former and is_same_cluster and former.pid == os.getpid() and not former.has_given_up():
+            return former
+        self._check_open()
         with fork_lock():
-            if view._version > self._view._version:
-                self._view = view
-            return self._view
-
-    def _stale_view(self, error: Error) -> View:
-        """For an outage in which the child process had to be replaced."""
-        last = self._view
-        if not last._version:
-            raise error
-        fields = {"version": last._version, "revision": last.revision}
-        return last._after({**fields, "current": False, "complete": False, "changes": {}})
+            if not self._follower or self._follower is former:
+                view = former.view._stale() if former and is_same_cluster else View()
+                self._follower = _Follower(link, {"key": self._key, "prefix": self._prefix}, view)
+                if former:
+                    former.close()
+            return self._follower

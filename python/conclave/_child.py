@@ -111,6 +111,7 @@ class Child:
         self._holds: dict[int, Ticket] = {}
         self._registrations: dict[int, Ticket] = {}
         self._valid_until_ns = 0
+        self._refusal = ""  # why the cluster does not renew the session
         self._outbox: collections.deque[tuple[Ticket, bytes]] = collections.deque()
         self._unsent = bytearray()
         self._readers: collections.deque[Flag] = collections.deque()  # see flush()
@@ -347,7 +348,7 @@ class Child:
             self._process.kill()
             self._end("child_ended", "the child process conclave has stopped answering")
         if now_ns >= self._valid_until_ns:
-            self._lose_all("the session was not renewed in time")
+            self._lose_all(self._refusal or "the session was not renewed in time")
         while self.abandoned:
             self.release(self.abandoned.popleft())
 
@@ -417,6 +418,8 @@ class Child:
         elif event == "state" and (ticket := self._registrations.get(message["of"])):
             if ticket.on_state:
                 ticket.on_state(message["state"])
+        elif event == "tick":
+            self._refusal = message.get("refusal", "")
         elif event == "warning":
             self._log.warn(message["message"])
         elif event == "log":

@@ -68,8 +68,10 @@ def error_of(op: str, code: str, message: str) -> Error:
         return ProgramError("counters need release 0.6 or later of the program conclave")
     if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
         return ProgramError("a cache needs release 0.7 or later of the program conclave")
-    if op in ("put", "delete") and code in ("child_ended", "closed"):
+    if op == "commit_and_release" and message.startswith("op must name"):
+        return ProgramError("commit_and_release needs release 0.8 or later of the program conclave")
+    if op in ("put", "delete", "commit_and_release") and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
-    if op in ("get", "put", "delete") and code == "timed_out":
+    if op in ("get", "put", "delete", "commit_and_release") and code == "timed_out":
         return Unavailable(message)
     return _BY_CODE.get(code, Refused)(message)

@@ -8,13 +8,13 @@ import itertools
 import os
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._child import Message, Ticket, may_wait
-from ._errors import Lost
+from ._errors import InvalidArgument, Lost
 from ._flag import Flag
 from ._link import Link, answer_of, milliseconds
 
@@ -115,6 +115,42 @@ class Hold:
         if (release := self._send_release()) and may_wait():
             await release.answered
         self._finish_release(release)
+
+    def commit_and_release(self, changes: Mapping[str, str | bytes | None]) -> None:
+        """Writes all these keys or none, as put() would, and releases. None deletes a key.
+
+        A lock or a term needs only one transaction for both. Whatever the call raises, the hold
+        is over. After UnknownOutcome, acquire it again and read.
+        """
+        ticket = self._send_last(changes)
+        ticket.wait()
+        self._finish_guarded(ticket, "commit_and_release")
+
+    async def commit_and_release_async(self, changes: Mapping[str, str | bytes | None]) -> None:
+        ticket = self._send_last(changes)
+        await ticket.answered
+        self._finish_guarded(ticket, "commit_and_release")
+
+    def _send_last(self, changes: Mapping[str, str | bytes | None]) -> Ticket:
+        held = self._ticket
+        self._is_given_back = True
+        self.check()
+        try:
+            request: Message = {"op": "commit_and_release", "of": held.id, "put": {}, "delete": []}
+            for key, value in changes.items():
+                if not isinstance(key, str):
+                    raise InvalidArgument(f"a key must be a string, not {key!r}")
+                if value is None:
+                    request["delete"].append(key)
+                else:
+                    request["put"][key] = put_request(key, value)["value"]
+            ticket = held.child.ticket()
+            held.over._set()
+            held.child.send(ticket, request)
+            return ticket
+        finally:
+            # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
+            held.child.release(held)
 
     def _send_guarded(self, request: Message) -> Ticket:
         self.check()

@@ -5,6 +5,8 @@ import os
 import pickle
 import signal
 import sys
+import textwrap
+import threading
 import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
 
@@ -155,6 +157,49 @@ class Cost(Caching):
             return calls[0], size
         for small, large in zip(cost(10_000), cost(100_000)):
             self.assertLess(large, small * 1.5)
+
+    def test_a_read_sends_nothing_to_the_child(self) -> None:
+        first = self.cache.view()
+        child = self.c._link.child()
+        before = child.ticket().id
+        for _ in range(1000):
+            self.assertEqual(self.cache.view(), first)
+        self.assertLess(child.ticket().id - before, 10)
+
+    def test_a_forked_process_reads_at_once_and_then_follows(self) -> None:
+        program = self.start(sys.executable, "-c", textwrap.dedent(f"""
+            import conclave, os, signal, sys
+            c = conclave.connect(command_timeout=600)
+            cache = c.cache("config/a").__enter__()
+            os.kill({self.store.pid}, signal.SIGSTOP)
+            if os.fork():
+                sys.exit(os.wait()[1] != 0)
+            view = cache.view()
+            os.kill({self.store.pid}, signal.SIGCONT)
+            assert view["config/a"] == b"1" and not view.current
+            c.put("config/a", "2")
+            assert next(view for view, _ in cache if view["config/a"] == b"2").current
+            """))
+        self.succeed(program)
+
+    def test_a_burst_of_an_earlier_package_gets_no_key_again(self) -> None:
+        request = {"op": "cache", "name": "n", "key": "config/", "prefix": True}
+        request["seen"] = self.c._link.call(request).answer["version"]
+        self.assertEqual([self.c._link.call(request).answer["changes"] for _ in range(200)], [{}] * 200)
+
+    def test_a_program_that_cannot_wait_for_an_outage_is_polled(self) -> None:
+        script = self.folder / "old"
+        script.write_text(f"#!/bin/sh\nsed -u s/while_/unknown_/ | {BIN}/conclave \"$@\"\n")
+        script.chmod(0o755)
+        self.cache = self.connect(program=script).cache("config/", prefix=True)
+        self.catch_up(self.keys)
+        self.c.put("config/a", "2")
+        self.catch_up({**self.keys, "config/a": b"2"})
+
+    def test_a_dropped_cache_leaves_no_thread(self) -> None:
+        self.cache.view()
+        del self.cache
+        self.until("its end", lambda: all(thread.name != "conclave-cache" for thread in threading.enumerate()))
 
     def test_an_old_program_is_named(self) -> None:
         script = self.folder / "old"

@@ -36,3 +36,17 @@ class Settings(PythonRig):
                 self.assertRaisesRegex(conclave.PermissionDenied, "grant-permission ROLE read.*other/", call)
         for child in self.children():
             self.assertNotIn(b"secret", pathlib.Path(f"/proc/{child}/cmdline").read_bytes())
+
+    def test_a_revoked_right_is_named_as_the_cause_of_a_loss(self) -> None:
+        for words in ("user add root:top", "user grant-role root root", "user add app:secret", "role add app",
+                      "user grant-role app app", "role grant-permission app readwrite mine/ --prefix", "auth enable"):
+            self.do(*words.split())
+        self.addCleanup(self.do, "--user=root:top", "auth", "disable")
+        lock = self.connect(user="app", password="secret").lock("mine", shared=True).acquire()
+        command = self.conclave("--user=app:secret", "lock", "--shared", "mine", "--", "sh", "-c", "echo yes > holds; exec sleep 600")
+        self.await_file("holds")
+        self.do("--user=root:top", "user", "revoke-role", "app", "app")
+        self.assertTrue(lock.lost.wait(60))
+        self.assertRaisesRegex(conclave.Lost, "refuses to renew the session.*permission denied", lock.check)
+        command.wait(60)
+        self.assertIn("conclave: the cluster refuses to renew the session", self.recent())

@@ -56,6 +56,22 @@ class Blocking(unittest.TestCase):
             self.assertRaises(conclave.Error, c.put, "key", bytes(2 << 20))
             self.assertTrue(lock.held)
 
+    def test_commit_and_release(self):
+        c = self.c
+        for contender in (c.lock("last"), c.election("last").campaign("me"), c.semaphore("last", 1, timeout=30)):
+            c.put("old", "1")
+            with contender as hold:
+                hold.commit_and_release({"new": b"\xff", "old": None})
+                self.assertFalse(hold.held or hold.lost or queue("last"))
+                self.assertRaises(conclave.Lost, hold.commit_and_release, {"new": "again"})
+            self.assertEqual((c.get("new"), c.get("old"), c.delete("new")), (b"\xff", None, True))
+            for wrong in ({"": "x"}, {7: "x"}, {"big": bytes(4 << 20)}):
+                self.assertRaises(conclave.InvalidArgument, contender.acquire().commit_and_release, {"new": "x", **wrong})
+        hold = c.lock("last").acquire()
+        command("del", "--prefix", "last/")
+        self.assertRaises(conclave.Lost, hold.commit_and_release, {"new": "late"})
+        self.assertIsNone(c.get("new"))
+
     def test_lock(self):
         with self.c.lock("a") as first:
             self.assertIn(f"pid {os.getpid()}", command("lock", "--list", "a"))
@@ -263,6 +279,14 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         asyncio.get_running_loop().set_debug(False)
         self.c = conclave.connect()
         self.addAsyncCleanup(self.c.close_async)
+
+    async def test_the_next_holder_sees_the_last_commit(self):
+        async def add():
+            async with self.c.lock("count") as lock:
+                await lock.commit_and_release_async({"count": str(int(await self.c.get_async("count") or 0) + 1)})
+
+        await asyncio.gather(*(add() for _ in range(20)))
+        self.assertEqual(await self.c.get_async("count"), b"20")
 
     async def test_keys_and_the_decorator(self):
         @self.c.lock("sum")

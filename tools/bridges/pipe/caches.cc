@@ -1,6 +1,7 @@
 #include "conclave/pipe/caches.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iterator>
 #include <utility>
@@ -13,6 +14,7 @@ namespace {
 // The requests of several threads can overtake each other, so a few versions before `seen` stay.
 constexpr std::ptrdiff_t kOlderVersionsMax = 4;
 constexpr std::size_t kVersionsMax = 64;
+constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -23,27 +25,41 @@ Result<void> Caches::read(const Call& call, Request& request) {
                                 .open_timeout = calls_.options().client.request_timeout};
   const std::int64_t version = request.number("seen").value_or(0);
   const bool waits = request.flag("wait");
+  std::optional<bool> current;
+  if (request.flag("while_current")) current = true;
+  if (request.flag("while_stale")) current = false;
   if (Result<void> good = request.check(); !good) return good;
   const auto followed = followed_.find(name);
   if (followed == followed_.end()) {
     open(call, name, options);
     return {};
   }
-  auto& [cache, sent] = followed->second;
+  auto& sent = followed->second.sent;
   std::optional<KeyView> seen;
-  if (const auto found = sent.find(version); found != sent.end()) {
-    seen = found->second;
-    while (std::distance(sent.begin(), found) > kOlderVersionsMax) sent.erase(sent.begin());
+  if (auto found = sent.upper_bound(version); found != sent.begin()) {
+    --found;
+    if (version <= found->second.last_version) seen = found->second.view;
+    while (seen && std::distance(sent.begin(), found) > kOlderVersionsMax) sent.erase(sent.begin());
   }
-  if (!waits || !seen) {
-    answer(call, name, seen);
-    return {};
-  }
-  cache.async_next(*seen, {.stop = call.stop}, [this, call, name, seen](const auto& next) {
-    if (!next) return calls_.answer(call, next.error());
-    answer(call, name, seen);
-  });
+  waits&& seen ? await_change(call, name, *seen, current) : answer(call, name, seen);
   return {};
+}
+
+void Caches::await_change(const Call& call, const std::string& name, const KeyView& seen,
+                          std::optional<bool> current) {
+  const auto followed = followed_.find(name);
+  if (followed == followed_.end() || current == !followed->second.cache.status().current) {
+    return answer(call, name, seen);
+  }
+  AsyncOptions wait{.stop = call.stop};
+  if (current.has_value()) wait.deadline = calls_.executor().now() + kStatusInterval;
+  followed->second.cache.async_next(seen, wait, [=, this](const Result<KeyView>& next) {
+    calls_.executor().post([=, this] {
+      if (next) return answer(call, name, seen);
+      if (next.error().code != Errc::timed_out) return calls_.answer(call, next.error());
+      await_change(call, name, seen, current);
+    });
+  });
 }
 
 Result<void> Caches::close(const Call& call, Request& request) {
@@ -55,9 +71,8 @@ Result<void> Caches::close(const Call& call, Request& request) {
 }
 
 void Caches::open(const Call& call, const std::string& name, const KeyCacheOptions& options) {
-  calls_.run_blocking([this, call, name, options]() -> Executor::Task {
-    auto opened =
-        std::make_shared<Result<KeyCache>>(KeyCache::open(calls_.client(), options, call.stop));
+  calls_.run_blocking([this, &client = calls_.reader(), call, name, options]() -> Executor::Task {
+    auto opened = std::make_shared<Result<KeyCache>>(KeyCache::open(client, options, call.stop));
     return [this, call, name, opened] {
       if (!*opened) {
         Error error = opened->error();
@@ -76,22 +91,33 @@ void Caches::answer(const Call& call, const std::string& name, const std::option
     return calls_.answer(call, Error{Errc::cancelled, "the cache was closed"});
   }
   auto& [cache, sent] = followed->second;
+  // The status comes first, so that a reload in between makes the next view count as new.
+  const KeyCacheStatus status = cache.status();
   const KeyView view = cache.view();
-  Json changes = Json::object();
-  for (const KeyChange& change : view.changes_since(seen.value_or(KeyView()))) {
-    changes[base64(change.key)] = change.after ? Json(base64(change.after->value)) : Json();
-  }
+  Sent* last = sent.empty() ? nullptr : &sent.rbegin()->second;
   // A counter would repeat the versions that the sender has from an earlier process.
   const std::int64_t version =
       std::max<std::int64_t>(calls_.executor().now().time_since_epoch().count(),
-                             sent.empty() ? 0 : sent.rbegin()->first + 1);
-  sent.emplace(version, view);
-  if (sent.size() > kVersionsMax) sent.erase(sent.begin());
-  calls_.answer(call, Json{{"version", version},
-                           {"revision", view.revision()},
-                           {"current", cache.status().current},
-                           {"complete", !seen},
-                           {"changes", std::move(changes)}});
+                             last == nullptr ? 0 : last->last_version + 1);
+  // A burst of reads must not push out the version that they all have seen.
+  if (last != nullptr && last->view.revision() == view.revision() &&
+      last->reloads == cache.status().reloads) {
+    last->last_version = version;
+  } else {
+    sent.emplace(version, Sent{view, status.reloads, version});
+    if (sent.size() > kVersionsMax) sent.erase(sent.begin());
+  }
+  calls_.answer_from_worker(call, [view, seen, version, current = status.current] {
+    Json changes = Json::object();
+    for (const KeyChange& change : view.changes_since(seen.value_or(KeyView()))) {
+      changes[base64(change.key)] = change.after ? Json(base64(change.after->value)) : Json();
+    }
+    return Json{{"version", version},
+                {"revision", view.revision()},
+                {"current", current},
+                {"complete", !seen},
+                {"changes", std::move(changes)}};
+  });
 }
 
 }  // namespace conclave::pipe_bridge

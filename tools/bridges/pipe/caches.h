@@ -22,11 +22,19 @@ class Caches {
   Result<void> close(const Call& call, Request& request);
 
  private:
+  // A view, which the answers up to `last_version` have had.
+  struct Sent {
+    KeyView view;
+    std::uint64_t reloads = 0;
+    std::int64_t last_version = 0;
+  };
   struct Followed {
     KeyCache cache;
-    std::map<std::int64_t, KeyView> sent{};  // the latest views, by their version
+    std::map<std::int64_t, Sent> sent{};  // the latest views, by their first version
   };
 
+  void await_change(const Call& call, const std::string& name, const KeyView& seen,
+                    std::optional<bool> current);
   void open(const Call& call, const std::string& name, const KeyCacheOptions& options);
   // Without a `seen`, the answer has all keys.
   void answer(const Call& call, const std::string& name, const std::optional<KeyView>& seen);

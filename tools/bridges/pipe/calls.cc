@@ -9,6 +9,28 @@ Json json_of(const Error& error) {
   return {{"code", std::string(name_of(error.code))}, {"message", error.message}};
 }
 
+Client& Calls::reader() {
+  if (!reader_) {
+    ClientOptions options = options_.client;
+    options.on_event = [this](const ClientEvent& event) {
+      executor().post([this, event] { options_.client.on_event(event); });
+    };
+    reader_ = Client::connect(std::move(options));
+  }
+  // The files with the certificates may be gone by now.
+  return *reader_ ? **reader_ : client_;
+}
+
+ClientCounters Calls::counters() const {
+  ClientCounters sum = client_.counters();
+  const ClientCounters more = reader_ && *reader_ ? (*reader_)->counters() : ClientCounters();
+  sum.calls += more.calls;
+  sum.failed_calls += more.failed_calls;
+  sum.retries += more.retries;
+  sum.reconnections += more.reconnections;
+  return sum;
+}
+
 Call Calls::begin(RequestId id, std::string op) {
   return {.id = id, .op = std::move(op), .stop = open_[id].get_token()};
 }
@@ -21,8 +43,20 @@ void Calls::answer(const Call& call, Result<Json> result) {
     message["error"] = json_of(options_.explain(result.error(), call.op, call.name));
   }
   message["id"] = call.id;
-  output_.send(message);
-  open_.erase(call.id);
+  finish(call.id, Output::line_of(message));
+}
+
+void Calls::answer_from_worker(const Call& call, std::function<Json()> make) {
+  run_blocking([this, id = call.id, make = std::move(make)]() -> Executor::Task {
+    Json message = make();
+    message["id"] = id;
+    return [this, id, line = Output::line_of(message)]() mutable { finish(id, std::move(line)); };
+  });
+}
+
+void Calls::finish(RequestId id, std::string line) {
+  output_.send_line(std::move(line));
+  open_.erase(id);
   if (open_.empty() && all_answered_) std::exchange(all_answered_, nullptr)();
 }
 
@@ -55,6 +89,7 @@ void Calls::join_workers() {
   for (Worker& worker : workers_) {
     if (worker.thread) worker.thread->cancel();
   }
+  reader_.reset();
 }
 
 }  // namespace conclave::pipe_bridge

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 
@@ -35,6 +36,10 @@ class Calls {
 
   const ServeOptions& options() const { return options_; }
   Client& client() const { return client_; }
+  // A second client, for caches. Loading many keys keeps a client's loop thread busy,
+  // and that of client() renews the sessions. Handlers must post their work to executor().
+  Client& reader();
+  ClientCounters counters() const;  // of both clients
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
@@ -42,6 +47,8 @@ class Calls {
   Call begin(RequestId id, std::string op);
   // Exactly once for each call.
   void answer(const Call& call, Result<Json> result);
+  // Instead of answer(), for an answer that may be long. `make` runs on another thread.
+  void answer_from_worker(const Call& call, std::function<Json()> make);
   bool is_open(RequestId id) const { return open_.contains(id); }
   // False: no such call is open.
   bool cancel(RequestId id);
@@ -60,8 +67,11 @@ class Calls {
     int jobs = 0;
   };
 
+  void finish(RequestId id, std::string line);
+
   const ServeOptions& options_;
   Client& client_;
+  std::optional<Result<Client>> reader_;
   Output& output_;
   std::map<RequestId, std::stop_source> open_;
   std::function<void()> all_answered_;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "conclave/base/overloaded.h"
+#include "conclave/base/text/base64.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/supervisor/wait_machine.h"
@@ -268,6 +269,38 @@ void Holds::release(const Call& call, RequestId id) {
   give_back(id, [this, call](const Result<void>& released) {
     calls_.answer(call, released ? Result<Json>(Json::object()) : released.error());
   });
+}
+
+Result<void> Holds::commit_and_release(const Call& call, Request& request) {
+  const RequestId id = request.needed_number("of");
+  const auto puts = request.named_texts("put");
+  const auto deletes = request.texts("delete");
+  if (Result<void> good = request.check(); !good) return good;
+  Result<GuardedTxn> last = txn(id);
+  if (!last) return last.error();
+  for (const auto& [key, text] : puts) {
+    std::optional<std::string> value = from_base64(text);
+    if (!value) return Error{Errc::invalid_argument, "the values of put must be in base64"};
+    last->then(Put{.key = key, .value = *std::move(value)});
+  }
+  for (const std::string& key : deletes) last->then(Delete{.key = key});
+  const auto handle = std::make_shared<Handle>(std::move(held_.extract(id).mapped().handle));
+  const auto answer = [this, call, handle](const Result<TxnResult>& done) {
+    calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
+  };
+  const AsyncOptions limit{.deadline = calls_.request_deadline()};
+  if (Permit* permit = std::get_if<Permit>(handle.get())) {
+    last->async_commit(limit, [permit, answer](const Result<TxnResult>& done) {
+      permit->async_release([answer, done](const Result<void>&) { answer(done); });
+    });
+  } else {
+    last->async_commit_and_release(limit, answer);
+  }
+  return {};
+}
+
+std::optional<Error> Holds::refusal() const {
+  return session_ ? session_->core()->refusal() : std::nullopt;
 }
 
 Result<GuardedTxn> Holds::txn(RequestId id) const {

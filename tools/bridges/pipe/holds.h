@@ -30,6 +30,7 @@ class Holds {
   Result<void> campaign(Call& call, Request& request);
   Result<void> semaphore(Call& call, Request& request);
   Result<void> heartbeat(Call& call, Request& request);
+  Result<void> commit_and_release(const Call& call, Request& request);
 
   bool has(RequestId id) const { return held_.contains(id); }
   void release(const Call& call, RequestId id);
@@ -37,6 +38,8 @@ class Holds {
   Result<GuardedTxn> txn(RequestId id) const;
   // Reports the holds that are lost, and returns until when all others are valid.
   std::int64_t valid_until_ns();
+  // Why the cluster refuses to renew the session, if it does.
+  std::optional<Error> refusal() const;
   // Ends all holds at once.
   void close(std::function<void()> done);
 

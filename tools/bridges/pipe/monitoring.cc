@@ -56,7 +56,7 @@ void EventLog::report(const ClientEvent& event) {
 
 Result<void> read_counters(Calls& calls, const Call& call, const Request& request) {
   if (Result<void> good = request.check(); !good) return good;
-  const ClientCounters counters = calls.client().counters();
+  const ClientCounters counters = calls.counters();
   calls.answer(call,
                Json{{"calls", counters.calls},
                     {"failed_calls", counters.failed_calls},

@@ -1,6 +1,8 @@
 #include "conclave/pipe/output.h"
 
 #include <cerrno>
+#include <string_view>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/eventfd.h>
@@ -23,11 +25,15 @@ Output::~Output() {
   ::fcntl(fd_, F_SETFL, former_flags_);
 }
 
-void Output::send(const Json& message) {
-  const std::string line = message.dump(-1, ' ', false, Json::error_handler_t::replace);
+std::string Output::line_of(const Json& message) {
+  return message.dump(-1, ' ', false, Json::error_handler_t::replace) + '\n';
+}
+
+void Output::send_line(std::string line) {
   const std::lock_guard lock(mutex_);
   const bool had_backlog = !backlog_.empty();
-  backlog_.append(line).push_back('\n');
+  backlog_bytes_ += line.size();
+  backlog_.push_back(std::move(line));
   if (had_backlog) return;
   write_backlog();
   if (!backlog_.empty()) ::eventfd_write(backlog_began_.get(), 1);
@@ -42,7 +48,7 @@ void Output::warn(const std::string& text) {
 
 std::size_t Output::backlog_bytes() const {
   const std::lock_guard lock(mutex_);
-  return backlog_.size();
+  return backlog_bytes_;
 }
 
 void Output::flush() {
@@ -53,14 +59,18 @@ void Output::flush() {
 }
 
 void Output::write_backlog() {
-  std::size_t done = 0;
-  while (done < backlog_.size()) {
-    const ssize_t written = ::write(fd_, backlog_.data() + done, backlog_.size() - done);
+  while (!backlog_.empty()) {
+    const std::string_view rest = std::string_view(backlog_.front()).substr(written_bytes_);
+    const ssize_t written = ::write(fd_, rest.data(), rest.size());
     if (written < 0 && errno == EINTR) continue;
-    if (written < 0 && errno == EAGAIN) break;
-    done = written < 0 ? backlog_.size() : done + static_cast<std::size_t>(written);
+    if (written < 0 && errno == EAGAIN) return;
+    const std::size_t done = written < 0 ? rest.size() : static_cast<std::size_t>(written);
+    backlog_bytes_ -= done;
+    written_bytes_ += done;
+    if (done < rest.size()) return;
+    backlog_.pop_front();
+    written_bytes_ = 0;
   }
-  backlog_.erase(0, done);
 }
 
 }  // namespace conclave::pipe_bridge

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <deque>
 #include <mutex>
 #include <string>
 
@@ -20,7 +21,9 @@ class Output {
   Output& operator=(const Output&) = delete;
   ~Output();
 
-  void send(const Json& message);
+  static std::string line_of(const Json& message);
+  void send(const Json& message) { send_line(line_of(message)); }
+  void send_line(std::string line);
   void warn(const std::string& text);
 
   std::size_t backlog_bytes() const;
@@ -35,7 +38,9 @@ class Output {
   int former_flags_;
   UniqueFd backlog_began_;
   mutable std::mutex mutex_;
-  std::string backlog_;  // under mutex_
+  std::deque<std::string> backlog_;  // under mutex_, as are the next two
+  std::size_t written_bytes_ = 0;    // of the first line
+  std::size_t backlog_bytes_ = 0;
 };
 
 }  // namespace conclave::pipe_bridge

@@ -119,6 +119,7 @@ class Server {
     const std::string& op = call.op;
     if (op == "lock") return holds_.lock(call, request);
     if (op == "release") return release(call, request);
+    if (op == "commit_and_release") return holds_.commit_and_release(call, request);
     if (op == "campaign") return holds_.campaign(call, request);
     if (op == "semaphore") return holds_.semaphore(call, request);
     if (op == "heartbeat") return holds_.heartbeat(call, request);
@@ -159,7 +160,10 @@ class Server {
     // Ticks must not pile up without bound behind a reader that has stopped.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
       registrations_.report_states();
-      calls_.output().send({{"event", "tick"}, {"valid_until_ns", holds_.valid_until_ns()}});
+      Json event{{"event", "tick"}, {"valid_until_ns", holds_.valid_until_ns()}};
+      if (const std::optional<Error> refusal = holds_.refusal())
+        event["refusal"] = refusal->message;
+      calls_.output().send(event);
     }
     const Duration interval =
         std::min<Duration>(Duration(calls_.options().ttl) / 10, std::chrono::seconds(1));
