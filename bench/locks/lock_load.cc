@@ -36,7 +36,8 @@ Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
 
   put:N          N contenders write the key NAME
   lock:N         N contenders take the lock NAME and release it at once
-  semaphore:N:P  the same with a semaphore of P permits
+  write:N        the same, with one guarded write in each turn
+  semaphore:N:P  as lock, with a semaphore of P permits
   names:N        N threads share one client and session, and each turn locks a new name
   busy:N         the same, while the process also leads an election and is registered
   permits:N:P    N threads share one client and session, and a semaphore of P permits
@@ -51,8 +52,8 @@ Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
   age:N          one contender takes the lock N times; nothing is measured
 
 Clients are spread over the ENDPOINTS (a,b,c); a+b gives one client two members. A round prints
-`begin` after its warm-up, `end`, its figures, and `done`. In lock and semaphore, only turns that
-follow another's turn are counted.
+`begin` after its warm-up, `end`, its figures, and `done`. In lock, write and semaphore, only
+turns that follow another's turn are counted.
 Latency is that of acquire and release together. Exit status 1: an error, or too many holders.
 )";
 
@@ -143,6 +144,7 @@ void try_at_once(const Settings& settings, const std::string& round) {
 enum class Kind : char {
   put,
   lock,
+  write,
   semaphore,
   names,
   busy,
@@ -174,6 +176,7 @@ Plan plan_of(const std::string& text) {
   };
   const auto at = [&](std::size_t i) { return static_cast<int>(number_of(parts[i], 1)); };
   if (is("lock", 1)) return {.contenders = at(1)};
+  if (is("write", 1)) return {.kind = Kind::write, .contenders = at(1)};
   if (is("put", 1)) return {.kind = Kind::put, .contenders = at(1)};
   if (is("age", 1)) return {.kind = Kind::age, .turns_max = at(1)};
   if (is("semaphore", 2)) return {.kind = Kind::semaphore, .contenders = at(1), .permits = at(2)};
@@ -362,8 +365,20 @@ class Round {
     ++turns_;
     guarded_count_ = count + 1;
     --holders_;
+    if (plan_.kind == Kind::write)
+      write_last(
+          handle.txn().then(conclave::Put{.key = settings_.name + "-data", .value = "value"}));
     checked(handle.release());
     return counts;
+  }
+
+  template <class Transaction>
+  static void write_last(const Transaction& txn) {
+    if constexpr (requires { txn.commit_and_release(); }) {
+      checked(txn.commit_and_release());
+    } else {
+      checked(txn.commit());
+    }
   }
 
   const Settings& settings_;

@@ -214,6 +214,13 @@ std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen) {
     // So many contenders are in all zones anyway.
     if (row.name != "lock-16") rows.push_back(beside_follower(row));
   }
+  for (const std::string count : {"1", "2", "16"}) {
+    rows.push_back({.name = "write-" + count,
+                    .title = "acquire, one guarded write and release, among " + count,
+                    .round = "write:" + count,
+                    .has_go = true,
+                    .has_curator = true});
+  }
   for (const LockRow& row : std::vector(rows)) {
     if (row.has_go) rows.push_back(on_etcd(row));
   }
@@ -262,8 +269,9 @@ double limit_in_zones(const std::string& round, const ZoneDelays& delays) {
   const double write_us = round.ends_with(kBesideFollower) ? via_follower_us : commit_us;
   const int threads = std::stoi(round.substr(round.find(':') + 1));
   if (round.starts_with("put")) return 1e6 * threads / write_us;
-  if (!round.starts_with("lock") || threads == 1)
-    return 1e6 * threads / (kWritesPerTurn * write_us);
+  // The guarded write shares the commit of the release.
+  const bool is_one_lock = round.starts_with("lock") || round.starts_with("write");
+  if (!is_one_lock || threads == 1) return 1e6 * threads / (kWritesPerTurn * write_us);
   // A hand-over is one commit. The release travels to the leader first, and the news travels from
   // there, unless that contender is beside the leader, as every third is.
   const double beside_followers = 1 - std::ceil(threads / 3.0) / threads;

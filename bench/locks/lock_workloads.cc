@@ -267,7 +267,7 @@ class LockComparison {
     const Result<LockServers> servers = start_zookeeper();
     if (!servers) return servers.error();
     add_client(figures_.curator, {kCurator, java_command(zookeeper_home(), "LockLoad"), *servers});
-    return warm_up(figures_.curator, {"names:64", "lock:1", "lock:3", "semaphore:4:2"});
+    return warm_up(figures_.curator, {"names:64", "lock:1", "write:3", "semaphore:4:2"});
   }
 
   // Java is slow until it has compiled the code that it runs.

@@ -22,6 +22,19 @@ public final class LockLoad {
 
   private record Settings(String[] endpoints, String name, long lengthMs, long warmUpMs) {}
 
+  /** Only a subclass learns the holder's node, which a guarded write has to check. */
+  private static final class GuardingMutex extends InterProcessMutex {
+    GuardingMutex(CuratorFramework client, String path) {
+      super(client, path);
+    }
+
+    void write(CuratorFramework client, String path) throws Exception {
+      client.transaction().forOperations(
+          client.transactionOp().check().forPath(getLockPath()),
+          client.transactionOp().setData().forPath(path, "value".getBytes()));
+    }
+  }
+
   private static final AtomicInteger NAMES = new AtomicInteger();
   // The clients that hold all permits but one, by that number. They stay for later rounds.
   private static final Map<Integer, CuratorFramework> IDLE_HOLDERS = new HashMap<>();
@@ -31,6 +44,7 @@ public final class LockLoad {
   private final boolean isSemaphore;
   private final boolean hasNewNames;
   private final boolean tries;
+  private final boolean writes;
   private final List<CuratorFramework> shared = new ArrayList<>(); // empty: each contender has its own
   private final int contenders;
   private final int idleHolders;
@@ -45,7 +59,7 @@ public final class LockLoad {
   private final List<Long> latenciesNs = Collections.synchronizedList(new ArrayList<>());
 
   private LockLoad(Settings settings, String text) throws Exception {
-    if (!text.matches("(lock|age|names|acquire|try|(semaphore|permits|clients:[1-9]\\d*):[1-9]\\d*):[1-9]\\d*")) {
+    if (!text.matches("(lock|write|age|names|acquire|try|(semaphore|permits|clients:[1-9]\\d*):[1-9]\\d*):[1-9]\\d*")) {
       giveUp("'" + text + "' is no round");
     }
     String[] parts = text.split(":");
@@ -54,6 +68,7 @@ public final class LockLoad {
     this.settings = settings;
     this.text = text;
     tries = kind.equals("try");
+    writes = kind.equals("write");
     idleHolders = tries || kind.equals("acquire") ? first : 0;
     isSemaphore = parts.length >= 3 || idleHolders > 0;
     hasNewNames = kind.equals("names");
@@ -131,7 +146,9 @@ public final class LockLoad {
     try (CuratorFramework own = shared.isEmpty() ? connect(endpoint) : null) {
       CuratorFramework client = shared.isEmpty() ? own : shared.get(self % shared.size());
       client.blockUntilConnected();
-      InterProcessMutex mutex = new InterProcessMutex(client, "/" + settings.name);
+      GuardingMutex mutex = new GuardingMutex(client, "/" + settings.name);
+      String data = "/" + settings.name + "-data";
+      if (writes) client.create().orSetData().forPath(data);
       InterProcessSemaphoreV2 semaphore = semaphoreOf(client);
       connected.countDown();
       connected.await();
@@ -144,9 +161,10 @@ public final class LockLoad {
           counts = hold(self);
           lease.close();
         } else {
-          if (hasNewNames) mutex = new InterProcessMutex(client, "/" + settings.name + "-order-" + NAMES.incrementAndGet());
+          if (hasNewNames) mutex = new GuardingMutex(client, "/" + settings.name + "-order-" + NAMES.incrementAndGet());
           mutex.acquire();
           counts = hold(self);
+          if (writes) mutex.write(client, data);
           mutex.release();
         }
         if (counts) latenciesNs.add(System.nanoTime() - began);

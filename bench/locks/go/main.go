@@ -52,6 +52,7 @@ type round struct {
 	settings
 	contenders int
 	puts       bool                 // each turn is a put
+	writes     bool                 // each holder makes one guarded write
 	turnsMax   int64                // 0: the time ends the round
 	shared     *concurrency.Session // if there is one, each turn locks a new name with it
 
@@ -105,6 +106,12 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 		r.turns.Add(1)
 		r.guardedCount.Store(count + 1)
 		r.holders.Add(-1)
+		if r.writes {
+			txn := session.Client().Txn(context.Background()).If(mutex.IsOwner())
+			if !checked(txn.Then(clientv3.OpPut(r.name+"-data", "value")).Commit()).Succeeded {
+				check(fmt.Errorf("a holder's write was refused"))
+			}
+		}
 		check(mutex.Unlock(context.Background()))
 		if counts {
 			r.hasCounted.Store(true)
@@ -167,10 +174,10 @@ func main() {
 		given.endpoints = strings.Split(endpoints, ",")
 		kind, number, _ := strings.Cut(text, ":")
 		count, err := strconv.Atoi(number)
-		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "names", "age"}, kind) {
-			check(fmt.Errorf("'%s' is none of put:N, lock:N, names:N and age:N", text))
+		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "write", "names", "age"}, kind) {
+			check(fmt.Errorf("'%s' is none of put:N, lock:N, write:N, names:N and age:N", text))
 		}
-		r := round{settings: given, contenders: count, puts: kind == "put"}
+		r := round{settings: given, contenders: count, puts: kind == "put", writes: kind == "write"}
 		if kind == "age" {
 			r.contenders, r.turnsMax = 1, int64(count)
 		}
