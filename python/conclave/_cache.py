@@ -166,7 +166,7 @@ class _Follower:
         self.close()  # A request that has crossed close() has opened the cache again.
 
     def _next_answer(self) -> Message:
-        request = {**self._request, "seen": self.view._version}
+        request: Message = {**self._request, "seen": self.view._version}
         if self._polls:
             self._closed.wait(_POLL_PAUSE_S)
         elif self.view._version:

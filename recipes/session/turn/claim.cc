@@ -267,6 +267,8 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
+  // After a last commit, the hand-over that `resign_` completes deletes the key.
+  if (resign_ && release_announced_) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
   held_ = false;
