@@ -134,6 +134,11 @@ void WatchHub::schedule_progress() {
   progress_timer_ = executor_->run_at(executor_->now() + kPlainProgressInterval, [this] {
     schedule_progress();
     const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
+    // The former member has not told its progress. Followers can do without it: if their revision
+    // was compacted, they read everything again.
+    const bool is_unanswered = progress_asked_at_ > caught_up_at_;
+    if (is_left_behind() && is_unanswered && std::ranges::none_of(entries_, is_plain))
+      return move_to_current_endpoint();
     if (executor_->now() >= progress_asked_at_ + kFollowerProgressInterval || is_left_behind() ||
         std::ranges::any_of(entries_, is_plain)) {
       ask_progress();

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/base/lifetime.h"
 #include "conclave/base/result.h"
 
 namespace conclave {
@@ -57,7 +58,7 @@ class EmbeddedServer {
   ~EmbeddedServer();
 
   // For ClientOptions::endpoints, with the ports that were taken.
-  const std::vector<std::string>& endpoints() const;
+  const std::vector<std::string>& endpoints() const CONCLAVE_LIFETIME_BOUND;
 
   // The error that has stopped the server; nullopt while it serves.
   std::optional<Error> failure() const;

@@ -221,7 +221,7 @@ class Node {
   // Hands leadership to `successor`, once its log is up to date. Proposals are refused until then,
   // or until an election timeout has passed without success.
   Result<void, Refusal> transfer_leadership(NodeId successor);
-  // For a leader whose entries do not arrive: steps down, and tells `successor` to campaign with the
+  // For a leader whose entries do not arrive: steps down, and has `successor` campaign with the
   // log that it has. This node would win again, so it rests for four election timeouts.
   void abdicate(NodeId successor);
   // Call it when the leader is known to be gone (its process ended): the node forgets it, so that a

@@ -5,6 +5,7 @@ import copy
 import os
 import sys
 import threading
+import time
 import zlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import suppress
@@ -131,6 +132,7 @@ class _Follower:
         self.view = view
         self.error: Error | None = None  # of the latest request
         self.changed = Flag()  # Take it before you read the view. It is replaced, and then set.
+        self.answered = self.changed  # for the first time in this process, or with an error
         self._name = os.urandom(16).hex()
         self._request = {"op": "cache", "name": self._name, **keys}
         self._child: Child | None = None
@@ -213,6 +215,8 @@ class Cache:
         It waits, and can raise Unavailable, only if the keys have never been read. A forked process
         begins with its parent's view, which is not `current` until the process has caught up.
         """
+        if "gevent" in sys.modules:
+            time.sleep(0)  # A loop of reads must let the follower's greenlet run.
         return self._next(None)
 
     async def view_async(self) -> View:
@@ -264,6 +268,7 @@ class Cache:
 
     def __enter__(self) -> Cache:
         self.view()
+        self._follow().answered.wait()  # A forked process may have a very old view.
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -271,6 +276,7 @@ class Cache:
 
     async def __aenter__(self) -> Cache:
         await self.view_async()
+        await self._follow().answered
         return self
 
     async def __aexit__(self, *_: object) -> None:

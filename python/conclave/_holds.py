@@ -30,11 +30,17 @@ def put_request(key: str, value: str | bytes) -> Message:
     return {"op": "put", "key": key, "value": base64.b64encode(data).decode()}
 
 
+def _has_ended(owner: Any) -> bool:
+    """The owner is a task, or the number of a thread. Later threads get those numbers again."""
+    return hasattr(owner, "done") and bool(owner.done())
+
+
 class Hold:
     """A lock, a permit or a leadership that this process has got. Any thread may use it."""
 
     _is_scoped = False
     _is_given_back = False
+    _is_committed = False
 
     def __init__(self, ticket: Ticket, subject: str) -> None:
         ticket.subject = subject
@@ -133,13 +139,13 @@ class Hold:
 
     def _send_last(self, changes: Mapping[str, str | bytes | None]) -> Ticket:
         held = self._ticket
-        self._is_given_back = True
+        self._is_committed = True
         self.check()
         try:
             request: Message = {"op": "commit_and_release", "of": held.id, "put": {}, "delete": []}
             for key, value in changes.items():
-                if not isinstance(key, str):
-                    raise InvalidArgument(f"a key must be a string, not {key!r}")
+                if not isinstance(key, str) or not isinstance(value, (str, bytes, type(None))):
+                    raise InvalidArgument(f"{key!r} must be a string, with text, bytes or None")
                 if value is None:
                     request["delete"].append(key)
                 else:
@@ -317,8 +323,10 @@ class Contender(Generic[H]):
         return any(hold.held for hold in holds)
 
     def _remember(self, hold: H, owner: object) -> H:
-        for earlier in self._acquired.copy():
-            if earlier._is_given_back:
+        for earlier, its_owner in self._acquired.copy().items():
+            # After a last commit, the owner's release() must not take another thread's hold.
+            is_replaced = earlier._is_committed and (its_owner == owner or _has_ended(its_owner))
+            if earlier._is_given_back or is_replaced:
                 self._acquired.pop(earlier, None)
         self._acquired[hold] = owner
         hold._is_scoped = False
@@ -327,7 +335,7 @@ class Contender(Generic[H]):
     def _take_acquired(self, owner: object) -> H:
         acquired = self._acquired.copy()
         own = [hold for hold in reversed(acquired) if acquired[hold] == owner]
-        for hold in (*own, *acquired):
+        for hold in (*own, *(other for other in acquired if not other._is_committed)):
             with suppress(KeyError):  # Another thread has taken it.
                 del self._acquired[hold]
                 if not hold._is_given_back:

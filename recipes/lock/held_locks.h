@@ -8,8 +8,8 @@
 namespace conclave::locks {
 
 // The lock that a question to a mutex is about, or null. `held` maps threads to their locks. A
-// thread without a lock gets the oldest, so that a former holder's helper never hears that all is
-// well because the next holder has come.
+// thread without a lock gets the oldest, so that a lost lock does not seem valid because the
+// next holder has come.
 template <class Map>
 const typename Map::mapped_type* lock_in_question(const Map& held) {
   const auto [first, end] = held.equal_range(std::this_thread::get_id());

@@ -51,11 +51,11 @@ Result<Lock> Mutex::try_acquire() {
   return Lock(*std::move(turn));
 }
 
-Result<Lock> Mutex::try_acquire_until(AnyInstant deadline, std::stop_token stop) {
-  if (deadline.instant() <= session_->executor().now()) return try_acquire();
+Result<Lock> Mutex::try_acquire_until(Instant deadline, std::stop_token stop) {
+  if (deadline <= session_->executor().now()) return try_acquire();
   AcquireOptions options;
   options.stop = std::move(stop);
-  options.deadline = deadline.instant();
+  options.deadline = deadline;
   return acquire(options);
 }
 
@@ -111,16 +111,17 @@ std::stop_token Mutex::lost() const {
   const auto* lock = locks::lock_in_question(held_);
   return lock != nullptr ? lock->lost() : locks::fired_token();
 }
+// A former holder must not write with the authority of the next one.
 Guard Mutex::guard() const {
   const std::lock_guard guard(mutex_);
-  const auto* lock = locks::lock_in_question(held_);
-  return lock != nullptr ? lock->guard() : failing_guard(name_);
+  const auto own = held_.find(std::this_thread::get_id());
+  return own != held_.end() ? own->second.guard() : failing_guard(name_);
 }
 GuardedTxn Mutex::txn() const {
   const std::lock_guard guard(mutex_);
-  const auto* lock = locks::lock_in_question(held_);
-  return lock != nullptr ? lock->txn()
-                         : GuardedTxn(session_->latest()->store(), failing_guard(name_));
+  const auto own = held_.find(std::this_thread::get_id());
+  return own != held_.end() ? own->second.txn()
+                            : GuardedTxn(session_->latest()->store(), failing_guard(name_));
 }
 
 Result<QueueState> Mutex::list(Store& store, const std::string& name) {

@@ -102,7 +102,8 @@ class Mutex {
   // holder or a waiter. Costs one round trip, and waits up to 5 s for the response.
   Result<Lock> try_acquire();
   // Like acquire() with a deadline. If the deadline has already passed, it acts as try_acquire().
-  Result<Lock> try_acquire_until(AnyInstant deadline, std::stop_token stop = {});
+  // For a time of another clock, such as steady_clock, use try_acquire_for(Timeout::until(time)).
+  Result<Lock> try_acquire_until(Instant deadline, std::stop_token stop = {});
   Result<Lock> try_acquire_for(Timeout timeout, std::stop_token stop = {});
 
   // For std::lock_guard and std::unique_lock (std TimedLockable). lock() throws Failure where
@@ -126,9 +127,9 @@ class Mutex {
   void unlock() noexcept;
 
   // These concern the lock that this thread has taken with lock() or a try_lock call. On any other
-  // thread, and in a callback of lost(), they concern the oldest such lock that is not unlocked.
-  // So give a thread that may outlast your turn a copy of the fence or the guard, not the Mutex.
-  // Without any lock, the fence is 0, valid() is false, lost() has fired, and the guard fails.
+  // thread, and in a callback of lost(), the first three concern the oldest such lock that is not
+  // unlocked, and the guard fails. So give a helper thread a copy of the fence or the guard.
+  // Without any lock, the fence is 0, valid() is false, and lost() has fired.
   Fence fence() const;
   bool valid() const;
   std::stop_token lost() const;

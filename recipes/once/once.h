@@ -40,7 +40,8 @@ struct OnceOptions {
 // it without finish() counts as the death of the run.
 //
 // Caveat: as with every lock, a process paused for longer than its session's TTL keeps working
-// after another has taken over. Write through lock().txn(), or under lock().fence().
+// after another has taken over. Write through lock().txn(), or under lock().fence(). End the run
+// with finish(): after commit_and_release() or release(), it counts as dead and may be repeated.
 class [[nodiscard]] ActiveRun {
  public:
   const JobRun& record() const CONCLAVE_LIFETIME_BOUND { return run_; }

@@ -55,9 +55,8 @@ class ServiceView {
   // `instances` by id.
   explicit ServiceView(std::vector<InstancePointer> instances);
 
-  std::span<const InstancePointer> instances() const CONCLAVE_LIFETIME_BOUND {
-    return instances_;
-  }  // by id
+  // By id.
+  std::span<const InstancePointer> instances() const CONCLAVE_LIFETIME_BOUND { return instances_; }
   // Those that get requests, by id.
   std::span<const InstancePointer> available() const CONCLAVE_LIFETIME_BOUND {
     return available_ ? *available_ : instances_;

@@ -85,7 +85,7 @@ void PermitKeeper::on_error(Instant now, const Error& error) {
   if (!may_pass && goal_ != Goal::keep) return end(error);
   if (!outage_) report(machine::Outage{error});
   outage_ = error;
-  read_at_ = now + backoff_.next();
+  read_at_ = now + lasting_refusal_.pause(now, error, backoff_.next());
 }
 
 void PermitKeeper::end_outage() {

@@ -11,6 +11,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::semaphore {
 
@@ -128,6 +129,7 @@ class PermitKeeper {
   std::optional<Error> outage_{};
   // Retry quickly, so that a lost permit is written back before kReinstatementGrace ends.
   Backoff backoff_{kPollInterval / 10, kPollInterval / 2};
+  LastingRefusal lasting_refusal_;
   Instant read_at_ = Instant::max();
   std::stop_source lost_{};
   std::vector<Action> actions_{};

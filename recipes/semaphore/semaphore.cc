@@ -151,10 +151,9 @@ Result<Permit> Semaphore::try_acquire(PermitOptions options) {
   return acquire(options, true);
 }
 
-Result<Permit> Semaphore::try_acquire_until(AnyInstant deadline, std::stop_token stop) {
-  const Instant end = deadline.instant();
-  if (end <= session_->executor().now()) return try_acquire({.stop = std::move(stop)});
-  return acquire({.stop = std::move(stop), .deadline = end});
+Result<Permit> Semaphore::try_acquire_until(Instant deadline, std::stop_token stop) {
+  if (deadline <= session_->executor().now()) return try_acquire({.stop = std::move(stop)});
+  return acquire({.stop = std::move(stop), .deadline = deadline});
 }
 
 Result<Permit> Semaphore::try_acquire_for(Timeout timeout, std::stop_token stop) {

@@ -17,7 +17,6 @@
 #include "conclave/semaphore/limit.h"
 #include "conclave/semaphore/permit.h"
 #include "conclave/semaphore/semaphore_state.h"
-#include "conclave/session/queue.h"
 #include "conclave/session/session.h"
 #include "conclave/store/store.h"
 
@@ -122,7 +121,7 @@ class Semaphore {
   // waits for a release. Simultaneous tries are admitted one after the other, within 5 s.
   Result<Permit> try_acquire(PermitOptions options = {});
   // Like acquire() with a deadline. If the deadline has already passed, they act as try_acquire().
-  Result<Permit> try_acquire_until(AnyInstant deadline, std::stop_token stop = {});
+  Result<Permit> try_acquire_until(Instant deadline, std::stop_token stop = {});
   Result<Permit> try_acquire_for(Timeout timeout, std::stop_token stop = {});
   // acquire() with a handler (session/handler.h); on_wait is not called.
   void async_acquire(PermitOptions options, Handler<Permit> done);

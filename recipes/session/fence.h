@@ -109,7 +109,8 @@ class GuardedTxn {
   // A transaction of a permit, a shard or a Candidate, or one that you have constructed, fails
   // with invalid_argument, and neither writes nor releases.
   Result<TxnResult> commit_and_release(Timeout timeout = std::chrono::seconds(5)) const;
-  // The same with a handler, like async_commit(). The name is released even after a stop.
+  // The same with a handler, like async_commit(). The name is released even after a stop, once the
+  // transaction has been answered or has reached its deadline.
   void async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const;
 
   // Turns the store's answer to build() into the result or error that commit() returns.

@@ -1,19 +1,16 @@
 #pragma once
 
 #include <chrono>
-#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/result.h"
-#include "conclave/base/timeout.h"
 #include "conclave/session/fence.h"
 #include "conclave/store/types.h"
 
@@ -80,24 +77,6 @@ struct WaitStatus {
   std::chrono::milliseconds waited{};
   std::vector<std::string> strays{};  // see QueueState
   std::string name{};                 // of several locks: the one that this is about; else empty
-};
-
-// A deadline on any clock, such as std::chrono::steady_clock. The time that is left is taken once,
-// so a later jump of that clock has no effect.
-class AnyInstant {
- public:
-  AnyInstant() = default;
-  template <std::convertible_to<Instant> Time>
-  AnyInstant(Time&& time) : instant_(std::forward<Time>(time)) {}  // NOLINT: implicit on purpose
-  template <class Clock, class Length>
-  requires(!std::same_as<Clock, BootClock>)                    //
-      AnyInstant(std::chrono::time_point<Clock, Length> time)  // NOLINT: implicit on purpose
-      : instant_(Timeout::until(time).deadline_from(BootClock::now())) {}
-
-  Instant instant() const { return instant_; }
-
- private:
-  Instant instant_{};
 };
 
 // How to wait for a turn.

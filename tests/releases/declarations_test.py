@@ -27,9 +27,7 @@ class Declarations(unittest.TestCase):
         files = [HERE / version / "declarations.txt" for version in VERSIONS]
         releases = [[Declaration(*line.split("\t")) for line in file.read_text().splitlines()] for file in files]
         self.assertGreaterEqual(len(releases), 3)
-        # try_acquire_until() takes whatever converts to an Instant, as Mutex.TakesADeadlineOnAnyClock shows.
-        now = [each._replace(type=each.type.replace("(AnyInstant,", "(Instant,")) if each.name.endswith("::try_acquire_until") else each
-               for each in declarations_in(public_headers(HERE.parents[1]))]
+        now = declarations_in(public_headers(HERE.parents[1]))
         for file, released in zip(files, releases):
             with self.subTest(release=file.parent.name):
                 self.assertGreater(len(released), 500)

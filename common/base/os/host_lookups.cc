@@ -1,5 +1,6 @@
 #include "conclave/base/os/host_lookups.h"
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstddef>
@@ -32,8 +33,11 @@ struct HostLookups::Shared {
     bool is_answered = false;  // under mutex
     const auto answer = [&](Result<std::vector<SocketAddress>> addresses) {
       const std::lock_guard lock(mutex);
-      if (std::exchange(is_answered, true)) return;
-      --unanswered;
+      // A late answer counts too if it adds IPv6 addresses, which may be the only reachable ones.
+      const bool has_ipv6 =
+          addresses && std::ranges::count(*addresses, AF_INET6, &SocketAddress::family) > 0;
+      if (is_answered && !has_ipv6) return;
+      if (!std::exchange(is_answered, true)) --unanswered;
       answers.push_back({host, std::move(addresses), BootClock::now()});
       answered.notify_all();
     };

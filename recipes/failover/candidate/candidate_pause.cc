@@ -300,7 +300,7 @@ void CandidatePause::on_grant(Instant now, const Result<Grant>& answer) {
 }
 
 void CandidatePause::back_off(Instant now, const Error& error) {
-  send_at_ = now + backoff_.next();
+  send_at_ = now + lasting_refusal_.pause(now, error, backoff_.next());
   if (!machine::is_transient(error.code)) context_.warn(error);
 }
 

@@ -11,6 +11,7 @@
 #include "conclave/failover/candidate/candidate_position.h"
 #include "conclave/failover/candidate/candidate_role.h"
 #include "conclave/failover/candidate/candidate_session.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::election {
 
@@ -107,6 +108,7 @@ class CandidatePause {
   std::uint64_t request_ = 0;  // the id of the transaction in flight, or 0
   Instant send_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal lasting_refusal_;
 };
 
 }  // namespace conclave::election

@@ -482,7 +482,8 @@ void CandidatePlace::on_txn(Instant now, std::uint64_t request, const Result<Txn
   if (answer) {
     backoff_.reset();
   } else {
-    if (was_full || !is_store_full_) send_at_ = now + backoff_.next();
+    if (was_full || !is_store_full_)
+      send_at_ = now + lasting_refusal_.pause(now, answer.error(), backoff_.next());
     if (!machine::is_transient(answer.error().code)) {
       context_.warn(answer.error());
       // If the store refuses the hand-over, leave the queue, so that the next candidate can lead.

@@ -13,6 +13,7 @@
 #include "conclave/failover/candidate/candidate_session.h"
 #include "conclave/failover/rules/verdict.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::election {
 
@@ -161,6 +162,7 @@ class CandidatePlace {
   bool is_store_full_ = false;
   Instant send_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal lasting_refusal_;
 };
 
 }  // namespace conclave::election

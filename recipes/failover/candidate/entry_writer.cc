@@ -86,7 +86,8 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
     // The transaction may have been applied despite the error.
     stored_entry_.clear();
     is_full_ = machine::is_store_full(error) && !only_removes_;
-    if (!is_full_ || is_withdrawn()) retry_at_ = now + backoff_.next();
+    if (!is_full_ || is_withdrawn())
+      retry_at_ = now + lasting_refusal_.pause(now, error, backoff_.next());
     // not_found means that the lease is gone, which the session notices by itself.
     if (machine::is_transient(error.code) || error.code == Errc::not_found) return {};
     return error;

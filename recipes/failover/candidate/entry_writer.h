@@ -11,6 +11,7 @@
 #include "conclave/failover/candidate/candidate_context.h"
 #include "conclave/machine/actions.h"
 #include "conclave/session/fence.h"
+#include "conclave/store/lasting_refusal.h"
 
 namespace conclave::election {
 
@@ -80,6 +81,7 @@ class EntryWriter {
   bool is_full_ = false;
   Instant retry_at_{};
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal lasting_refusal_;
 };
 
 }  // namespace conclave::election

@@ -46,7 +46,7 @@ Result<void> SnapshotReader::on_get(Instant now, std::uint64_t request,
   if (!reading_ || request != request_) return {};
   if (!answer) {
     reading_ = false;
-    retry_at_ = now + backoff_.next();
+    retry_at_ = now + lasting_refusal_.pause(now, answer.error(), backoff_.next());
     const Error& error = answer.error();
     // A compaction or a restore can remove the revision that we read at. The retry picks a new one.
     if (machine::is_transient(error.code) || machine::is_revision_gone(error)) return {};

@@ -12,6 +12,7 @@
 #include "conclave/base/result.h"
 #include "conclave/failover/stored/entries.h"
 #include "conclave/machine/actions.h"
+#include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
 namespace conclave::election {
@@ -78,6 +79,7 @@ class SnapshotReader {
   std::int64_t watched_revision_ = 0;    // the latest revision that a watch has reported
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;
+  LastingRefusal lasting_refusal_;
   std::vector<Action> actions_;
 };
 

@@ -154,6 +154,7 @@ void Claim::commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult>
   };
   // This is the answer to a guard that has failed.
   if (is_lost_ || machine_->phase() != ClaimMachine::Phase::holding) return end_with(TxnResult());
+  if (std::exchange(has_last_commit_, true)) return done(TxnResult());
   if (resign_) return store().txn(std::move(txn), deadline, end_with);
 
   // The release can end first, by its deadline or with the session. Only the answer tells whether
@@ -268,7 +269,7 @@ void Claim::report(Ended ended) {
 
 void Claim::report(ClaimLost lost) {
   // After a last commit, the hand-over that `resign_` completes deletes the key.
-  if (resign_ && release_announced_) return count_hold();
+  if (resign_ && has_last_commit_) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
   held_ = false;

@@ -133,6 +133,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   bool own_key_found_ = true;            // whether the removal found our key
   std::shared_ptr<KeyRemover> remover_;  // removes a key that outlives the session
   bool allows_last_commit_ = false;
+  bool has_last_commit_ = false;
   std::function<void()> resign_;
   std::vector<RemoveKey>* withheld_ = nullptr;  // collects the removals for commit_and_release()
   // Limits how long the user waits for keys to be removed.

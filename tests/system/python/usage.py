@@ -56,6 +56,16 @@ class Blocking(unittest.TestCase):
             self.assertRaises(conclave.Error, c.put, "key", bytes(2 << 20))
             self.assertTrue(lock.held)
 
+    def test_a_release_after_the_last_commit_spares_the_next_thread(self):
+        lock, holds = self.c.lock("shared"), []
+        lock.acquire().commit_and_release({"shared-key": None})
+        other = threading.Thread(target=lambda: holds.append(lock.acquire()))
+        other.start()
+        other.join()
+        lock.release()
+        self.assertTrue(holds[0].held)
+        holds[0].release()
+
     def test_commit_and_release(self):
         c = self.c
         for contender in (c.lock("last"), c.election("last").campaign("me"), c.semaphore("last", 1, timeout=30)):

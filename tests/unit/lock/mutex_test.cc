@@ -253,18 +253,10 @@ TEST(Mutex, TakesADeadlineOnAnyClock) {
   Session session = open(store);
   Mutex mutex(session, "n");
   using Steady = std::chrono::steady_clock;
-  const Lock lock = mutex.try_acquire_until(Steady::time_point::max()).value();
-  EXPECT_EQ(mutex.try_acquire_until(Steady::time_point::min()).error().code, Errc::would_block);
-  EXPECT_EQ(mutex.try_acquire_until(std::chrono::system_clock::now()).error().code,
-            Errc::would_block);
+  const Lock lock = mutex.try_acquire_for(Timeout::until(Steady::time_point::max())).value();
   const auto end = Steady::now() + 50ms;
-  EXPECT_FALSE(mutex.try_acquire_until(end));
+  EXPECT_FALSE(mutex.try_acquire_for(Timeout::until(end)));
   EXPECT_GE(Steady::now(), end);
-  // These forms compiled when the parameter was an Instant.
-  EXPECT_FALSE(mutex.try_acquire_until({}));
-  EXPECT_FALSE(mutex.try_acquire_until(std::atomic<Instant>()));
-  EXPECT_FALSE(mutex.try_acquire_until(std::chrono::floor<std::chrono::seconds>(BootClock::now())));
-  EXPECT_FALSE(std::async(&Mutex::try_acquire_until, &mutex, Instant(), std::stop_token()).get());
 }
 
 template <class AnyMutex>
@@ -299,7 +291,11 @@ TEST(Mutex, AnswersOnAnyThread) {
 TEST(Mutex, WritesNothingWithoutALock) {
   test::LocalStore store;
   Session session = open(store);
-  EXPECT_EQ(Mutex(session, "n").txn().then(Put{.key = "k"}).commit().error().code, Errc::not_held);
+  Mutex mutex(session, "n");
+  const auto write = [&] { return mutex.txn().then(Put{.key = "k"}).commit().error().code; };
+  EXPECT_EQ(write(), Errc::not_held);
+  const std::lock_guard held(mutex);
+  EXPECT_EQ(std::async(std::launch::async, write).get(), Errc::not_held);
 }
 
 TEST(Mutex, ALastCommitNeedsNoFurtherRequest) {

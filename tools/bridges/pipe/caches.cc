@@ -41,7 +41,11 @@ Result<void> Caches::read(const Call& call, Request& request) {
     if (version <= found->second.last_version) seen = found->second.view;
     while (seen && std::distance(sent.begin(), found) > kOlderVersionsMax) sent.erase(sent.begin());
   }
-  waits&& seen ? await_change(call, name, *seen, current) : answer(call, name, seen);
+  if (waits && seen) {
+    await_change(call, name, *seen, current);
+  } else {
+    answer(call, name, seen);
+  }
   return {};
 }
 
