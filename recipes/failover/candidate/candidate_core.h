@@ -54,6 +54,8 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
   void quit();
   // Like quit(), but for a service that has already stopped leading.
   void resign();
+  // The election as the candidate has last read it. Null while it is being read.
+  const Snapshot* snapshot() const { return machine_.snapshot(); }
 
  private:
   friend Driver;

@@ -61,6 +61,7 @@ class CandidateMachine {
 
   std::vector<CandidateAction> take_actions();
   Instant timer() const;
+  const Snapshot* snapshot() const { return context_.reader.snapshot(); }
 
  private:
   void advance(Moment moment);

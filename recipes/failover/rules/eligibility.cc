@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "conclave/session/turn/turn_key.h"
+
 namespace conclave::election {
 namespace {
 
@@ -46,6 +48,24 @@ bool may_enter(const Snapshot& snapshot, std::string_view entry_key) {
 
 bool is_bystander(const Snapshot& snapshot, const Entry& entry) {
   return entry.settings.has_no_service && judges_positions(snapshot);
+}
+
+// The locks of etcdctl and of etcd's Go client have no value.
+bool is_lock_key(std::string_view key, std::string_view value) {
+  const auto kind = session::kind_of_key(key.substr(0, key.rfind('/') + 1), key);
+  return kind ? *kind == session::TurnKind::lock : value.empty();
+}
+
+std::vector<std::string> possible_leaders(const Snapshot& snapshot, std::string_view own_value) {
+  std::vector<std::string> values;
+  for (const Entry* entry : snapshot.running()) {
+    if (entry->process.label != own_value && can_lead(snapshot, *entry, When::after_pause) &&
+        !entry->follow_runs()) {
+      values.push_back(entry->process.label);
+    }
+  }
+  std::ranges::sort(values);
+  return values;
 }
 
 }  // namespace conclave::election

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "conclave/failover/stored/entries.h"
 
@@ -33,5 +35,15 @@ bool may_enter(const Snapshot& snapshot, std::string_view entry_key);
 // While the present or last leader has no position, nobody is a bystander. So an election can move
 // to hooks one machine at a time.
 bool is_bystander(const Snapshot& snapshot, const Entry& entry);
+
+// Whether a key in the queue, which has no entry, belongs to a lock. Such a key never leads.
+bool is_lock_key(std::string_view key, std::string_view value);
+inline bool is_lock(const Place& place) {
+  return !place.entry && is_lock_key(place.kv.key, place.kv.value);
+}
+
+// The values of the running candidates that `own_value` might have to follow, now or after a
+// failover. Those whose service is known to be out of order are left out. The values are sorted.
+std::vector<std::string> possible_leaders(const Snapshot& snapshot, std::string_view own_value);
 
 }  // namespace conclave::election

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -22,6 +23,8 @@ namespace {
 
 // A question fits into an empty pipe, so writing it never blocks.
 constexpr std::size_t kQuestionLeaderBytesMax = 2048;
+// Scripts use the low numbers for redirections of their own.
+constexpr int kLowestPeersFd = 60;
 
 std::size_t unread_bytes(const UniqueFd& pipe) {
   int size = 0;
@@ -65,6 +68,10 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
     if (::pipe2(ends, O_CLOEXEC) != 0) return errno_error("cannot make a pipe", errno);
     *pipe = {UniqueFd(ends[0]), UniqueFd(ends[1])};
   }
+  UniqueFd peers(
+      ::fcntl(UniqueFd(::memfd_create("peers", MFD_CLOEXEC)).get(), F_DUPFD, kLowestPeersFd));
+  if (peers.valid())
+    environment.emplace_back("CONCLAVE_PEERS", "/dev/fd/" + std::to_string(peers.get()));
   // The line inherits the standard input and output that its guardian was forked with.
   const UniqueFd own_input(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
@@ -76,11 +83,12 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
       {"/bin/sh", "-c", line}, {.repeated = true, .outlasts_readers = true}, command_line);
   ::dup2(own_input.get(), STDIN_FILENO);
   ::dup2(own_output.get(), STDOUT_FILENO);
+  if (peers.valid()) ::fcntl(peers.get(), F_SETFD, FD_CLOEXEC);
   if (!guarded) return guarded.error();
   // Its reports go to standard output. The variable is for code that it shares with other hooks.
   environment.emplace_back("CONCLAVE_REPORT", "/dev/null");
-  return Monitor(*std::move(guarded), std::move(questions), std::move(answers), std::move(name),
-                 std::move(environment));
+  return Monitor(*std::move(guarded), std::move(questions), std::move(answers), std::move(peers),
+                 std::move(name), std::move(environment));
 }
 
 MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Duration timeout,
@@ -173,6 +181,16 @@ bool Monitor::await_exit(Instant deadline, const std::stop_token& stop) {
     if (sources[0].revents != 0 || sources[1].revents != 0) return true;
   }
   return false;
+}
+
+// The file is emptied first, so that a reader never sees a mixture of two lists.
+void Monitor::set_peers(const std::vector<std::string>& values) const {
+  std::string lines;
+  for (const std::string& value : values) lines += printable(value) + "\n";
+  if (!peers_.valid() || ::ftruncate(peers_.get(), 0) != 0) return;
+  if (::pwrite(peers_.get(), lines.data(), lines.size(), 0) < 0) {
+    remark(name_ + " cannot be told the other candidates");
+  }
 }
 
 void Monitor::stop() {

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/os/unique_fd.h"
@@ -47,6 +48,9 @@ class Monitor {
   // Blocks between two questions. Returns true early if the monitor ends, or the process that its
   // last answer has named in a line `watch-pid`. Each such end is returned only once.
   bool await_exit(Instant deadline, const std::stop_token& stop);
+  // Replaces the lines of the file that the monitor knows as CONCLAVE_PEERS. Unlike the other
+  // methods, this may be called while another thread asks a question.
+  void set_peers(const std::vector<std::string>& values) const;
   // Terminates the monitor, and waits a short time for its end.
   void stop();
 
@@ -55,11 +59,12 @@ class Monitor {
     UniqueFd read_end;
     UniqueFd write_end;
   };
-  Monitor(GuardedCommand line, Pipe questions, Pipe answers, std::string name,
+  Monitor(GuardedCommand line, Pipe questions, Pipe answers, UniqueFd peers, std::string name,
           Environment environment)
       : line_(std::move(line)),
         questions_(std::move(questions)),
         answers_(std::move(answers)),
+        peers_(std::move(peers)),
         name_(std::move(name)),
         environment_(std::move(environment)) {}
 
@@ -73,6 +78,7 @@ class Monitor {
   GuardedCommand line_;
   Pipe questions_;
   Pipe answers_;
+  UniqueFd peers_;
   std::string name_;
   Environment environment_;
   State state_ = State::stopped;

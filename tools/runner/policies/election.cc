@@ -24,6 +24,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/stored/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/hooks/candidacy.h"
@@ -445,6 +446,7 @@ class ElectionPolicy final : CandidacyPort {
   void on_flaws(const HookFlaws& flaws) {
     note_keeper_.on_flaws(flaws);
     pass_on_notes();
+    if (core_) look_for_peers();
   }
   void pass_on_notes() {
     const election::ServiceNotes before = std::exchange(notes_, note_keeper_.notes());
@@ -456,6 +458,21 @@ class ElectionPolicy final : CandidacyPort {
     }
     if (notes_.cannot_reach_leader && !before.cannot_reach_leader) {
       warn("warning: the service cannot reach its leader");
+    }
+  }
+  // This runs every few seconds, which is often enough for tests that run once a minute.
+  void look_for_peers() {
+    core_->post([value = request_.candidate.value,
+                 pass_on = on_main_thread(&ElectionPolicy::on_peers)](const CandidateCore& core) {
+      if (const election::Snapshot* snapshot = core.snapshot()) {
+        pass_on(election::possible_leaders(*snapshot, value));
+      }
+    });
+  }
+  void on_peers(const std::vector<std::string>& values) {
+    if (std::exchange(peers_, values) == values) return;
+    for (const ServiceWatch& watch : processes_.watches) {
+      if (watch.monitor) watch.monitor->set_peers(values);
     }
   }
   void on_rank(std::uint64_t serial, const Result<std::int64_t>& number, const HookReport& report) {
@@ -505,7 +522,8 @@ class ElectionPolicy final : CandidacyPort {
   bool has_rank_ = true;  // the last run of --priority-from has printed a number
   Candidacy candidacy_;
   NoteKeeper note_keeper_;
-  election::ServiceNotes notes_;  // as last passed on
+  election::ServiceNotes notes_;    // as last passed on
+  std::vector<std::string> peers_;  // as the monitors know them
   std::shared_ptr<MainThreadCalls> calls_ = std::make_shared<MainThreadCalls>();
   std::shared_ptr<CandidateCore> core_;
   std::shared_ptr<session::Claim> turn_;  // from the order to lead until the demotion
