@@ -348,7 +348,10 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
 
   ElectionStatus status{.name = name, .revision = snapshot.revision};
   status.strays = std::move(state.strays);
-  status.leader_acts = snapshot.acting_leader() != nullptr;
+  // Without hooks, whoever is first counts as the leader, even the holder of a lock.
+  const election::Place* head = snapshot.head();
+  status.leader_acts = snapshot.acting_leader() != nullptr ||
+                       (head != nullptr && !head->entry && !read->has_history());
   if (const election::Signal* request = snapshot.pending_request()) {
     if (const election::Place* to = snapshot.find(request->to)) status.successor = to->kv.value;
   }

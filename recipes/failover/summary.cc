@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/failover/rules/eligibility.h"
 
 namespace conclave {
 namespace {
@@ -33,6 +34,16 @@ bool is_acting(const ElectionStatus& status, const CandidateStatus& candidate) {
 
 bool is_bystander(const CandidateStatus& candidate) {
   return reason_of(candidate) == election::Reason::no_service;
+}
+
+bool is_stray_lock(const CandidateStatus& candidate) {
+  return !candidate.takes_part &&
+         election::is_lock_key(candidate.contender.key, candidate.contender.value);
+}
+
+std::string stray_lock_text(const Contender& lock) {
+  return "the lock " + lock.key +
+         (lock.info ? " of " + lock.info->host + ":" + std::to_string(lock.info->pid) : "");
 }
 
 // A candidate that is unhealthy publishes that reason, even if it has --never-lead.
@@ -198,7 +209,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     // While failover is paused, the leader's key outlives its process. Skip a leader whose process
     // is down, because its --copies setting is unknown.
     const bool is_kept = status.pause && one.contender.position == 1 && !one.takes_part;
-    return one.copies != status.copies && !is_kept && !is_bystander(one);
+    return one.copies != status.copies && !is_kept && !is_bystander(one) && !is_stray_lock(one);
   });
   if (!others.empty()) {
     out.problem("ignores_copies",
@@ -233,6 +244,12 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
       out.notice("paused", "is paused, so there is no failover", pause->since_ms);
     }
   }
+  if (const CandidateList locks = running_with(status, is_stray_lock); !locks.empty()) {
+    out.problem(
+        "lock_in_queue",
+        "has " + stray_lock_text(locks.front()->contender) +
+            " in its queue, which blocks a failover; end that lock, and give it another name");
+  }
   add_paused_leader_findings(out, status);
   add_copies_findings(out, status);
   if (status.failsafe && !status.failsafe->obstacle.empty()) {
@@ -249,7 +266,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
     // Skip the leader while failover is paused: if its process is down, its settings are unknown.
     const bool is_kept = status.pause && status.pause->leader && one.contender.position == 1;
-    return !one.max_lag && !is_kept && !is_barred(one);
+    return !one.max_lag && !is_kept && !is_barred(one) && !is_stray_lock(one);
   });
   if (!unbound.empty()) {
     out.problem("ignores_max_lag",
@@ -349,6 +366,7 @@ std::string unreplicated_text(const ElectionStatus& status) {
 std::string vacancy_text(const ElectionStatus& status) {
   if (!status.candidates.empty()) {
     const CandidateStatus& first = status.candidates.front();
+    if (is_stray_lock(first)) return stray_lock_text(first.contender) + " is first in the queue";
     return first.contender.value + " is not promoted yet" +
            (first.waiting.empty() ? "" : ": " + first.waiting) + causes_text(status);
   }

@@ -126,6 +126,31 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   return listed;
 }
 
+// A lock that has strayed into the queue of a running election with hooks must not hide that
+// election. Without the right to read the election's keys, the queue counts as a lock.
+void recognize_elections(Store& store, LockList& list) {
+  if (std::ranges::count(list.queues, QueueKind::lock, &ListedQueue::kind) == 0) return;
+  const auto root_of = [](const ListedQueue& one) {
+    return std::string(roots::kElections) + session::encode_part(one.name) + "/";
+  };
+  const std::string root =
+      list.queues.size() == 1 ? root_of(list.queues.front()) : std::string(roots::kElections);
+  const Result<GetResult> keys = session::read(
+      store,
+      {.key = root, .range_end = prefix_end(root), .revision = list.revision, .keys_only = true});
+  if (!keys) return;
+  const auto has_key_below = [&keys](const std::string& prefix) {
+    const auto first = std::ranges::lower_bound(keys->kvs, prefix, {}, &KeyValue::key);
+    return first != keys->kvs.end() && first->key.starts_with(prefix);
+  };
+  for (ListedQueue& one : list.queues) {
+    if (one.kind == QueueKind::lock && has_key_below(root_of(one) + "c/") &&
+        has_key_below(root_of(one) + "m/")) {
+      one.kind = QueueKind::election;
+    }
+  }
+}
+
 }  // namespace
 
 Result<LockList> list_locks(Store& store, const std::string& prefix) {
@@ -141,6 +166,7 @@ Result<LockList> list_locks(Store& store, const std::string& prefix) {
       read.revision = list.revision;
       list.queues.push_back(listed_queue(name, read));
     }
+    recognize_elections(store, list);
     std::ranges::sort(list.queues, [](const ListedQueue& left, const ListedQueue& right) {
       return std::tie(left.name, left.kind) < std::tie(right.name, right.kind);
     });

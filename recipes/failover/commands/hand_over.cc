@@ -128,6 +128,10 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     return;
   }
   if (const Place* obstacle = obstacle_before(snapshot, successor_key_)) {
+    if (is_lock(*obstacle) && !snapshot.records.empty()) {
+      return fail(Errc::mismatch,
+                  "the lock " + obstacle->kv.key + " is ahead in the queue; end it first");
+    }
     const std::string who = obstacle == &head
                                 ? "the leader " + head.label()
                                 : obstacle->label() + ", which is ahead in the queue,";

@@ -118,6 +118,12 @@ const Place* successor_of_step_down(const Snapshot& snapshot, const Memory& memo
   });
   const Place* best = better_than(preferred, memory, kAnyRanking);
   if (best == nullptr) best = better_than(in_service, memory, kAnyRanking);
+  // A lock is no successor. The hand-over then fails, and names the lock as what is in its way.
+  if (best == nullptr && !snapshot.records.empty()) {
+    std::erase_if(in_service.queue, [&snapshot](const Place& place) {
+      return !snapshot.is_head(place.kv.key) && is_lock(place);
+    });
+  }
   if (best == nullptr && in_service.queue.size() > 1) best = &in_service.queue[1];
   return best != nullptr ? snapshot.find(best->kv.key) : nullptr;
 }

@@ -8,6 +8,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -393,7 +394,7 @@ const Signal* Snapshot::pending_request() const {
 }
 
 const Place* Snapshot::acting_leader() const {
-  if (queue.empty()) return nullptr;
+  if (queue.empty() || is_lock(queue.front())) return nullptr;
   return ready || !queue.front().entry ? &queue.front() : nullptr;
 }
 

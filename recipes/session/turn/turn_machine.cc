@@ -20,6 +20,8 @@
 #include <variant>
 
 #include "conclave/base/check.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
 
 namespace conclave::session {
@@ -35,6 +37,7 @@ void TurnMachine::start(Moment moment) {
 }
 
 void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
+  if (std::exchange(asks_about_election_, false)) return on_election_read(moment.now, answer);
   if (!answer) return on_request_failed(moment.now, answer.error());
   answered_ = true;
   backoff_.reset();
@@ -62,6 +65,7 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   CONCLAVE_CHECK(underway(), "a contender gets its turn once, and only during the wait");
   phase_ = Phase::waiting;
   if (const auto predecessor = keys_.find_predecessor(queues)) {
+    if (ask_about_election(moment.now, queues)) return;
     return wait_behind(moment.now, *predecessor);
   }
   if (keys_.needs_another_read(queues)) return reread_queue(moment.now);
@@ -106,6 +110,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
 // contenders may remain, and our own key may be gone too: events of two watches have no fixed
 // order.
 void TurnMachine::reread_queue(Instant now) {
+  asks_about_election_ = false;
   fast_path_.stop_following();
   send(now, keys_.read_txn());
 }
@@ -135,7 +140,41 @@ void TurnMachine::release() {
   keys_.remove();
 }
 
-// The rest of this file handles failed requests, lost keys, timeouts and the fast path.
+// The rest of this file handles names that an election has, failed requests, lost keys, timeouts
+// and the fast path.
+
+// A lock that waits in the queue of an election with hooks would block its next failover. So a lock
+// that finds a candidate ahead looks for the records that only such an election has.
+bool TurnMachine::ask_about_election(Instant now, Reads queues) {
+  if (!config_.is_lock() || config_.only_if_free) return false;
+  for (; cleared_names_ < keys_.size(); ++cleared_names_) {
+    const OwnKey& own = keys_[cleared_names_];
+    const auto is_candidate = [&own](const KeyValue& kv) {
+      return kind_of_key(own.prefix, kv.key) == TurnKind::election;
+    };
+    if (std::ranges::none_of(std::get<GetResult>(queues[cleared_names_]).kvs, is_candidate))
+      continue;
+    const std::string records = std::string(roots::kElections) + encode_part(own.name) + "/m/";
+    Txn txn;
+    txn.success.emplace_back(Get{.key = records, .range_end = prefix_end(records), .limit = 1});
+    send(now, std::move(txn));
+    asks_about_election_ = true;
+    return true;
+  }
+  return false;
+}
+
+// A user who may not read the election's keys goes on waiting, and `status` names the lock.
+void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
+  if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
+  const std::string& name = keys_[cleared_names_++].name;
+  const auto* records = answer && !answer->results.empty()
+                            ? std::get_if<GetResult>(&answer->results.front())
+                            : nullptr;
+  if (records == nullptr || records->kvs.empty()) return reread_queue(now);
+  leave({Errc::refused, name + " is an election with hooks, and a lock in its queue would block a "
+                               "failover; give the lock another name"});
+}
 
 void TurnMachine::on_request_failed(Instant now, const Error& error) {
   // Retry even a permanent error if we are taking over the existing key of a paused leader. Giving

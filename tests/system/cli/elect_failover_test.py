@@ -83,6 +83,30 @@ class OnConclaved(Candidates):
         self.serves("db-replica", B)
         self.do("elect", "db", "--forget", A)
 
+    def test_a_lock_of_the_same_name_is_refused_or_named_and_never_followed(self) -> None:
+        flags = ("--copies", 2, "--on-detach", "sh hook detach")
+        leader = self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.replica(B, 1000, *flags)
+        self.replica(C, 999, *flags)
+        self.serves("db-replica", B, C)
+        for words in ("db",), ("db", "--shared"), ("other", "--also", "db"):
+            self.assertIn("give the lock another name", self.ask("lock", *words, "--", "true").stderr, words)
+        # This is the key that etcdctl makes.
+        lease = self.output("lease", "grant", 600).split()[1]
+        key = f"db/{int(lease, 16):x}"
+        self.do("put", key, "", "--lease", lease)
+        self.finding("lock_in_queue", key)
+        followed = self.events(f"{B} follow")
+        leader.terminate()
+        self.assertEqual(leader.wait(), 0)
+        self.finding("no_leader", f"the lock {key} is first in the queue")
+        self.assertEqual(self.ask("elect", "db", "--leader").returncode, 1)
+        self.do("lease", "revoke", lease)
+        self.serves("db", B)
+        self.serves("db-replica", C)
+        self.assertEqual(self.events(f"{B} follow"), followed)
+
     def test_under_copies_a_new_leader_without_a_replica_is_a_problem(self) -> None:
         flags = ("--copies", 2, "--on-detach", "sh hook detach")
         self.replica(A, 1000, *flags)

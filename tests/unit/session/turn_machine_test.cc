@@ -100,6 +100,31 @@ class TurnMachineTest : public ::testing::Test {
   std::vector<ClaimAction> actions_;
 };
 
+TEST_F(TurnMachineTest, ALockLeavesTheQueueOfAnElectionWithHooks) {
+  start({}, TurnKind::lock);
+  answer(entered({{.key = "n/9+elect-1", .create_revision = 5, .lease = 9}}));
+  EXPECT_EQ(std::get<Get>(last<SendTxn>().value().txn.success.front()).key, "+elect/n/m/");
+  answer(TxnResult{11, true, {page({KeyValue{.key = "+elect/n/m/a"}})}});
+  EXPECT_EQ(last<Ended>().value().error.code, Errc::refused);
+  EXPECT_EQ(last<RemoveKey>().value().key, machine_->key());
+}
+
+TEST_F(TurnMachineTest, ALockWaitsBehindACandidateThatIsNotKnownToHaveHooks) {
+  const KeyValue candidate{.key = "n/9+elect-1", .create_revision = 5, .lease = 9};
+  for (const bool has_right : {true, false}) {
+    start({}, TurnKind::lock);
+    answer(entered({candidate}));
+    if (has_right) {
+      answer(TxnResult{11, true, {page({})}});
+    } else {
+      answer(Error{Errc::permission_denied, "no right"});
+    }
+    answer(both({own()}, {candidate}));
+    EXPECT_EQ(last<Waiting>().value().predecessor, candidate.key);
+    EXPECT_FALSE(last<SendTxn>()) << "it asks only once";
+  }
+}
+
 TEST_F(TurnMachineTest, AFreeNameIsHeldAfterOneTransaction) {
   start();
   answer(entered({}));

@@ -20,6 +20,7 @@
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
+#include "conclave/failover/rules/eligibility.h"
 #include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
 
@@ -229,6 +230,13 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   return finish(arguments, runner::run_candidate(*options, request, print_leader));
 }
 
+// Scripts follow what --leader and --listen print, so a lock in an election with hooks is no leader.
+bool is_lock_in_election(Client& client, const std::string& name, const Leader& first) {
+  if (!election::is_lock_key(first.key, first.value)) return false;
+  const auto history = Election::history(client, name);
+  return history && !history->empty();
+}
+
 int listen_to_election(Client& client, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
   const bool simple = flags.printing->format == Format::simple;
@@ -241,7 +249,7 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
     const auto change = observer.next();
     if (!change) return fail(change.error());
     if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
-    if (!change->leader) {
+    if (!change->leader || is_lock_in_election(client, flags.name, *change->leader)) {
       if (!flags.shows_vacancies) continue;
       // A reply without a key; as text, two empty lines in the place of key and value.
       etcdserverpb::RangeResponse nobody;
@@ -260,8 +268,9 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
 // Prints the present leader's value, for scripts; with --write-out json, everything that is known
 // about the leader.
 int show_leader(Client& client, const ElectFlags& flags) {
-  const auto leader = Election::leader(client, flags.name);
+  auto leader = Election::leader(client, flags.name);
   if (!leader) return fail(of_store(leader.error()));
+  if (*leader && is_lock_in_election(client, flags.name, **leader)) leader->reset();
   int status = 0;
   if (flags.json) {
     status = print(leader_json(flags.name, *leader));
