@@ -45,8 +45,7 @@ archive_file() {
   command=${command//%%/$'\1'}
   command=${command//%p/pg_wal/$1}
   command=${command//%f/$1}
-  [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_PATIENCE_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null &&
-    run mv "$data/pg_wal/archive_status/$1".{ready,done}
+  [[ -n $command ]] && run env -C "$data" timeout "$ARCHIVE_PATIENCE_S" sh -c "${command//$'\1'/%}" >&2 < /dev/null
 }
 
 # The checks repeat this note as a warning.
@@ -95,10 +94,11 @@ complete_archive() {
     list_unarchived
     for file in "${unarchived[@]}"; do
       if is_abandoned "$file" "$leader_history"; then continue; fi
-      if ! archive_file "$file"; then
+      if ! archive_own_file "$file"; then
         note_archive_gap "the archive has a gap from $file on" archive-gap
         break
       fi
+      run mv "$data/pg_wal/archive_status/$file".{ready,done} || true
       say "has archived $file"
       report progress
     done
@@ -108,4 +108,51 @@ complete_archive() {
       ask_walsender "CREATE_REPLICATION_SLOT conclave_archived_$timeline PHYSICAL" > /dev/null 2>&1 || true
     fi
   fi
+}
+
+# pg_rewind copies the leader's marks of the files that wait for its archiver. If this server led again, its archiver would store those
+# files a second time, and a command that refuses to overwrite would stop it for good. So the marks move to the folder `inherited`.
+# A file without any mark would be archived too, so each one before the position $1 is marked as done. Call read_control first.
+set_leaders_files_aside() {
+  local file current unmarked=() size=${control[Bytes per WAL segment]}
+  may_set archive_mode || return 0
+  printf -v current %08X%08X $(($1 >> 32)) $((($1 & 0xFFFFFFFF) / size))
+  list_unarchived
+  for file in "$data"/pg_wal/????????????????????????; do
+    file=${file##*/}
+    if [[ ${file:8} < $current && ! -e $data/pg_wal/archive_status/$file.done ]]; then unmarked+=("$file"); fi
+  done
+  ((${#unarchived[@]} + ${#unmarked[@]} > 0)) && is_archiving || return 0
+  # shellcheck disable=SC2016  # The script expands its own arguments.
+  run_script 'cd "$1"; notes=$2; shift 2; mkdir -p "$notes"
+    for file; do true > "$file.done"; [ ! -e "$file.ready" ] || mv "$file.ready" "$notes/"; done; exec sync . "$notes"' \
+    "$data/pg_wal/archive_status" "$state/inherited" "${unarchived[@]}" "${unmarked[@]}"
+}
+
+# For a primary. Its predecessor may have died before it had archived the inherited files, so each gets one attempt. A failure usually
+# means that the archive has the file. If it does not, the warning of note_archive_doubt stands.
+archive_inherited_files() {
+  local file
+  for file in "$state"/inherited/*.ready; do
+    file=${file##*/}
+    file=${file%.ready}
+    if [[ -e $data/pg_wal/$file ]] && archive_file "$file" 2> /dev/null; then
+      say "has archived $file for the former primary"
+      run tee -a "$state/archived-for-others" <<< "$file" > /dev/null
+    fi
+  done
+  run rm -rf "$state/inherited"
+}
+
+# Like the archiver, this tries a file three times. The leader may have archived the file in this server's place.
+archive_own_file() {
+  local pause
+  for pause in 1 2 0; do
+    archive_file "$1" && return
+    [[ $(ask_leader "SELECT pg_read_file(current_setting('data_directory') || '.conclave/archived-for-others')" 2> /dev/null)$'\n' != *"$1"$'\n'* ]] ||
+      return 0
+    report progress
+    nap "$pause"
+  done
+  return 1
 }

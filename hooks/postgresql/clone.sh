@@ -86,6 +86,7 @@ clone() {
   if has_data; then
     stop_server
     save_settings
+    note_lost_slots
   fi
   # What was set with ALTER SYSTEM on the leader applies here too, unless this server has a value of its own.
   run sed -i -E '/^ *(port|primary_conninfo|primary_slot_name)\b/d;'"/^$ALONE_LINE\$/d" "$new/postgresql.auto.conf"

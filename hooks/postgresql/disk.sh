@@ -8,6 +8,9 @@ DISK_INTERVAL_S=5
 # A server with one disk gets the whole probe only this often. In between, a write is enough, and even that is needless while the
 # position advances.
 WHOLE_PROBE_INTERVAL_S=20
+# A server is at rest once its position has stood still for this long. Its disk then hardly fills, and nobody waits for that of a standby.
+REST_AFTER_S=12
+PROBE_INTERVAL_AT_REST_S=45
 # The usual size of a WAL file.
 DISK_RESERVE_KB=16384
 
@@ -76,13 +79,14 @@ judge_disks() {
   fi
 }
 
-# For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it.
-prober='' probed_at=-$DISK_INTERVAL_S whole_probe_due=0 probed=ok still_at='' still_since=0
+# For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it, `now` and `is_at_rest`.
+prober='' probed_at=-$DISK_INTERVAL_S whole_probe_at=0 probed=ok still_at='' still_since=0
 watch_disks() {
-  local now said waited_s=0
+  local said waited_s=0
   # Unlike SECONDS, this does not jump when the clock is set.
   IFS=. read -r now _ < /proc/uptime
   if [[ ${position:-} != "$still_at" ]]; then still_at=$position still_since=$now; fi
+  is_at_rest=$((now - still_since >= REST_AFTER_S))
   if [[ -n $prober ]] && read -r -t 0 -u "$prober"; then
     read -r -u "$prober" said || true
     if [[ $said == ok* || $said == full* || $said == failed* ]]; then
@@ -98,10 +102,10 @@ watch_disks() {
     waited_s=$((now - probed_at))
   elif ((now < probed_at + DISK_INTERVAL_S)); then
     :
-  elif [[ $probed != 'ok 1' ]] || ((now >= whole_probe_due)); then
+  elif [[ $probed != 'ok 1' ]] || ((now - whole_probe_at >= (is_at_rest ? PROBE_INTERVAL_AT_REST_S : WHOLE_PROBE_INTERVAL_S))); then
     exec {prober}< <(probe_disks < /dev/null)
-    probed_at=$now whole_probe_due=$((now + WHOLE_PROBE_INTERVAL_S))
-  elif ((now - still_since >= 2)); then
+    probed_at=$now whole_probe_at=$now
+  elif ((now - still_since >= 2)) && [[ $is_at_rest == 0 || ${role:-} != follower ]]; then
     exec {prober}< <(exec_write "$state")
     probed_at=$now
   fi

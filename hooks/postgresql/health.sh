@@ -237,7 +237,7 @@ list_warnings() {
     "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start"
   fi
   for text in "${obstacles[@]}"; do "$@" "warning $text"; done
-  for note in "$state"/{left-out,archive-gap,archive-doubt-*}; do
+  for note in "$state"/{left-out,lost-slots,archive-gap,archive-doubt-*}; do
     # Root would follow a link, and publish the first line of any file.
     if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning $text"; fi
   done

@@ -37,3 +37,31 @@ note_if_left_out() {
     run rm -f "$state/left-out"
   fi
 }
+
+# Logs in at the server $1 as its replica would, and takes that server for the leader from now on. Sets `peer_archive_mode` and
+# `peer_names`, its synchronous_standby_names, or else fails and sets `problem`.
+# shellcheck disable=SC2034  # The callers use the variables.
+try_replication() {
+  local said password=${PGPASSFILE:-${HOME:-}/.pgpass}
+  problem="cannot replicate from ${1@Q}; give that candidate the VALUE HOST:PORT"
+  parse_value "$1" || return 1
+  leader_host=$value_host leader_port=$value_port
+  if ! said=$(on_leader psql -XAtqw -d "$connection_options replication=true" -c '\echo :' -c 'SHOW archive_mode' \
+    -c 'SHOW synchronous_standby_names' 2>&1); then
+    said=${said%%$'\n'*}
+    if [[ -n ${PGPASSWORD:-} ]]; then password=PGPASSWORD; fi
+    problem="could not follow $1; check listen_addresses, pg_hba.conf and the firewall there, and the password of $PGUSER"
+    problem+=" in $password here: ${said#* failed: }"
+    return 1
+  fi
+  # Warnings may precede the colon.
+  said=${said#*:$'\n'}
+  read -r peer_archive_mode peer_names <<< "${said//[$'\t\n']/ }"
+}
+
+# Sets `own_name`, under which this server connects as a replica. $1 is its cluster_name.
+find_own_name() {
+  own_name=${1:-walreceiver}
+  if [[ $connection_options =~ \ application_name=(\'([^\']*)\'|([^ ]+)) ]]; then own_name=${BASH_REMATCH[2]}${BASH_REMATCH[3]}; fi
+  own_name=${PGAPPNAME:-$own_name}
+}

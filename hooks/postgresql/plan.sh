@@ -52,3 +52,11 @@ plan_following() {
     echo stream
   fi
 }
+
+# Whether the error $1 of a PostgreSQL program may be gone at the next attempt, without any change of a setting or a right.
+is_passing_error() {
+  local pattern='too many (clients|connections)|slots are reserved|exceeds max_wal_senders|database system is|terminating connection|canceling'
+  pattern+='|closed the connection|closed unexpectedly|was lost|Connection (refused|reset)|timeout expired|timed out|unreachable|No route'
+  pattern+='|SSL SYSCALL|translate host name|could not fork|out of memory|allocate memory|No space left|checkpoint request failed'
+  [[ $1 =~ $pattern ]]
+}

@@ -24,29 +24,56 @@ save_discarded() {
   move_aside "$copy" "has transactions that the leader lacks, and keeps them"
 }
 
-# Rewinds the server to the position $1. If that proves impossible, it prints why. Call stop_server first.
+# Until the leader's next checkpoint, pg_rewind sees the leader's former timeline. If PGUSER may not ask for one, this prints that and fails.
+checkpoint_leader() {
+  local said
+  said=$(LC_ALL=C ask_leader CHECKPOINT 2>&1) && return
+  if is_passing_error "$said" || ! ask_walsender IDENTIFY_SYSTEM &> /dev/null; then fail "cannot rewind yet: ${said%%$'\n'*}"; fi
+  echo "a rewind needs PGUSER to be a superuser with access to the database postgres: ${said%%$'\n'*}"
+  return 1
+}
+
+# While this note lies in the directory of a rewind, pg_rewind has changed nothing there. The recovery before it writes WAL of its own,
+# so the directory is good only for a rewind, and only from a leader with the noted history.
+note_intact() { write_file "$state/rewind/conclave-intact" <<< "$1 $leader_system $leader_history"; }
+
+# Also sets `fork`.
+can_resume_rewind() {
+  local text
+  peek "$state/rewind/conclave-intact"
+  fork=${text%% *}
+  [[ ! -e $data && $fork =~ ^[0-9A-F]+/[0-9A-F]+$ && "$fork $leader_system $leader_history"$'\n' == "$text"* ]]
+}
+
+# Rewinds the server to the position $1. If that proves impossible, it prints why. If another attempt may succeed, it fails.
+# Call stop_server first.
 rewind() {
-  local work=$state/rewind fork=$1 said
-  # Until the leader's next checkpoint, pg_rewind sees the leader's former timeline.
-  if ! said=$(ask_leader CHECKPOINT 2>&1); then
-    echo "a rewind needs PGUSER to be a superuser with access to the database postgres: ${said%%$'\n'*}"
-    return
+  local work=$state/rewind fork=$1 said result=0
+  checkpoint_leader || return 0
+  if [[ ! -d $work ]]; then
+    check_movable
+    save_discarded "$fork"
+    save_settings
+    note_lost_slots
+    # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
+    move_directory "$data" "$work"
+    run sync "${data%/*}"
+    note_intact "$fork"
   fi
-  check_movable
-  save_discarded "$fork"
-  save_settings
-  # A half-rewound directory is corrupt. Under another name, nothing starts it if this hook is interrupted.
-  move_directory "$data" "$work"
-  run sync "${data%/*}"
   run rm -f "$work/standby.signal"
   # pg_rewind needs a clean shutdown, and all WAL since the fork.
-  if said=$(run "$bin/postgres" --single -D "$work" -c data_directory="$work" -c config_file="${config/#"$data"/$work}" \
-    -c wal_keep_size=1000GB template1 2>&1 < /dev/null) &&
-    said=$(on_leader pg_rewind --target-pgdata "$work" --source-server "$connection_options dbname=postgres" 2>&1); then
+  said=$(run "$bin/postgres" --single -D "$work" -c data_directory="$work" -c config_file="${config/#"$data"/$work}" \
+    -c wal_keep_size=1000GB template1 2>&1 < /dev/null) && run rm "$work/conclave-intact" && run sync "$work" &&
+    said=$(LC_ALL=C on_leader pg_rewind --progress --target-pgdata "$work" --source-server "$connection_options dbname=postgres" 2>&1) ||
+    result=$?
+  if ((result == 0)); then
     install_data "$work"
     say "is rewound to $fork"
+  elif [[ $said != *'need to copy'* ]] && { ((result == 128 + 9 || result == 128 + 15)) || is_passing_error "$said"; }; then
+    # pg_rewind says how much it needs to copy before it changes the first file.
+    note_intact "$fork"
+    fail "cannot rewind yet: ${said##*$'\n'}"
   else
-    move_aside "$work" "keeps what a failed rewind has left"
     echo "the rewind has failed: ${said##*$'\n'}"
   fi
 }

@@ -80,12 +80,14 @@ find_server() {
 
 # Sets `owner`, the user that the server runs as, and `as_owner`, the words that run a program as that user.
 find_owner() {
-  local path uid listed gid home
+  local path uid listed gid home modes
   for path in "$data/PG_VERSION" "$config" "$data" "${data%/*}"; do
     if [[ -e $path ]]; then break; fi
   done
   [[ -e $path ]] || fail "$path is missing; correct PGDATA, or create that directory for the server's user"
-  uid=$(LC_ALL=C exec stat -Lc %u "$path")
+  modes=$(LC_ALL=C exec stat -Lc '%u %A' "$path" "$data" 2> /dev/null) || true
+  uid=${modes%% *}
+  if has_data && [[ $modes == *' drwxr-'[xs]--- ]]; then umask 027; fi
   while IFS=: read -r owner _ listed gid _ home _ && [[ $listed != "$uid" ]]; do :; done < /etc/passwd
   [[ $listed == "$uid" ]] || IFS=: read -r owner _ _ gid _ home _ < <(getent passwd "$uid") ||
     fail "the owner of $path is not a known user"
@@ -100,6 +102,15 @@ find_owner() {
 
 # Root never writes into the owner's directories itself, because it would follow a link that was put there.
 run() { "${as_owner[@]}" "$@"; }
+
+# Like PostgreSQL, the hooks let the group read their files if it may read the data directory. A clone or the operator may have changed
+# that since this hook began, and earlier releases have left files that the group cannot read.
+adopt_permissions() {
+  [[ $(stat -c %A "$data" 2> /dev/null) == drwxr-[xs]--- ]] || return 0
+  umask 027
+  run find "$data"/{*.conf,standby.signal,postmaster.opts,pg_wal/*.history,{pg_wal,pg_tblspc/*/*}/pgsql_tmp.conclave} \
+    -maxdepth 0 -type f ! -perm -g=r -exec chmod g+r {} + 2> /dev/null || true
+}
 
 # Runs the shell script $1 with the further arguments, up to its first failure. That changes the user once for several programs.
 run_script() { LC_ALL=C run sh -ec "$1" sh "${@:2}"; }

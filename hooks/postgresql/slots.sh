@@ -32,8 +32,9 @@ prepare_slot() {
               WHERE slot_name = '$slot' AND slot_type = 'physical' AND wal_status = 'lost'" > /dev/null 2>&1 || true
   ! leader_has_slot || return 0
   # Another server may create it at the same moment.
-  said=$(create_slot 2>&1) || leader_has_slot ||
-    stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
+  if said=$(create_slot 2>&1) || leader_has_slot; then return; fi
+  ! is_passing_error "$said" || fail "cannot create the slot $slot yet: ${said%%$'\n'*}"
+  stream_without_slot "the leader cannot create it: ${said%%$'\n'*}"
 }
 
 # Clones share their configuration, and with it the slot's name. A connection from this machine's own address is a dead
@@ -56,4 +57,19 @@ drop_replaced_slots() {
                  WHERE pg_is_in_recovery() AND NOT active AND slot_name = ANY (string_to_array('$names', ','))
                    AND (slot_type = 'physical' OR to_jsonb(slot) @> '{\"failover\": true, \"synced\": false}')" 2> /dev/null) || true
   for names in $dropped; do say "drops the slot ${names%|}, which the leader has replaced"; done
+}
+
+# A rewind and a clone both lose this server's slots. A logical one that the leader lacks cannot be replaced, so the checks report it.
+note_lost_slots() {
+  local each kept lost='' slots=("$data"/pg_replslot/*)
+  [[ -e ${slots[0]} ]] || return 0
+  kept=$(ask_leader "SELECT string_agg(slot_name, ' ') FROM pg_replication_slots" 2> /dev/null) || true
+  for each in "${slots[@]##*/}"; do
+    [[ " $kept " != *" $each "* ]] || continue
+    say "loses the slot $each"
+    # A slot's file has a header of 16 bytes, a name of 64, and then the database, which is 0 for a physical slot.
+    if [[ $(run od -An -tu4 -j80 -N4 "$data/pg_replslot/$each/state" 2> /dev/null) == *[1-9]* ]]; then lost+=${lost:+, }$each; fi
+  done
+  [[ -z $lost ]] || write_file "$state/lost-slots" <<< "has lost these logical slots in a rewind or a clone: $lost; set their\
+ consumers up again on the primary, and then delete $state/lost-slots"
 }

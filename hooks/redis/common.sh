@@ -138,6 +138,33 @@ read_theirs() {
   [[ $answer == *'# '* ]]
 }
 
+# Sets `login` to the arguments of AUTH with which this server replicates. $1 has the answers to LOGIN_QUESTIONS, whose quoting
+# redis-cli also reads. Without masterauth, a replica is the default user.
+LOGIN_QUESTIONS=$'config get masteruser\nconfig get masterauth'
+find_login() {
+  local user pattern=$'"masteruser",([^\n]*)\n"masterauth",([^\n]*)'
+  [[ $1 =~ $pattern ]] || return 1
+  user=${BASH_REMATCH[1]} login=${BASH_REMATCH[2]}
+  if [[ $login != \"?*\" ]]; then login='default ""'; elif [[ $user == \"?*\" ]]; then login="$user $login"; fi
+}
+
+# Logs in at the server $1 as on-follower would, and then as a replica with the login $2. If that fails, it sets `problem`, which never
+# quotes Redis, because an error can repeat the password.
+try_replication() {
+  local said host port
+  problem="cannot replicate from ${1@Q}; give that candidate the VALUE HOST:PORT"
+  parse_address "$1" || return 1
+  said=$(timeout --foreground 5 "${cli[@]}" -h "$host" -p "$port" --csv 2>&1 <<< $'info cluster\n'"auth $2"$'\nreplconf') || true
+  case $said in
+    *'# Cluster'*$'"OK"\n"OK"') return 0 ;;
+    *'# Cluster'*) problem="check masterauth and masteruser here, and that user's password and rights there" ;;
+    *AUTH* | *NOPERM*) problem="check REDISCLI_AUTH here, and the password and rights of the hooks' user there" ;;
+    *) problem="check bind, protected-mode, maxclients, TLS and the firewall there" ;;
+  esac
+  problem="could not follow $1; $problem"
+  return 1
+}
+
 # Prints the facts for plan.sh, from `ours` and `theirs`. This server has the history $1 up to the offset $2.
 gather_facts() {
   if has_keys; then echo has_keys=yes; else echo has_keys=no; fi

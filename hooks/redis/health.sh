@@ -61,6 +61,20 @@ writes_alone_unasked() {
     ask info replication && [[ $answer == *role:master* && $answer != *min_slaves_good_slaves* && ! -e $notes.alone ]]
 }
 
+# This does not go by the role in the election, because in a pause the master has none.
+report_refused_writes() {
+  local refuses="would refuse writes as the master"
+  if [[ ${ours[role]} == master ]]; then refuses="refuses writes"; fi
+  if [[ ${ours[role]} == master && -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write &&
+    ((ours[min_slaves_good_slaves] < value)) && [[ ${CONCLAVE_ROLE:-} == leader || $value -lt $NO_WRITES ]]; then
+    report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
+  fi
+  if [[ ${ours[aof_last_write_status]} != ok ]] || { [[ ${ours[rdb_last_bgsave_status]} != ok ]] &&
+    read_setting stop-writes-on-bgsave-error && [[ $value == yes ]] && read_setting save && [[ -n $value ]]; }; then
+    report "warning $refuses, because it cannot save its data; see Redis's log"
+  fi
+}
+
 examine_leader() {
   problem="should be the master, but is a replica"
   [[ ${ours[role]} == master ]] || return 1
@@ -69,9 +83,6 @@ examine_leader() {
   if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
-  fi
-  if [[ -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write && ((ours[min_slaves_good_slaves] < value)); then
-    report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
   fi
   if [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ] && [ "${CONCLAVE_COPIES:-1}" -gt 1 ]; then
     if [[ -n ${ours[min_slaves_good_slaves]:-} ]] || { read_setting min-replicas-max-lag && ((value != 0)); }; then
@@ -82,10 +93,6 @@ examine_leader() {
   fi
   if writes_alone_unasked; then
     report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0"
-  fi
-  if [[ ${ours[aof_last_write_status]} != ok ]] || { [[ ${ours[rdb_last_bgsave_status]} != ok ]] &&
-    read_setting stop-writes-on-bgsave-error && [[ $value == yes ]] && read_setting save && [[ -n $value ]]; }; then
-    report "warning refuses writes, because it cannot save its data; see Redis's log"
   fi
 }
 
@@ -131,6 +138,7 @@ examine() {
   problem="is loading its data"
   # While it loads, Redis answers only between two parts of its file.
   [[ ${ours[loading]} == 0 ]] || { report progress && return 1; }
+  report_refused_writes
   case ${CONCLAVE_ROLE:-none} in
     leader) examine_leader ;;
     follower) examine_follower "$@" ;;

@@ -6,6 +6,7 @@ conclave_python_test(failover_other_arping long virtual_ip_test.OtherArping)
 conclave_python_test(failover_redis_election long redis_election_test.Election virtual_ip_test.WithRedis)
 conclave_python_test(failover_redis_returns long redis_election_test.Returns)
 conclave_python_test(failover_redis_hooks processes redis_hooks_test.Follow redis_hooks_test.Restarts)
+conclave_python_test(failover_redis_readiness long readiness_test.Redis)
 foreach(group IN ITEMS Histories Alone Demotions Health Settings Oldest Newest Valkey)
   string(TOLOWER ${group} name)
   conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
@@ -14,7 +15,7 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
         settings_test.UnderConclave settings_test.Switches machines_test.Machines
         settings_test.Settings settings_test.SlowWork settings_test.Archive settings_test.Slots settings_test.Monitor
         copies_test.Copies copies_test.Alone copies_test.Replay copies_test.Effects copies_test.Adoption
-        copies_test.Clocks service_manager_test.ServiceManager)
+        copies_test.Clocks service_manager_test.ServiceManager readiness_test.Readiness readiness_test.Rewinds)
   string(REGEX REPLACE ".*[.]" failover_hooks_ name ${group})
   string(TOLOWER ${name} name)
   conclave_python_test(${name} long ${group})
@@ -27,7 +28,7 @@ conclave_python_test(failover_upgrades long upgrades_test.EarlierSite upgrades_t
 conclave_python_test(failover_major_version long upgrades_test.MajorVersion)
 conclave_python_test(failover_patching long patching_test.Patching)
 conclave_python_test(failover_hooks_debian long hooks_test.Debian)
-conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots)
+conclave_python_test(failover_hooks_failover_slots_newest long settings_test.FailoverSlots readiness_test.SlotCopies)
 set_property(TEST failover_hooks_failover_slots_newest APPEND PROPERTY ENVIRONMENT
              CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
 foreach(group IN ITEMS Partitions Restarts VirtualAddress HandOver Etcd)

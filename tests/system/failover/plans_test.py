@@ -50,6 +50,9 @@ class Plans(unittest.TestCase):
             with self.subTest(facts):
                 self.assertRegex(call("postgresql/plan.sh", "plan_following", **behind | facts), "^" + plan)
 
+    def test_both_databases_schedule_their_tests_alike(self) -> None:
+        self.assertEqual((HOOKS / "postgresql/periodic.sh").read_text(), (HOOKS / "redis/periodic.sh").read_text())
+
     def test_redis(self) -> None:
         usual = dict(leader="b:1", leader_role="master", has_keys="yes", history="new", position=500, leader_history="new",
                      leader_position=500, leader_former_history="old", leader_fork=101)

@@ -71,7 +71,7 @@ Result<Monitor> Monitor::prepare(const std::string& line, std::string name, Envi
   UniqueFd peers(
       ::fcntl(UniqueFd(::memfd_create("peers", MFD_CLOEXEC)).get(), F_DUPFD, kLowestPeersFd));
   if (peers.valid())
-    environment.emplace_back("CONCLAVE_PEERS", "/dev/fd/" + std::to_string(peers.get()));
+    environment.emplace_back("CONCLAVE_CANDIDATES", "/dev/fd/" + std::to_string(peers.get()));
   // The line inherits the standard input and output that its guardian was forked with.
   const UniqueFd own_input(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));
   const UniqueFd own_output(::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1));

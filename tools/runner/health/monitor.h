@@ -48,7 +48,7 @@ class Monitor {
   // Blocks between two questions. Returns true early if the monitor ends, or the process that its
   // last answer has named in a line `watch-pid`. Each such end is returned only once.
   bool await_exit(Instant deadline, const std::stop_token& stop);
-  // Replaces the lines of the file that the monitor knows as CONCLAVE_PEERS. Unlike the other
+  // Replaces the lines of the file that the monitor knows as CONCLAVE_CANDIDATES. Unlike the other
   // methods, this may be called while another thread asks a question.
   void set_peers(const std::vector<std::string>& values) const;
   // Terminates the monitor, and waits a short time for its end.

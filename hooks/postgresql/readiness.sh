@@ -1,0 +1,94 @@
+# shellcheck shell=bash
+# Does this server take writes as the primary, and could it follow each of the others? Open connections outlast a new password or
+# a new pg_hba.conf, so every test here logs in anew. periodic.sh runs the tests.
+
+# The hooks' own session overrides this setting, so the files have to tell. A site may give only some roles the right to write.
+IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1)
+  AND NOT EXISTS (SELECT FROM pg_db_role_setting WHERE setconfig::text ~* 'default_transaction_read_only=(of|f|n|0)')"
+
+# An archiver that hangs, or whose command is missing, counts no failure. But the oldest file that waits for it stays the same.
+WAITING_FILE="SELECT replace(min(name), '.ready', '') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'
+  AND coalesce(last_archived_time < now() - interval '10 s', true)"
+
+# Two columns: the slots in use that exist only here, and those that the replicas should have copies of. The hooks create the slots of
+# replicas on each primary, but not those of programs that only store the WAL.
+SLOTS_IN_USE="SELECT concat(string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
+    string_agg(slot_name, ' ' ORDER BY slot_name) FILTER (WHERE is_copied))
+  FROM pg_replication_slots slot, LATERAL (SELECT to_jsonb(slot) @> '{\"failover\": true}'
+    OR slot_type = 'logical' AND current_setting('shared_preload_libraries') ~ 'pg_failover_slots') kind (is_copied)
+  WHERE active AND NOT temporary AND (slot_type = 'logical'
+    OR active_pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE write_lsn IS NOT NULL AND replay_lsn IS NULL))"
+
+READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_number) FROM pg_hba_file_rules WHERE error IS NOT NULL),
+  current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
+  current_setting('recovery_min_apply_delay'), current_setting('cluster_name') FROM pg_stat_get_archiver()"
+
+test_primary() {
+  local copies named_replicas row stranded slots=("$data"/pg_replslot/*)
+  count_copies "${commit_level:-}" "${standby_names:-}"
+  # Conclave itself reports fewer replicas than --copies needs.
+  if ((replicas < copies - 1 && replicas >= ${CONCLAVE_COPIES:-1} - 1)); then
+    finding 15 "takes no writes, because synchronous_standby_names waits for $named_replicas replicas, and $replicas of those are connected;" \
+      "bring a replica back, or correct that setting"
+  fi
+  [[ -e ${slots[0]} ]] && row=$(sql "$SLOTS_IN_USE" 2> /dev/null) || return 0
+  IFS='|' read -r stranded failover_slots <<< "$row"
+  [[ -z $stranded ]] || finding 0 "a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
+    "PostgreSQL 17, or be ready to create the slots again on the next primary"
+}
+
+test_slot_copies() {
+  local each copied
+  copied=$(ask_leader "SELECT string_agg(slot_name, ' ') FROM pg_replication_slots WHERE NOT temporary AND wal_status <> 'lost'
+                         AND to_jsonb(pg_replication_slots) ->> 'invalidation_reason' IS NULL" 2> /dev/null) || return 0
+  for each in $failover_slots; do
+    [[ " $copied " == *" $each "* ]] || finding 40 "a failover to $1 would strand the slot $each; set sync_replication_slots," \
+      "hot_standby_feedback and primary_slot_name there, and see that server's log"
+  done
+}
+
+# $1 is the other server, and $2 this server's role.
+test_peer() {
+  local problem peer_archive_mode peer_names own_name
+  if ! try_replication "$1"; then
+    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
+    if ! is_passing_error "$problem"; then finding 5 "$problem"; elif [[ $2 != none ]]; then finding 20 "$problem"; fi
+    return 0
+  fi
+  find_own_name "$cluster_name"
+  # A replica is left out on purpose if it is delayed, or if it has been given a name that its own list lacks too.
+  if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
+    { [[ -z ${PGAPPNAME:-} ]] || names_replica "${standby_names:-}" "$own_name"; }; then
+    finding 5 "could acknowledge no commit of $1; add \"$own_name\" to synchronous_standby_names there"
+  fi
+  if [[ $is_standby == f && $archive_mode != off && $peer_archive_mode == off ]]; then
+    finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server"
+  fi
+  [[ -z $failover_slots ]] || test_slot_copies "$1"
+}
+
+# Call is_running first.
+test_readiness() {
+  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots=
+  as_owner=(timeout --foreground 20 "${as_owner[@]}")
+  if ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
+    finding 15 "refuses a new connection of the hooks; check max_connections, and the local lines of pg_hba.conf: ${row%%$'\n'*}"
+    return
+  fi
+  IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name <<< "${row##*$'\n'}"
+  [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off"
+  [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf"
+  [[ ! -d $state ]] || run test -w "$data" -a -w "$state" -a -w "${data%/*}" ||
+    finding 5 "could not change its role; let $owner write in $data, $state and ${data%/*}"
+  if [[ -n $waiting && ($archive_mode == always || $archive_mode$is_standby == onf) ]]; then
+    if [[ $waiting == "$failed" ]]; then each=15; else each=40; fi
+    finding "$each" "its archiver keeps failing or hangs at $waiting; see the server's log, and mend archive_command"
+  fi
+  if [[ $is_standby == f ]]; then
+    test_primary
+  elif [[ $1 == none && -z $2 && -e $state/has-led ]]; then
+    finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume"
+  fi
+  connection_options=$(list_connection_options)
+  for each in "${peers[@]}"; do test_peer "$each" "$1"; done
+}

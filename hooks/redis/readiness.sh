@@ -1,0 +1,31 @@
+# shellcheck shell=bash
+# Does this server take writes as the master, and could it follow each of the others? Open connections outlast a new password, so
+# every test here logs in anew. periodic.sh runs the tests.
+
+# $1 is this server's role.
+test_readiness() {
+  local each said login
+  local -A memory=()
+  said=$(timeout --foreground 10 "${local_cli[@]}" --csv 2>&1 <<< "$LOGIN_QUESTIONS"$'\nconfig get tls-replication\ninfo memory') || true
+  if ! find_login "$said"; then
+    # The monitor itself reports a Redis that is full.
+    [[ $said != *AUTH* && $said != *NOPERM* ]] || finding 5 "refuses a new connection of the hooks; check REDISCLI_AUTH, and their user's rights"
+    return
+  fi
+  parse_info memory "$said"
+  if [[ ${memory[maxmemory_policy]:-} == noeviction ]] &&
+    ((memory[maxmemory] > 0 && memory[used_memory] - memory[mem_not_counted_for_evict] > memory[maxmemory])); then
+    finding 5 "refuses writes as the master, because it has reached maxmemory; raise that setting, or delete keys"
+  fi
+  if [[ ${REDIS_CLI_ARGS:-} == *--tls* && $said == *'"tls-replication","no"'* ]]; then
+    finding 5 "could follow no other server; set tls-replication yes"
+  fi
+  if [[ $1 == none && -e $notes.promoted && ! -e $notes.upstream ]] && follows 127.0.0.1 0; then
+    finding 15 "was the master, but has restarted as a replica and takes no writes; if the election is paused, use --resume"
+  fi
+  for each in "${peers[@]}"; do
+    try_replication "$each" "$login" && continue
+    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
+    if [[ $problem != *firewall* ]]; then finding 5 "$problem"; elif [[ $1 != none ]]; then finding 20 "$problem"; fi
+  done
+}

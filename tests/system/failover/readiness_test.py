@@ -1,0 +1,201 @@
+"""The hooks notice in advance what would spoil the next failover, and a repair costs no more than it must."""
+import os
+import pathlib
+import stat
+import subprocess
+
+from copies_test import SYNCHRONOUS, WithCopies
+from hooks_test import recycle_wal
+from redis_rig import RedisRig
+from server import OWNER, PROGRAMS, Server
+from settings_test import WithMonitor
+
+
+class WithCandidates(WithCopies):
+    def watch(self, server: Server, *others: Server) -> None:
+        file = self.folder / "candidates"
+        file.write_text("".join(f"{other.value}\n" for other in others))
+        server.environment["CONCLAVE_CANDIDATES"] = str(file)
+        self.watcher = self.monitor(server)
+
+    def expect(self, role: str, leader: Server, *texts: str) -> None:
+        """Waits for exactly these warnings. The server stays healthy meanwhile."""
+        def has_them() -> bool:
+            *lines, health = self.lines(self.watcher, role, leader)
+            self.assertEqual(health, "ok")
+            warnings = [line for line in lines if line.startswith("warning")]
+            return len(warnings) == len(texts) and all(text in "".join(warnings) for text in texts)
+
+        self.until(f"the warnings {texts}", has_them)
+
+    def consume(self, server: Server, slot: str) -> None:
+        self.start(PROGRAMS / "pg_recvlogical", "-h", self.folder, "-p", server.port, "-U", OWNER.pw_name, "-d", "postgres",
+                   "--slot", slot, "--start", "--no-loop", "--file", "-", "--status-interval", 1, "--fsync-interval", 1, output="changes")
+        self.until("the consumer", lambda: server.answers(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{slot}'", "t"))
+
+
+class Readiness(WithCandidates):
+    def test_a_successor_that_nobody_could_follow_is_named_and_refused(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        rules = replica.data / "pg_hba.conf"
+        before = rules.read_text()
+        rules.write_text("host replication all all reject\n" + before)
+        self.change(replica, "ALTER SYSTEM SET synchronous_standby_names = 'other, walreceiver_2'")
+        self.watch(leader, replica)
+        self.expect("leader", leader, f"could not follow {replica.value}")
+        self.refuses(leader, "before-hand-over", "pg_hba.conf rejects", CONCLAVE_SUCCESSOR=replica.value)
+        rules.write_text(before)
+        replica.sql("SELECT pg_reload_conf()")
+        self.expect("leader", leader, 'add "walreceiver" to synchronous_standby_names there')
+        self.refuses(leader, "before-hand-over", "no server could acknowledge", CONCLAVE_SUCCESSOR=replica.value)
+        self.change(replica, "ALTER SYSTEM RESET synchronous_standby_names")
+        self.expect("leader", leader)
+        self.succeeds(leader, "before-hand-over", CONCLAVE_SUCCESSOR=replica.value)
+
+    def test_a_primary_is_tested_in_a_pause_too(self) -> None:
+        leader, _ = self.group(2, SYNCHRONOUS, "wal_level = logical", "archive_mode = on", "archive_command = false")
+        leader.sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding'), pg_switch_wal()")
+        self.consume(leader, "feed")
+        leader.append("postgresql.conf", "default_transaction_read_only = on", "synchronous_standby_names = 'ANY 2 (walreceiver)'")
+        leader.append("pg_hba.conf", "nonsense")
+        leader.sql("SELECT pg_reload_conf()")
+        self.watch(leader)
+        self.expect("none", leader, "these slots: feed;", "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
+                    "would not start again")
+
+    def test_a_kept_answer_hides_no_write(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        for server, role in (leader, "leader"), (replica, "follower"):
+            monitor = self.monitor(server)
+            for _ in range(3):
+                *_, before = (int(self.ask(monitor, f"{role} {leader.value}")[1]) for _ in range(5))
+                leader.sql("INSERT INTO writes VALUES (1)")
+                self.assertGreater(int(self.ask(monitor, f"{role} {leader.value}")[1]), before)
+
+
+class SlotCopies(WithCandidates):
+    def test_a_failover_slot_that_a_replica_lacks_is_reported(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS, "wal_level = logical")
+        leader.sql("SELECT pg_create_logical_replication_slot('feed', 'test_decoding', failover => true)")
+        self.consume(leader, "feed")
+        self.watch(leader, replica)
+        self.expect("leader", leader, f"a failover to {replica.value} would strand the slot feed")
+
+
+class Rewinds(WithMonitor):
+    def replace_pg_rewind(self, server: Server, script: str) -> dict[str, str]:
+        programs = server.folder / "bin"
+        programs.mkdir()
+        for program in PROGRAMS.iterdir():
+            if program.name != "pg_rewind":
+                (programs / program.name).symlink_to(program)
+        (programs / "pg_rewind").write_text(f"#!/bin/sh\n{script}\n")
+        (programs / "pg_rewind").chmod(0o755)
+        return {"PG_BIN": str(programs)}
+
+    def test_a_rewind_that_has_changed_nothing_is_tried_again(self) -> None:
+        old, new = self.diverge("max_connections = 5")
+        clients = []
+        with self.assertRaisesRegex(OSError, "too many clients"):
+            while True:
+                clients.append(new.connect())
+        self.refuses(old, "on-follower", "cannot rewind yet", CONCLAVE_LEADER=new.value)
+        for client in clients:
+            client.close()
+        variables = self.replace_pg_rewind(old, f'exec {PROGRAMS}/pg_rewind "$@" --source-server port={self.port()}')
+        for _ in range(2):
+            self.assertIn("cannot rewind yet", old.hook("on-follower", CONCLAVE_LEADER=new.value, **variables).stderr)
+        self.assertIn("is rewound", self.follow(old, new))
+        [saved] = old.saved()
+        self.assertEqual(self.rows_in(saved), ["1"])
+
+    def test_a_rewind_that_has_begun_to_copy_is_not_tried_again(self) -> None:
+        old, new = self.diverge()
+        variables = self.replace_pg_rewind(old, f'{PROGRAMS}/pg_rewind "$@"; echo server closed the connection; exit 1')
+        self.assertIn("because the rewind has failed", self.succeeds(old, "on-follower", CONCLAVE_LEADER=new.value, **variables))
+
+    def test_a_lost_logical_slot_is_reported(self) -> None:
+        old, new = self.group(2, "wal_level = logical")
+        old.sql("SELECT pg_create_logical_replication_slot('feed', 'pgoutput'), pg_create_physical_replication_slot('backup')")
+        self.succeeds(new, "on-leader")
+        self.assertIn("loses the slot backup", self.follow(old, new))
+        warning = self.warnings(old, new)
+        self.assertIn("in a rewind or a clone: feed;", warning)
+        os.unlink(warning.rpartition("delete ")[2])
+        self.assertEqual(self.warnings(old, new), "")
+
+    def test_a_rewound_server_archives_what_its_dead_leader_has_left(self) -> None:
+        old, new, archive = Server(self, "a"), Server(self, "b"), self.folder / "archive"
+        old.as_owner("mkdir", archive)
+        (new.folder / "obstacle").touch()
+        self.diverge("archive_mode = on", f"archive_command = 'test ! -e ../obstacle && test ! -e {archive}/%f && cp %p {archive}/%f'",
+                     servers=[old, new])
+        recycle_wal(new)
+        self.assertIn("is rewound", self.follow(old, new))
+        new.power_off()
+        first, *waiting = sorted(mark.stem for mark in new.data.glob("pg_wal/archive_status/*.ready"))
+        self.assertGreater(len(waiting), 2)
+        new.as_owner("cp", new.data / "pg_wal" / first, archive)
+        new.as_owner("mv", *(new.data / f"pg_wal/archive_status/{first}.{mark}" for mark in ("ready", "done")))
+        self.succeeds(old, "on-leader")
+        old.sql("INSERT INTO writes VALUES (3)")
+        waiting += old.sql("SELECT pg_walfile_name(pg_switch_wal())")
+        monitor = self.monitor(old)
+        self.until("a whole archive", lambda: self.ask(monitor, f"leader {old.value}") and all((archive / name).exists() for name in waiting))
+        (new.folder / "obstacle").unlink()
+        self.follow(new, old)
+        self.assertEqual(self.warnings(new, old), "")
+
+    def test_the_group_can_read_what_the_hooks_write(self) -> None:
+        def unreadable(server: Server) -> list[pathlib.Path]:
+            return [path for path in server.data.rglob("*") if path.exists() and not path.stat().st_mode & stat.S_IRGRP]
+
+        old, new = Server(self, "a"), Server(self, "b")
+        old.create()
+        old.stop()
+        subprocess.run(["chmod", "-R", "g+rX", old.data], check=True)
+        self.succeeds(old, "on-leader")
+        self.follow(new, old)
+        self.assertEqual(unreadable(old) + unreadable(new), [])
+        self.succeeds(new, "on-leader")
+        self.assertIn("is rewound", self.follow(old, new))
+        self.assertEqual(unreadable(old) + unreadable(new), [])
+
+
+class Redis(RedisRig):
+    def test_a_stale_masterauth_is_named_and_refuses_a_hand_over(self) -> None:
+        self.variables["REDISCLI_AUTH"] = password = 'a "b" \\c'
+        master, replica = self.site(2, f"requirepass '{password}'", f"masterauth '{password}'")
+        successor = f"127.0.0.1:{replica}"
+        for stale in "", "former":
+            self.ask(master, "config", "set", "masterauth", stale)
+            self.assertEqual(self.hook("before-hand-over", master, CONCLAVE_SUCCESSOR=successor), 1)
+            self.assertIn("masterauth", self.reported)
+        (self.folder / "candidates").write_text(f"{successor}\n")
+        monitor = self.monitor(master, CONCLAVE_CANDIDATES=str(self.folder / "candidates"))
+        self.until("a warning", lambda: f"warning could not follow {successor}; check masterauth" in self.round(monitor, "leader"))
+        self.assertRegex(self.round(monitor, "leader"), r"\nok \d+$")
+        self.ask(master, "config", "set", "masterauth", password)
+        self.until("its end", lambda: "warning" not in self.round(monitor, "leader"))
+        self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=successor)
+
+    def test_a_master_that_takes_no_writes_in_a_pause_says_so(self) -> None:
+        master, replica = self.site(2)
+        self.ask(master, "config", "set", "maxmemory", 1)
+        self.crash(replica)
+        monitor = self.monitor(master)
+        self.until("two warnings", lambda: self.round(monitor, "none").count("warning refuses writes") == 2)
+        self.crash(master)
+        self.boot(master)
+        self.until("a warning of the restart", lambda: "restarted as a replica" in self.round(monitor, "none"))
+
+    def test_a_full_sync_may_be_slow_but_must_not_repeat(self) -> None:
+        master, replica = self.redis(), self.redis()
+        self.fill(master, 100)
+        dump = self.folder / str(replica) / "dump.rdb"
+        dump.mkdir()
+        self.assertEqual(self.hook("on-follower", replica, leader=master), 1)
+        self.assertIn("repeats its full sync", self.reported)
+        self.ask(master, "config", "set", "rdb-key-save-delay", 100_000)
+        dump.rmdir()
+        self.succeed("on-follower", replica, leader=master)
