@@ -25,6 +25,7 @@ chaos_test(release_mixed_chaos long 2400 --week now --seed 31 --seeds 2)
 chaos_test(chaos_week_33 long 2400 --week now --seed 33 --seeds 3)
 chaos_test(release_mixed_planned_work long 2400 --week now --seed 36 --seeds 1)
 chaos_test(chaos_week_with_delay long 2400 --week now --seed 38 --seeds 3)
+chaos_test(chaos_week_42 long 2400 --week now --seed 42 --seeds 2)
 chaos_test(chaos_hour long 5400 --week now --seed 41 --minutes 60)
 # A running site of the last release is upgraded, and goes back. Each release has to do all three jobs.
 set(jobs hand_over:replica,kill_service:primary,roll_out:webs,deploy:webs)

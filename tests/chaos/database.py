@@ -1,5 +1,6 @@
 """What PostgreSQL and Redis have in common: two or three servers under `conclave elect`, with the manual's command."""
 import abc
+import contextlib
 import pathlib
 import random
 import re
@@ -129,6 +130,10 @@ class Database(abc.ABC):
     @abc.abstractmethod
     def load(self, host: Host) -> None:
         """Writes some megabytes that no client waits for."""
+
+    @abc.abstractmethod
+    def stale_password(self, host: Host) -> contextlib.AbstractContextManager[None]:
+        """Meanwhile, the host has a wrong password for replication. Its open connections stay."""
 
     @abc.abstractmethod
     def erase(self, host: Host) -> None:

@@ -1,7 +1,9 @@
 """Debian's PostgreSQL, set up as docs/postgresql.md says, and its usual Python client."""
+import contextlib
 import random
 import re
 import shutil
+from collections.abc import Iterator
 
 import psycopg2
 
@@ -161,6 +163,14 @@ class PostgreSQL(Database):
 
     def load(self, host: Host) -> None:
         self.sql(host, "SET statement_timeout = 0; BEGIN; CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 6000); ROLLBACK")
+
+    @contextlib.contextmanager
+    def stale_password(self, host: Host) -> Iterator[None]:
+        file = host.folder / self.directory / ".pgpass"
+        before = file.read_text()
+        file.write_text("*:*:*:postgres:former\n")
+        yield
+        file.write_text(before)
 
     def erase(self, host: Host) -> None:
         for path in (host.folder / self.directory / str(VERSION)).iterdir():

@@ -5,7 +5,7 @@ import shlex
 import shutil
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import redis
@@ -141,6 +141,12 @@ class Redis(Database):
             return True
         self.command(host, "BGREWRITEAOF")
         return site.wait_until(is_rewritten, ttls=2)
+
+    @contextlib.contextmanager
+    def stale_password(self, host: Host) -> Iterator[None]:
+        self.command(host, "CONFIG", "SET", "masterauth", "former")
+        yield
+        self.command(host, "CONFIG", "SET", "masterauth", PASSWORD)
 
     def erase(self, host: Host) -> None:
         for folder in self.directory, "var/lib/conclave-redis":

@@ -1,11 +1,11 @@
-"""The seeds of one week. Seeds 1 to 21, 26 to 30 and 33 together bring every event on each of its targets. Pure."""
+"""The seeds of one week. Seeds 1 to 21, 26 to 30, 33, 42 and 43 together bring every event on each of its targets. Pure."""
 import dataclasses
 import datetime
 import functools
 import itertools
 import random
 
-from . import poor_network
+from . import poor_network, quiet_damage
 from .checks import PATIENCE_S
 from .drills import COPIES
 from .events import EVENTS
@@ -28,6 +28,9 @@ DRILL_SEEDS = {
          "restart_before_first_replica expire_backlog return_beside_stale_replica"),
     29: ({"database": "redis", "servers": "two"}, "reboot_one_of_two go_alone_and_crash"),
     30: ({"database": "postgresql", "servers": "two", "start": "adopted"}, "reboot_one_of_two go_alone_and_crash step_down_beside_slow_replay"),
+    42: ({"database": "postgresql", "archive": "on", **quiet_damage.NEEDS},
+         f"{quiet_damage.OF_BOTH_DATABASES} forget_line_for_replication break_archive"),
+    43: ({"database": "redis", "backlog": "small", **quiet_damage.NEEDS}, f"{quiet_damage.OF_BOTH_DATABASES} repeat_full_sync"),
 }
 # One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.
 MIXED_SEEDS = {31: "redis", 32: "postgresql"}
