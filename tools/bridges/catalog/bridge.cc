@@ -13,6 +13,7 @@
 #include "conclave/catalog/agent/front.h"
 #include "conclave/catalog/catalog.h"
 #include "conclave/http/directory_source.h"
+#include "conclave/http/refusal_log.h"
 #include "conclave/registry/following/directory_copy.h"
 
 namespace conclave::catalog {
@@ -28,12 +29,16 @@ constexpr Duration kCutOffWait = std::chrono::seconds(2);
 // Threads: every call on the server's thread. Stop the server before destroying this.
 class Bridge {
  public:
-  explicit Bridge(CatalogOptions options) : catalog_(std::move(options)) {}
+  Bridge(CatalogOptions options, const http::OperatorLog& log)
+      : catalog_(std::move(options)), refusals_(log.warn) {}
 
   // Before the first view the answer is 503, on which gateways keep what they have.
   void handle(const http::Request& request, const http::Reply& reply) {
     Result<Query, http::Response> query = read_query(request, catalog_.options().datacenter);
-    if (!query) return reply.send(std::move(query).error());
+    if (!query) {
+      refusals_.add(BootClock::now(), request, query.error());
+      return reply.send(std::move(query).error());
+    }
     // Spring's health page asks for the services, and the copy on disk comes within a second.
     const bool awaits_view = !catalog_.has_view() && query->route == Route::services;
     if (awaits_view) query->wait = kCutOffWait;
@@ -101,6 +106,7 @@ class Bridge {
   }
 
   Catalog catalog_;
+  http::RefusalLog refusals_;
   std::map<Key, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;
   bool is_cut_off_ = false;
@@ -121,7 +127,7 @@ void discard_damaged_copy(const ServeOptions& options) {
 }  // namespace
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
-  Bridge bridge(options.catalog);
+  Bridge bridge(options.catalog, options.log);
   std::unique_ptr<AgentDriver> agent;
   std::optional<AgentFront> front;
   http::DirectorySource source(options.log, [&agent](MetricsText& text) {

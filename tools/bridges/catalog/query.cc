@@ -47,7 +47,7 @@ Result<Query, http::Response> query_at(const std::string& path) {
       return Query{.route = known.route, .service = path.substr(known.path.size())};
     }
   }
-  std::string text = "conclave catalog does not serve this path. It serves:";
+  std::string text = "conclave catalog does not serve this path.\nIt serves:";
   for (const KnownPath& known : kKnownPaths) {
     text.append("\n  ").append(known.path).append(known.path.ends_with('/') ? "SERVICE" : "");
   }

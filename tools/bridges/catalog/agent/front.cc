@@ -25,6 +25,7 @@ http::Response with_query_headers(http::Response response) {
 bool AgentFront::handle(const http::Request& request, const http::Reply& reply) {
   if (!is_agent_path(request.path)) return !view_ && handle_before_view(request, reply);
   if (std::optional<http::Response> refusal = refuse_stranger(request, options_.token)) {
+    refusals_.add(BootClock::now(), request, *refusal);
     reply.send(*std::move(refusal));
     return true;
   }
@@ -33,6 +34,11 @@ bool AgentFront::handle(const http::Request& request, const http::Reply& reply) 
     if (answer.change) {
       return server_.post(
           [this, waiter = Waiter{*std::move(answer.change), reply}] { await(waiter); });
+    }
+    // Other statuses are ordinary answers, such as that an instance is unknown or unhealthy.
+    if (const int status = answer.response.status;
+        status == 400 || status == 405 || status == 501) {
+      refusals_.add(now, request, answer.response);
     }
     const bool is_query = request.method == "GET";
     reply.send(is_query ? with_query_headers(std::move(answer.response))

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/catalog/agent/driver.h"
+#include "conclave/http/refusal_log.h"
 #include "conclave/http/server.h"
 #include "conclave/registry/directory_view.h"
 
@@ -46,6 +47,7 @@ class AgentFront {
   const http::Server& server_;
   AgentOptions options_;
   const http::OperatorLog& log_;
+  http::RefusalLog refusals_{log_.warn};
   std::set<std::string> own_services_;         // that have registered here, until the warning
   std::shared_ptr<const DirectoryView> view_;  // nullptr: there is none yet
   bool is_cut_off_ = true;
