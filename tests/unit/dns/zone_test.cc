@@ -184,6 +184,46 @@ TEST_F(DnsZoneTest, NoResolverKeepsAnAliasInPlaceOfTheSrvRecords) {
   }
 }
 
+TEST_F(DnsZoneTest, WeightsAreAsSmallAsTheirRatiosAllow) {
+  serve({web_instance(1, "a", 90), web_instance(2, "a", 60)});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_SRV),
+              ElementsAre("SRV 0 512 80 h10002.web.example.internal.",
+                          "SRV 0 768 80 h10001.web.example.internal."));
+  show({web_instance(1, "a", 90)});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_SRV),
+              ElementsAre("SRV 0 256 80 h10001.web.example.internal."));
+}
+
+TEST_F(DnsZoneTest, GivesTheAddressOfAHostNameWhileAnInstanceHasIt) {
+  using Ips = std::vector<std::string>;
+  const std::string name = "c.example.org";
+  const DirectoryView none(0, {}, {});
+  HostAddresses& hosts = zone_.hosts();
+  hosts.apply(changes(none, *some_services()));
+  EXPECT_THAT(hosts.take_lookups(now_), ElementsAre(name));
+  EXPECT_THAT(hosts.take_lookups(now_), IsEmpty());
+  EXPECT_FALSE(hosts.on_lookup(now_, name, Ips{"2001:db8::9", "10.0.0.9", "10.0.0.8"}));
+  EXPECT_THAT(ask("C.example.org", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.8"));
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_AAAA), IsEmpty());
+  EXPECT_THAT(ask("web-api.example.internal", LDNS_RR_TYPE_A),
+              ElementsAre("A 10.0.0.1", "A 10.0.0.8"));
+  ask("_web-api._tcp.example.internal", LDNS_RR_TYPE_SRV);
+  EXPECT_EQ(additional_, 3U);
+
+  EXPECT_FALSE(hosts.on_lookup(now_, name, Error{Errc::unavailable, "no name server"}));
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.8"));
+  EXPECT_TRUE(hosts.on_lookup(now_, name, Error{Errc::not_found, "no such name"}));
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("refused"));
+
+  hosts.on_lookup(now_, name, Ips{"127.0.1.1"});
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("refused")) << "to another machine";
+  client_ = address_bytes("127.0.0.1");
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("A 127.0.1.1"));
+  hosts.apply(changes(*some_services(), none));
+  EXPECT_THAT(hosts.take_lookups(now_ + std::chrono::minutes(1)), IsEmpty());
+  EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("refused"));
+}
+
 TEST_F(DnsZoneTest, CostlyQueriesDoNotReachTheLibrary) {
   const std::string plain = query("web-api.example.internal", LDNS_RR_TYPE_A);
   std::string with_text = plain + std::string("\0\0\x10\0\1\0\0\0\0\x10\0", 11);
@@ -326,7 +366,7 @@ TEST_F(DnsZoneTest, SelectsByTag) {
     EXPECT_THAT(ask(tag + ".web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.1"));
   }
   EXPECT_THAT(ask("canary.web.example.internal", LDNS_RR_TYPE_SRV),
-              ElementsAre("SRV 1 25600 80 h10001.web.example.internal."));
+              ElementsAre("SRV 1 256 80 h10001.web.example.internal."));
   EXPECT_THAT(ask("h10003.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.3"))
       << "an id outranks a tag";
   show({first, changed(web_instance(2), up, {"canary"})});
@@ -342,7 +382,7 @@ TEST_F(DnsZoneTest, ATagMayStandInPlaceOfTheProtocol) {
   serve({changed(web_instance(1), up, {"canary", "v1.2", "h10002"}), web_instance(2)});
   for (const std::string tag : {"_canary", "_v1-2", "_h10002"}) {
     EXPECT_THAT(ask("_web." + tag + ".example.internal", LDNS_RR_TYPE_SRV),
-                ElementsAre("SRV 1 25600 80 h10001.web.example.internal."));
+                ElementsAre("SRV 1 256 80 h10001.web.example.internal."));
     EXPECT_THAT(ask(tag + ".example.internal", LDNS_RR_TYPE_A), IsEmpty());
   }
   show({changed(web_instance(1), draining, {"canary"}), web_instance(2)});

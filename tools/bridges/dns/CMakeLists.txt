@@ -1,4 +1,4 @@
 conclave_room(dns
-  SOURCES bridge.cc server.cc service_records.cc zone.cc
+  SOURCES bridge.cc host_addresses.cc server.cc service_records.cc zone.cc
   DEPENDS base registry http
   LIBRARIES PkgConfig::LDNS)

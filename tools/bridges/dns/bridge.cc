@@ -1,14 +1,55 @@
 #include "conclave/dns/bridge.h"
 
 #include <atomic>
+#include <chrono>
+#include <mutex>
 #include <string>
+#include <thread>
+#include <utility>
+#include <vector>
 
+#include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/dns/server.h"
 #include "conclave/http/directory_source.h"
+#include "conclave/http/refusal_log.h"
 
 namespace conclave::dns {
+namespace {
+
+Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
+  if (!answer.addresses) return answer.addresses.error();
+  std::vector<std::string> ips;
+  for (const SocketAddress& address : *answer.addresses) ips.push_back(address.ip());
+  return ips;
+}
+
+// Keeps `hosts`, which `mutex` guards, up to date until a stop is requested.
+void look_up_hosts(const Directory& directory, HostAddresses& hosts, std::mutex& mutex,
+                   const http::OperatorLog& log, const std::stop_token& stop) {
+  HostLookups lookups;
+  auto seen = std::make_shared<const DirectoryView>(0, DirectoryView::Services(),
+                                                    std::vector<std::string>());
+  do {
+    const auto before = std::exchange(seen, directory.view());
+    const std::vector<InstanceChange> news = changes(*before, *seen);
+    std::vector<std::string> lost;
+    std::unique_lock lock(mutex);
+    hosts.apply(news);
+    for (const HostLookups::Answer& answer : lookups.take_answers()) {
+      if (hosts.on_lookup(answer.at, answer.host, ips_of(answer))) lost.push_back(answer.host);
+    }
+    const std::vector<std::string> due = hosts.take_lookups(BootClock::now());
+    lock.unlock();
+    for (const std::string& host : due) lookups.ask(host);
+    for (const std::string& host : lost) {
+      log.warn("finds no address for " + host + ", so instances at that name may get no requests");
+    }
+  } while (sleep_for(std::chrono::milliseconds(lookups.is_busy() ? 10 : 100), stop));
+}
+
+}  // namespace
 
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop) {
   Result<DnsServer> server = DnsServer::listen(options.listen);
@@ -27,10 +68,21 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   options.log.inform("answers for " + options.zone.domain + " on " + address.address());
   DnsOptions zone_options = options.zone;
   zone_options.own_addresses = server->addresses();
+  zone_options.may_ask_itself = server->port() == 53;
+  http::RefusalLog refusals(options.log.warn);
+  zone_options.on_refused = [&](const std::string& name) {
+    refusals.add(BootClock::now(), "a query for " + name,
+                 "the name is not in --domain " + options.zone.domain);
+  };
   DnsZone zone(zone_options, random_seed());
+  std::mutex mutex;  // for the zone
+  const std::jthread finder([&](const std::stop_token& end) {
+    look_up_hosts(source.directory(), zone.hosts(), mutex, options.log, end);
+  });
   DirectoryReader reader(source.directory());
   const auto answer = [&](std::string_view query, bool over_udp, std::string_view client) {
     ++(over_udp ? over_udp_count : over_tcp_count);
+    const std::lock_guard lock(mutex);
     zone.show(reader.view(), BootClock::now());
     return zone.answer(query, over_udp, client);
   };

@@ -1,6 +1,7 @@
 #include "conclave/dns/service_records.h"
 
 #include <algorithm>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -16,20 +17,9 @@
 namespace conclave::dns {
 namespace {
 
-// HAProxy divides the weight of an SRV record by this. For other clients only the ratios count.
-constexpr std::int64_t kWeightFactor = 256;
-
 // A CRC alone would put similar addresses at regular distances.
 std::uint32_t rank_of(std::string_view bytes) {
   return static_cast<std::uint32_t>(Random(crc32c(bytes)).next());
-}
-
-// Empty if the host is a name.
-std::string address_bytes(const std::string& host) {
-  char bytes[16];
-  if (::inet_pton(AF_INET, host.c_str(), bytes) == 1) return {bytes, 4};
-  if (::inet_pton(AF_INET6, host.c_str(), bytes) == 1) return {bytes, 16};
-  return {};
 }
 
 std::vector<Record> records_of(const Instance& instance, const std::string& label,
@@ -38,13 +28,12 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
   if (!at || registry::has_impossible_host(instance.address)) return {};
   const bool is_far = !zone.empty() && instance.zone != zone;
   const std::string address = address_bytes(at->host);
-  const std::int64_t weight = std::min<std::int64_t>(instance.weight * kWeightFactor, UINT16_MAX);
   std::vector<Record> records{{.type = Record::Type::srv,
                                .is_far = is_far,
                                .rank = rank_of(instance.address),
                                .target = address.empty() ? at->host : label,
                                .port = at->port,
-                               .weight = static_cast<std::uint16_t>(weight),
+                               .weight = static_cast<std::uint16_t>(instance.weight),
                                .address = address}};
   if (address.empty()) {
     records.push_back({.type = Record::Type::cname,
@@ -89,6 +78,13 @@ bool has_second_label(const Instance& instance, const std::string& label) {
 }
 
 }  // namespace
+
+std::string address_bytes(const std::string& host) {
+  char bytes[16];
+  if (::inet_pton(AF_INET, host.c_str(), bytes) == 1) return {bytes, 4};
+  if (::inet_pton(AF_INET6, host.c_str(), bytes) == 1) return {bytes, 16};
+  return {};
+}
 
 std::string underscored_label(std::string_view name) {
   std::string label = registry::dns_label(name);
@@ -147,6 +143,10 @@ void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view, Instan
       }
     }
     view_ = view;
+    weight_unit_ = 0;
+    for (const InstancePointer& known : view->available()) {
+      weight_unit_ = std::gcd(weight_unit_, known->instance.weight);
+    }
   }
   now_ = now;
 }

@@ -31,6 +31,9 @@ struct Record {
   friend auto operator<=>(const Record&, const Record&) = default;
 };
 
+// 4 or 16 bytes. Empty if the host is a name.
+std::string address_bytes(const std::string& host);
+
 // The label under which a name with underscores is known, too: as registry::dns_label(), but they
 // stay.
 std::string underscored_label(std::string_view name);
@@ -72,6 +75,8 @@ class ServiceRecords {
 
   // Of the instances that get requests.
   const RecordRing& available() const { return available_; }
+  // The greatest common divisor of their weights.
+  std::int64_t weight_unit() const { return weight_unit_; }
   // Of those among them that have a tag with this label; nullptr: none has.
   const RecordRing* tagged(const std::string& label);
   // Whether one of them has a tag that ends with a dot and this name.
@@ -105,6 +110,7 @@ class ServiceRecords {
   RecordRing available_;
   std::multimap<std::string, Named> by_label_;
   std::map<std::string, Tag> tags_;  // by label
+  std::int64_t weight_unit_ = 0;
   int draining_ = 0;
   Instant grace_end_{};  // the latest of any instance
 };

@@ -7,6 +7,7 @@
 
 #include <ldns/ldns.h>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/registry/other_forms.h"
@@ -29,6 +30,10 @@ constexpr std::size_t kQueryBytesMax = 1232;
 constexpr std::uint8_t kCompressedLabelsMax = 16;
 // Some clients use an SRV record for a little longer than its TTL.
 constexpr std::chrono::seconds kTargetGrace(5);
+// HAProxy divides the weight of an SRV record by this. But after a failure, nginx takes as many
+// requests to trust a server again as its weight says. So weights are the smallest multiples of this
+// that have the right ratios.
+constexpr std::int64_t kWeightFactor = 256;
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
 using WireRecord = std::unique_ptr<ldns_rr, decltype(&ldns_rr_free)>;
@@ -96,8 +101,8 @@ std::string format_error(std::string_view query) {
 // packet.
 class DnsZone::Reply {
  public:
-  Reply(DnsZone& zone, const ldns_pkt& query, std::size_t size_max)
-      : zone_(zone), packet_(ldns_pkt_new(), ldns_pkt_free), size_max_(size_max) {
+  Reply(DnsZone& zone, const ldns_pkt& query, std::size_t size_max, std::string_view client)
+      : zone_(zone), packet_(ldns_pkt_new(), ldns_pkt_free), size_max_(size_max), client_(client) {
     ldns_pkt_set_id(packet_.get(), ldns_pkt_id(&query));
     ldns_pkt_set_qr(packet_.get(), true);
     ldns_pkt_set_opcode(packet_.get(), ldns_pkt_get_opcode(&query));
@@ -160,6 +165,16 @@ class DnsZone::Reply {
     return asked == (type == Record::Type::a ? LDNS_RR_TYPE_A : LDNS_RR_TYPE_AAAA);
   }
 
+  void set_weight_unit(std::int64_t unit) { weight_unit_ = std::max<std::int64_t>(unit, 1); }
+  std::string address_of_host(std::string_view host) const {
+    return zone_.hosts_.address_for(host, client_);
+  }
+  // Adds the address unless it is empty or of a type that was not asked for. False: there is no room.
+  bool add_address(const std::string& bytes) {
+    const Record::Type type = bytes.size() == 4 ? Record::Type::a : Record::Type::aaaa;
+    return bytes.empty() || !asks_for(type) || add_answer({.type = type, .address = bytes}, {});
+  }
+
   // False: there is no room for it, and the reply is truncated. `service`: its label.
   bool add_answer(const Record& record, std::string_view service) {
     const ldns_rdf* const owner = ldns_rr_owner(&question());
@@ -179,10 +194,13 @@ class DnsZone::Reply {
       }
       ldns_rdf* const name = name_data(target);
       if (name == nullptr) return true;
+      const auto weight = static_cast<std::uint16_t>(
+          std::min<std::int64_t>(record.weight / weight_unit_ * kWeightFactor, UINT16_MAX));
       answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_SRV,
-                    {number_data(record.is_far ? 1 : 0), number_data(record.weight),
+                    {number_data(record.is_far ? 1 : 0), number_data(weight),
                      number_data(record.port), name});
-      if (!record.address.empty()) add_additional(make_address(name, record.address));
+      const std::string address = record.address.empty() ? address_of_host(target) : record.address;
+      if (!address.empty()) add_additional(make_address(name, address));
     }
     return add_if_room(std::move(answer));
   }
@@ -275,6 +293,8 @@ class DnsZone::Reply {
   DnsZone& zone_;
   Packet packet_;
   std::size_t size_max_;
+  std::string_view client_;
+  std::int64_t weight_unit_ = 1;
   std::size_t size_ = 0;  // of the packet with answers_
   std::vector<WireRecord> answers_;
   std::vector<WireRecord> additional_;
@@ -338,7 +358,14 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
   for (const Record::Type type : {a, aaaa, srv}) {
     if (reply.asks_for(type) && !records.offer(type, client, take)) break;
   }
-  if (!may_be_alias || !reply.asks_for(cname) || records.has(a) || records.has(aaaa)) return;
+  if (!may_be_alias || records.has(a) || records.has(aaaa)) {
+    if (!reply.asks_for(a) && !reply.asks_for(aaaa)) return;
+    records.offer(cname, client, [&](const Record& record) {
+      return reply.add_address(reply.address_of_host(record.target));
+    });
+    return;
+  }
+  if (!reply.asks_for(cname)) return;
   records.offer(cname, std::to_string(random_.next()),
                 [&](const Record& record) { return take(record) && !reply.has_answers(); });
 }
@@ -358,12 +385,11 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   if (records == nullptr) {
     if (relative.size() != 1 || service != "ns") return false;
     for (const std::string& address : options_.own_addresses) {
-      const Record record{.type = address.size() == 4 ? Record::Type::a : Record::Type::aaaa,
-                          .address = address};
-      if (reply.asks_for(record.type) && !take(record)) break;
+      if (!reply.add_address(address)) break;
     }
     return true;
   }
+  reply.set_weight_unit(records->weight_unit());
   if (underlined && last != "_tcp") {
     const RecordRing* const tagged = records->tagged(last.substr(1));
     if (tagged == nullptr) return false;
@@ -390,6 +416,19 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
   return true;
 }
 
+bool DnsZone::add_host(Reply& reply, const std::string& name) const {
+  if (options_.may_ask_itself && hosts_.is_being_looked_up(name)) return false;
+  const std::string address = reply.address_of_host(name);
+  if (address.empty() ||
+      (!reply.asks_for(Record::Type::a) && !reply.asks_for(Record::Type::aaaa))) {
+    if (options_.on_refused) options_.on_refused(name);
+    return false;
+  }
+  reply.speak_for_the_zone();
+  reply.add_address(address);
+  return true;
+}
+
 std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_view client) {
   if (query.size() < kHeaderBytes || (static_cast<unsigned char>(query[2]) & 0x80) != 0) return {};
   if (query.size() > kQueryBytesMax || has_several_questions(query)) return format_error(query);
@@ -405,7 +444,7 @@ std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_v
     size_max = static_cast<std::size_t>(std::clamp<std::int64_t>(
         ldns_pkt_edns_udp_size(asked.get()), kUdpBytesMin, options_.udp_bytes_max));
   }
-  Reply reply(*this, *asked, size_max);
+  Reply reply(*this, *asked, size_max, client);
   const auto refuse = [&](ldns_pkt_rcode code) {
     reply.refuse(code);
     return reply.encode();
@@ -424,7 +463,9 @@ std::string DnsZone::answer(std::string_view query, bool over_udp, std::string_v
   std::vector<std::string> labels = labels_of(&name);
   const bool ours = labels.size() >= domain_.size() &&
                     std::equal(domain_.rbegin(), domain_.rend(), labels.rbegin());
-  if (!ours || ldns_rr_get_class(question) != LDNS_RR_CLASS_IN) return refuse(LDNS_RCODE_REFUSED);
+  if (ldns_rr_get_class(question) != LDNS_RR_CLASS_IN) return refuse(LDNS_RCODE_REFUSED);
+  if (!ours)
+    return add_host(reply, joined(labels, ".")) ? reply.encode() : refuse(LDNS_RCODE_REFUSED);
   labels.resize(labels.size() - domain_.size());
   reply.speak_for_the_zone();
   if (labels.empty()) {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -12,6 +13,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
+#include "conclave/dns/host_addresses.h"
 #include "conclave/dns/service_records.h"
 #include "conclave/registry/directory_view.h"
 
@@ -32,6 +34,11 @@ struct DnsOptions {
   // the domain is delegated. Such a one asks for A before any other type (RFC 9156), and follows
   // the alias: so its clients do not find the SRV records of that name.
   bool has_aliases_for_all = false;
+  // Whether the system's resolver may ask this server. A host name is then refused while it is being
+  // looked up, or the server would confirm its own last answer forever.
+  bool may_ask_itself = false;
+  // Is called with each name that is refused. May be empty.
+  std::function<void(const std::string& name)> on_refused{};
 
   // Errors: invalid_argument, with the flag that is wrong.
   Result<void> check() const;
@@ -47,11 +54,12 @@ struct DnsOptions {
 //   _<service>._<tag>.<domain>      the same, for clients that want "_" in the name of SRV records
 //   <domain>                        SOA, NS
 //   ns.<domain>                     A, AAAA: this server, unless a service has that name
+//   <an instance's host name>       A or AAAA: its address in hosts()
 //
 // In names, every character that is not a letter or digit of ASCII becomes "-"; a "_" may also
 // stay. An instance whose address is a host name has a CNAME in place of A and AAAA. A name can
 // have only one, and no address beside it: so a service has one, chosen at random, only if all its
-// instances have host names.
+// instances have host names. Otherwise the service has their addresses, too.
 //
 // Pure but for its random order of records. Not thread-safe.
 class DnsZone {
@@ -62,6 +70,8 @@ class DnsZone {
   // Sets the view and the time for the next queries. Costs little if the view is the same as
   // before.
   void show(const std::shared_ptr<const DirectoryView>& view, Instant now = {});
+  // The caller keeps them up to date.
+  HostAddresses& hosts() { return hosts_; }
 
   // Returns the reply to a query, both in the form of RFC 1035. Over UDP the query says how long
   // the reply may be. A longer one contains only as many records as fit, and is marked as
@@ -82,8 +92,11 @@ class DnsZone {
   ServiceRecords* find(std::string_view label);
   // `relative`: the labels before the domain, in lower case. False: there is no such name.
   bool add_records(Reply& reply, const std::vector<std::string>& relative, std::string_view client);
+  // For a name outside the domain. False: the query is refused.
+  bool add_host(Reply& reply, const std::string& name) const;
 
   DnsOptions options_;
+  HostAddresses hosts_;
   std::vector<std::string> domain_;  // its labels
   Random random_;
   Instant now_{};

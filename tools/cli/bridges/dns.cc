@@ -92,15 +92,16 @@ constexpr std::string_view kDnsDetails =
     "instance whose address is a host name has a CNAME. A service has a CNAME only if all its "
     "instances do.\n"
     "\n"
-    "The server answers only for its domain, so let your resolver forward that domain. While "
+    "The server answers only for its domain, and for the host names of instances. "
+    "Let your resolver forward that domain. While "
     "the cluster is unreachable, the server gives its last answers, and stderr says how old "
     "they are.\n"
     "\n"
     "The client chooses how long an answer over UDP may be. In HAProxy, set "
     "accepted_payload_size 8192. If not all instances fit, the answer is marked as truncated. "
     "A truncated answer prefers the instances of --zone, and is always the same for the same "
-    "client. The weight in an SRV record is 256 times that of the instance, because HAProxy "
-    "divides it by 256.";
+    "client. The weights in SRV records have the ratios of the instances' weights. They are "
+    "multiples of 256, because HAProxy divides them by 256.";
 
 constexpr Verb kDnsVerbs[] = {
     {.name = "dns",
