@@ -11,9 +11,9 @@ def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
     return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
 
 
-def subscribe(connection: socket.socket, *services: str) -> None:
+def subscribe(connection: socket.socket, *services: str, method: bytes = b"StreamAggregatedResources") -> None:
     headers = {b":method": b"POST", b":scheme": b"http", b":authority": b"localhost",
-               b":path": b"/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources",
+               b":path": b"/envoy.service.discovery.v3.AggregatedDiscoveryService/" + method,
                b"content-type": b"application/grpc", b"te": b"trailers"}
     block = b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in headers.items())
     request = b"".join(field(3, name.encode()) for name in services)

@@ -71,6 +71,26 @@ class Serving(Rig):
             self.do("put", f"+svc/web{number}/a/instance", "address=127.0.0.7:80")
             self.assertTrue(ads.receives(good, b"127.0.0.7"))
 
+    def test_a_refusal_is_logged_once(self) -> None:
+        self.start_store(BIN / "conclaved")
+        ports = {verb: self.port() for verb in ("catalog", "xds", "dns")}
+        for verb, port in ports.items():
+            self.conclave(verb, "--listen", f"127.0.0.1:{port}")
+            self.until(verb, lambda: f"127.0.0.1:{port}\n" in self.recent())
+        for _ in range(3):
+            self.assertEqual(get(ports["catalog"], "/v1/health/service/web?filter=x&token=secret")[0], 400)
+            with socket.create_connection(("127.0.0.1", ports["xds"]), 60) as connection:
+                ads.subscribe(connection, "web", method=b"DeltaAggregatedResources")
+                self.assertTrue(ads.receives(connection, b"serves only"))
+            with socket.socket(type=socket.SOCK_DGRAM) as client:
+                client.settimeout(60)
+                client.sendto(b"id\1\0\0\1" + bytes(6) + b"\3web\6consul\0\0\1\0\1", ("127.0.0.1", ports["dns"]))
+                self.assertEqual(client.recv(512)[3], 5)
+        for words in "from 127.0.0.1: parameter filter", "DeltaAggregatedResources", "a query for web.consul":
+            self.until(words, lambda: words in self.recent())
+        self.assertEqual(self.recent().count("has refused"), 3)
+        self.assertNotIn("secret", self.recent())
+
     def test_an_address_that_nobody_can_reach_is_not_announced_in_silence(self) -> None:
         self.start_store(BIN / "conclaved")
         self.conclave("register", "web", "[::]:80")

@@ -159,7 +159,7 @@ std::string assignments_sent(Ads& ads, StreamId id) {
         text += locality.priority() > 0 ? "@" + std::to_string(locality.priority()) + " " : " ";
       }
     }
-    text += assignment.has_policy() ? "drop | " : "| ";
+    text += assignment.policy().drop_overloads_size() > 0 ? "drop | " : "| ";
   }
   return text;
 }

@@ -159,8 +159,10 @@ std::vector<Lookup> Assignments::take_lookups(Instant now) {
 
 std::vector<std::string> Assignments::on_lookup(Instant now, const std::string& host,
                                                 const Result<std::string>& ip) {
+  if (!hosts_.contains(host)) return {};
   Host& known = hosts_.at(host);
-  due_.emplace(now + kLookupInterval, host);
+  due_.erase({std::exchange(known.due, now + kLookupInterval), host});
+  due_.emplace(known.due, host);
   if (!ip && ip.error().code != Errc::not_found && known.ip) return {};
   const std::string found = ip ? *ip : "";
   if (std::exchange(known.ip, found) == found) return {};

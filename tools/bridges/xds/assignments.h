@@ -52,7 +52,7 @@ class Assignments {
   const Encoded* with_leaving(const std::string& service, const std::string& zone,
                               const Endpoints& held);
 
-  // Each is to be answered by on_lookup().
+  // Each is to be answered by on_lookup(), once or more often.
   std::vector<Lookup> take_lookups(Instant now);
   // Only not_found takes an address away. Returns the services that have to be sent again.
   std::vector<std::string> on_lookup(Instant now, const std::string& host,
@@ -74,6 +74,7 @@ class Assignments {
   struct Host {
     std::optional<std::string> ip{};  // nullopt: not known yet; empty: it has none
     std::set<std::string> services{};
+    Instant due{};
   };
 
   bool rebuild(const std::string& name, Service& service);

@@ -47,6 +47,12 @@ constexpr std::uint32_t kRetriesOfRequest = 20;
 // Enough to get past the turns of an instance with the highest weight.
 constexpr std::uint32_t kPicksForRetry = 256;
 constexpr std::uint32_t kTriesInZone = 3;
+constexpr std::uint32_t kFailuresToEject = 3;
+constexpr std::uint32_t kEjectionSeconds = 30;
+// In percent. Envoy stays in its own zone while a hundredth of the endpoints there are healthy.
+constexpr std::uint32_t kOverprovisioning = 10'000;
+// With fewer healthy endpoints than this, Envoy tries the ejected ones again.
+constexpr double kPanicPercent = 20;
 constexpr std::string_view kHexPrefix = "conclave-hex:";
 
 // Protobuf merges messages that follow each other, so this is a response with one resource.
@@ -99,6 +105,20 @@ wire::Cluster cluster_of(const std::string& name) {
   auto& thresholds = *cluster.mutable_circuit_breakers()->add_thresholds();
   thresholds.mutable_max_retries()->set_value(kRetriesAtOnce);
   return cluster;
+}
+
+// Without this, Envoy would keep trying a dead machine for as long as its instances are listed.
+// An instance's answers do not count against it, and each connection that works resets the count.
+void eject_unreachable_endpoints(wire::Cluster& cluster) {
+  auto& outliers = *cluster.mutable_outlier_detection();
+  outliers.set_split_external_local_origin_errors(true);
+  outliers.mutable_consecutive_local_origin_failure()->set_value(kFailuresToEject);
+  outliers.mutable_max_ejection_percent()->set_value(100);
+  outliers.mutable_max_ejection_time()->set_value(kEjectionSeconds);
+  outliers.mutable_enforcing_consecutive_5xx()->set_value(0);
+  outliers.mutable_enforcing_success_rate()->set_value(0);
+  outliers.mutable_enforcing_local_origin_success_rate()->set_value(0);
+  cluster.mutable_common_lb_config()->mutable_healthy_panic_threshold()->set_value(kPanicPercent);
 }
 
 wire::Listener listener_of(const std::string& service) {
@@ -241,6 +261,7 @@ std::string encode_envoy_cluster(const std::string& service, bool is_http2) {
   auto& thresholds = *cluster.mutable_circuit_breakers()->mutable_thresholds(0);
   thresholds.mutable_max_connections()->set_value(kRequestsAtOnce);
   thresholds.mutable_max_requests()->set_value(kRequestsAtOnce);
+  eject_unreachable_endpoints(cluster);
   auto& subsets = *cluster.mutable_lb_subset_config();
   subsets.set_fallback_policy(kAnyEndpoint);
   subsets.set_list_as_any(true);
@@ -315,6 +336,9 @@ std::string encode_assignment(const std::string& service, const Assignment& cont
       if (content.has_metadata && !member->metadata.empty())
         endpoint.set_metadata(member->metadata);
     }
+  }
+  if (content.has_metadata && !content.near_zone.empty()) {
+    assignment.mutable_policy()->mutable_overprovisioning_factor()->set_value(kOverprovisioning);
   }
   if (!content.leaving.empty()) add_leaving(assignment, content.leaving);
   return as_resource(Type::assignment, assignment);

@@ -17,6 +17,7 @@
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/http/directory_source.h"
+#include "conclave/http/refusal_log.h"
 #include "conclave/listener/library.h"
 #include "conclave/listener/listener.h"
 #include "conclave/transport/peer_certificate.h"
@@ -229,6 +230,7 @@ class XdsServer {
     const std::lock_guard lock(mutex_);
     std::vector<std::string> lines = ads_ ? ads_->take_warnings() : std::vector<std::string>();
     if (!shortage_.empty()) lines.push_back(std::exchange(shortage_, {}));
+    for (std::string& line : std::exchange(refused_, {})) lines.push_back(std::move(line));
     return lines;
   }
 
@@ -306,9 +308,12 @@ class XdsServer {
   void on_accepted(Call& call) {
     expect_call();
     if (call.context.method() != kAdsPath) {
-      end(call, {grpc::UNIMPLEMENTED,
-                 "conclave xds serves only StreamAggregatedResources of version 3: ADS, state of "
-                 "the world (api_type: GRPC)"});
+      const std::string why =
+          "conclave xds serves only StreamAggregatedResources of version 3: ADS, state of "
+          "the world (api_type: GRPC)";
+      refusals_.add(BootClock::now(), "a call from " + call.context.peer(),
+                    why + ", not " + call.context.method());
+      end(call, {grpc::UNIMPLEMENTED, why});
       return write(call);
     }
     call.pass = transport::admit_peer(call.context.auth_context(), tls_,
@@ -383,8 +388,10 @@ class XdsServer {
   std::unique_ptr<grpc::Server> server_;
   HostLookups lookups_;
 
-  mutable std::mutex mutex_;  // for the six below
+  mutable std::mutex mutex_;  // for the members below, except thread_
   std::string shortage_;      // of descriptors, until it is reported
+  std::vector<std::string> refused_;
+  http::RefusalLog refusals_{[this](const std::string& line) { refused_.push_back(line); }};
   std::optional<Ads> ads_;
   UnfinishedRequests unfinished_{
       {}, [this](const std::string& peer) { return sockets_.received_bytes(peer); }};
