@@ -76,6 +76,15 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "No instance of {{ $labels.name }} gets requests."}
+      # A crashed instance is no target any more, so `up == 0` misses it. The quantile ignores a deploy's extra instances.
+      # While a rollout makes progress, some host may always be away.
+      - alert: ConclaveServiceShrunk
+        expr: >-
+          0 < conclave_service_available_instances < floor(quantile_over_time(0.9, conclave_service_available_instances[6h]))
+          unless on () delta(conclave_rollout_done_hosts[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.name }} has shrunk to {{ $value }} instances; see conclave discover."}
       - alert: ConclaveRolloutStopped
         expr: conclave_rollout_stopped == 1
         labels: {severity: warning}

@@ -56,3 +56,17 @@ tests:
       - expr: count by (cluster_id) (ALERTS{alertstate="firing"})
         eval_time: 10m
         exp_samples: [{labels: '{cluster_id="split"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_service_available_instances{name="crashed"}', values: 4x60 3x60}
+      - {series: 'conclave_service_available_instances{name="rebooting"}', values: 4x110 3x10}
+      - {series: 'conclave_service_available_instances{name="deployed"}', values: 4x60 8x5 4x55}
+      - {series: 'conclave_service_available_instances{name="grown"}', values: 4x60 5x60}
+      - {series: 'conclave_rollout_done_hosts{name="upgrades"}', values: 0x60 1+1x30 31x30}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 90m
+        exp_samples: []
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{alertname="ConclaveServiceShrunk",name="crashed"}', value: 1}]
