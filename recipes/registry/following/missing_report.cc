@@ -17,10 +17,14 @@ constexpr std::size_t kMissingIdsShownMax = 5;
 constexpr std::int64_t kMissingKeysReadMax = 100;
 constexpr std::chrono::milliseconds kMissingRequestTimeout(1000);
 
-std::string encode_missing(const MissingByService& missing) {
+std::string encode_report(const BridgeReport& report) {
   session::Fields fields;
   std::size_t count = 0;
-  for (const auto& [service, addresses] : missing) {
+  for (const auto& [service, text] : report.stuck) {
+    fields.set("stuck." + std::to_string(++count), text);
+    fields.set("service." + std::to_string(count), service);
+  }
+  for (const auto& [service, addresses] : report.missing) {
     for (const auto& [id, address] : addresses) {
       if (++count > MissingKey::kInstancesMax) return fields.encode();
       fields.set("key." + std::to_string(count), instance_key(service, id));
@@ -66,12 +70,12 @@ std::string missing_text(const MissingAddresses& missing) {
   return text;
 }
 
-Result<void> MissingKey::write(const MissingByService& missing, const std::stop_token& stop) {
-  if (missing.empty() || (session_ && session_->state() == SessionState::lost)) {
+Result<void> MissingKey::write(const BridgeReport& report, const std::stop_token& stop) {
+  std::string value = encode_report(report);
+  if (value.empty() || (session_ && session_->state() == SessionState::lost)) {
     session_.reset();
     written_.clear();
   }
-  std::string value = encode_missing(missing);
   if (value == written_) return {};
   if (!session_) {
     Result<Session> opened = Session::open(
@@ -91,21 +95,24 @@ Result<void> MissingKey::write(const MissingByService& missing, const std::stop_
   return {};
 }
 
-MissingByService read_missing(Store& store) {
+BridgeReport read_bridge_reports(Store& store) {
   const std::string root(roots::kMissing);
   const Result<GetResult> keys = session::read(
       store, {.key = root, .range_end = prefix_end(root), .limit = kMissingKeysReadMax},
       kMissingRequestTimeout);
-  MissingByService missing;
-  if (!keys) return missing;
+  BridgeReport all;
+  if (!keys) return all;
   for (const KeyValue& kv : keys->kvs) {
     const session::Fields fields = session::Fields::of(kv.value);
     for (const auto& [number, key] : fields.below("key.")) {
       const std::optional<EntryName> name = parse_key(key);
-      if (name) missing[name->service][name->id] = fields.text("address." + number);
+      if (name) all.missing[name->service][name->id] = fields.text("address." + number);
+    }
+    for (const auto& [number, text] : fields.below("stuck.")) {
+      all.stuck.emplace(fields.text("service." + number), text);
     }
   }
-  return missing;
+  return all;
 }
 
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service) {

@@ -23,12 +23,22 @@
 // Only a process that saw an instance vanish knows about it. So each bridge (a process that serves
 // the registry in another protocol) lists its missing instances in a key of its own. `conclave
 // discover` and `conclave status` read these keys. Each has a lease, and disappears with its
-// bridge.
+// bridge. `conclave render` reports in the same way that it cannot update its gateway.
 namespace conclave::registry {
 
 // Maps the id of each missing instance to its address.
 using MissingAddresses = std::map<std::string, std::string>;
 using MissingByService = std::map<std::string, MissingAddresses>;
+
+// What bridges tell of themselves.
+struct BridgeReport {
+  MissingByService missing{};
+  // Pairs of a service and a text about a gateway that no longer follows it. An empty name stands
+  // for all services.
+  std::set<std::pair<std::string, std::string>> stuck{};
+
+  friend bool operator==(const BridgeReport&, const BridgeReport&) = default;
+};
 
 // Tracks the instances that have vanished from the store but still get requests. It does no I/O.
 class MissingTracker {
@@ -49,7 +59,7 @@ class MissingTracker {
 // Returns a text such as "3 missing instances that still get requests: a, b, c".
 std::string missing_text(const MissingAddresses& missing);
 
-// The key in which this process lists the vanished instances that it still serves. Not thread-safe.
+// The key in which this process keeps a BridgeReport. Not thread-safe.
 class MissingKey {
  public:
   // The most instances that one key lists. The limit protects a store that has only just recovered,
@@ -58,9 +68,9 @@ class MissingKey {
 
   explicit MissingKey(Store& store) : store_(store) {}
 
-  // Writes `missing` to the key, or deletes the key if `missing` is empty. Sends nothing if the key
+  // Writes `report` to the key, or deletes the key if `report` is empty. Sends nothing if the key
   // is up to date. Otherwise it blocks for a few seconds at most, and returns any store error.
-  Result<void> write(const MissingByService& missing, const std::stop_token& stop);
+  Result<void> write(const BridgeReport& report, const std::stop_token& stop);
 
  private:
   Store& store_;
@@ -68,10 +78,10 @@ class MissingKey {
   std::string written_;
 };
 
-// Returns the instances that any MissingKey lists, although some may just have registered again.
-// Blocks for one read. Returns an empty map on an error, because the user might lack permission to
+// Returns all reports as one. Some missing instances may just have registered again.
+// Blocks for one read. Returns an empty report on an error, because the user might lack permission to
 // read these keys.
-MissingByService read_missing(Store& store);
+BridgeReport read_bridge_reports(Store& store);
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service);
 
 }  // namespace conclave::registry

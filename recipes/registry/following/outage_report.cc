@@ -75,7 +75,7 @@ DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, W
           for (const std::string& line : tracker.update(directory.view())) tell(line);
           if (tracker.missing().empty()) is_denied = false;
           if (is_denied || is_unreachable(status)) continue;
-          const Result<void> listed = key.write(tracker.missing(), stop);
+          const Result<void> listed = key.write({.missing = tracker.missing()}, stop);
           is_denied = !listed && listed.error().code == Errc::permission_denied;
           if (!is_denied) continue;
           tell(

@@ -1,4 +1,5 @@
 """What `conclave render` does to the file that it finds."""
+import json
 import os
 import shutil
 import signal
@@ -90,6 +91,32 @@ class Render(Rig):
         for flag, count in ("--check-installed", 1), ("--exec", 2):
             self.assertEqual(self.conclave(*self.words, flag, "sleep 60", "--exec-timeout", "50ms").wait(), 1)
             self.assertEqual(reloads(), count)
+
+    def stuck_services(self) -> list[str]:
+        status = self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", "-w", "json", output="status").wait()
+        names = [each["name"] for each in json.loads((self.folder / "status").read_text())["attention"] if each["kind"] == "stuck_gateway"]
+        self.assertEqual(status, 2 if names else 0)
+        return names
+
+    def test_status_reports_a_stuck_gateway_until_it_follows_again(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        self.conclave("render", "nginx-upstreams", "out", "--service", "web", "--check-installed", "test -e mended")
+        self.conclave("render", "nginx-upstreams", "all", "--exec", "test -e mended")
+        self.until("both problems", lambda: self.stuck_services() == ["", "web"])
+        self.assertIn("is stuck at out: --check-installed exited with status 1", (self.folder / "status").read_text())
+        (self.folder / "mended").touch()
+        self.do("put", "+svc/web/b/instance", "address=127.0.0.8:80")
+        self.until("no problem", lambda: not self.stuck_services())
+
+    def test_a_stuck_render_that_may_only_read_names_the_right_and_goes_on(self) -> None:
+        for line in ("user add root:secret", "user add reader:secret", "role add reader", "user grant-role reader reader",
+                     "role grant-permission reader read +svc/ --prefix", "auth enable"):
+            self.do(*line.split())
+        self.conclave("--user=reader:secret", "render", "nginx-upstreams", "out", "--check", "test -e mended")
+        self.until("the advice", lambda: "grant-permission ROLE write +missing/ --prefix" in self.recent())
+        (self.folder / "mended").touch()
+        self.do("--user=root:secret", "put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        self.until("the file", lambda: self.out.exists() and "127.0.0.7" in self.out.read_text())
 
     def test_a_users_file_called_fallback_stays(self) -> None:
         own = self.folder / ".out.fallback"

@@ -15,6 +15,7 @@
 
 #include "conclave/render/gateway_templates.h"
 #include "conclave/render/names.h"
+#include "conclave/render/progress.h"
 #include "conclave/render/rules.h"
 #include "conclave/render/template.h"
 
@@ -283,6 +284,23 @@ TEST(RenderText, CaddyGetsWeightsAsRepeatedAddresses) {
   const std::vector<InstancePointer> items = repeated_by_weight(service->available());
   EXPECT_LE(items.size(), 5000U);
   EXPECT_EQ(std::ranges::count(items, service->available().front()), 1);
+}
+
+TEST(RenderRules, OnlyALastingFailureOrAHangCountsAsStuck) {
+  const auto at = [](int seconds) { return Instant() + std::chrono::seconds(seconds); };
+  Progress progress;
+  for (const int second : {0, 4}) {
+    progress.begin_round(at(second));
+    progress.end_round(at(second), Error{Errc::refused, "a typo"});
+  }
+  EXPECT_EQ(progress.why_stuck(at(4)), "");
+  EXPECT_EQ(progress.why_stuck(at(5)), "a typo");
+  progress.begin_round(at(6));
+  progress.end_round(at(6), {});
+  EXPECT_EQ(progress.why_stuck(at(100)), "");
+  progress.begin_round(at(100));
+  EXPECT_EQ(progress.why_stuck(at(129)), "");
+  EXPECT_THAT(progress.why_stuck(at(130)), HasSubstr("does not end"));
 }
 
 TEST(RenderRules, ATemplateThatWasCutOffEmptiesNoFile) {

@@ -88,8 +88,8 @@ int run_discover(const Arguments& arguments) {
   registry::MissingAddresses missing;
   // The bridges list no tags or zones, by which a selector could choose.
   if (shows_one_service && status.live && options.selector == InstanceSelector()) {
-    missing =
-        registry::still_missing(registry::read_missing(*client)[service], *view->service(service));
+    missing = registry::still_missing(registry::read_bridge_reports(*client).missing[service],
+                                      *view->service(service));
   }
   if (shows_one_service && view->service(service)->instances().empty()) {
     return fail({Errc::not_found,

@@ -180,7 +180,11 @@ std::vector<Finding> findings_of(const StoreState& state) {
     std::string text = other_version_text(*item.as<ServiceRecord>().view, state[Section::rollouts]);
     if (!text.empty()) add(Section::services, name, {false, "other_version", std::move(text)});
   }
-  for (const auto& [name, listed] : state.missing) {
+  for (const auto& [name, text] : state.bridges.stuck) {
+    add(Section::services, name,
+        {true, "stuck_gateway", "may get requests at drained instances: " + printable(text)});
+  }
+  for (const auto& [name, listed] : state.bridges.missing) {
     const auto* const service = state.find<ServiceRecord>(Section::services, name);
     const auto missing =
         service == nullptr ? listed : registry::still_missing(listed, *service->view);

@@ -314,7 +314,7 @@ void Informer::poll(const std::stop_token& stop) {
       const auto expires_ms = read_expiries(client_, leases, stop);
       const KeyRanges readable = with_model(
           [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
-      auto missing = read_missing_within(client_, readable);
+      auto bridges = read_bridges_within(client_, readable);
       const auto shortages = with_model([](const Model& model) { return model.cache.shortages(); });
       LostInstances lost =
           readable.empty() ? LostInstances() : read_lost_instances(client_, shortages);
@@ -322,7 +322,7 @@ void Informer::poll(const std::stop_token& stop) {
       change([&](Model& model, std::int64_t now_ms) {
         if (!model.needs_login) {
           model.cache.set_cluster(std::move(cluster));
-          model.cache.set_missing(std::move(missing));
+          model.cache.set_bridges(std::move(bridges));
           model.cache.set_lost_instances(std::move(lost));
         }
         model.cache.set_expiries(expires_ms);

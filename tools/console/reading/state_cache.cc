@@ -153,9 +153,9 @@ void StateCache::set_vanished(Names names) {
   touch(Section::cluster);
 }
 
-void StateCache::set_missing(registry::MissingByService missing) {
-  if (missing == state_.missing) return;
-  state_.missing = std::move(missing);
+void StateCache::set_bridges(registry::BridgeReport bridges) {
+  if (bridges == state_.bridges) return;
+  state_.bridges = std::move(bridges);
   touch(Section::services);
 }
 

@@ -307,13 +307,17 @@ std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<
   return expires_ms;
 }
 
-registry::MissingByService read_missing_within(Client& client, const KeyRanges& ranges) {
+registry::BridgeReport read_bridges_within(Client& client, const KeyRanges& ranges) {
   if (ranges.empty()) return {};
-  registry::MissingByService missing = registry::read_missing(client);
-  std::erase_if(missing, [&ranges](const auto& service) {
-    return !covers(ranges, KeyRange::of_request(registry::service_prefix(service.first), ""));
-  });
-  return missing;
+  registry::BridgeReport report = registry::read_bridge_reports(client);
+  const auto is_outside = [&ranges](const auto& one) {
+    const std::string prefix =
+        one.first.empty() ? registry::registry_prefix() : registry::service_prefix(one.first);
+    return !covers(ranges, KeyRange::of_request(prefix, ""));
+  };
+  std::erase_if(report.missing, is_outside);
+  std::erase_if(report.stuck, is_outside);
+  return report;
 }
 
 LostInstances read_lost_instances(Client& client,

@@ -36,8 +36,8 @@ Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
                                               const std::stop_token& stop = {});
 
-// The missing instances that bridges list, of the services within these ranges. Never fails.
-registry::MissingByService read_missing_within(Client& client, const KeyRanges& ranges);
+// What bridges report of the services within these ranges. Never fails.
+registry::BridgeReport read_bridges_within(Client& client, const KeyRanges& ranges);
 
 // For StateCache::shortages(): the instances that those services have lost. Never fails.
 LostInstances read_lost_instances(Client& client,

@@ -110,8 +110,8 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
   // What only several recipes together reveal, such as a drain under which no upgrade is at work.
   std::vector<Finding> left_drains{};
-  Names vanished{};                      // that only the store's history has
-  registry::MissingByService missing{};  // instances that are gone, but that bridges still hand out
+  Names vanished{};  // that only the store's history has
+  registry::BridgeReport bridges{};
   // Why the store cannot be read. Everything else is then the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;

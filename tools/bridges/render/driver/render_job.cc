@@ -24,8 +24,11 @@
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/machine/actions.h"
 #include "conclave/machine/blocking_follower.h"
+#include "conclave/registry/following/missing_report.h"
 #include "conclave/render/followed_keys.h"
 #include "conclave/render/gateway_templates.h"
+#include "conclave/render/progress.h"
+#include "conclave/session/queue.h"
 
 namespace conclave::render {
 namespace {
@@ -333,8 +336,12 @@ class RenderJob {
     if (Result<void> opened = source.open(data_, stop); !opened) return opened;
     HostLookup hosts(stop);
     Renderer renderer(first_template, *file_, hosts, options_.renderer);
+    std::jthread reporter;
+    if (!options_.renderer.once && data_ != Template::Data::keys) {
+      reporter = std::jthread([&](const std::stop_token& end) { report_progress(client, end); });
+    }
     while (!stop.stop_requested()) {
-      const Round round = renderer.round(source.input());
+      const Round round = timed_round(renderer, source);
       for (const std::string& line : round.lines) tell_(line);
       if (!hangups_ && !round.repeats_reload) return round.outcome;
       const Instant deadline = BootClock::now() + round.next_within;
@@ -353,6 +360,43 @@ class RenderJob {
   }
 
  private:
+  Round timed_round(Renderer& renderer, const Source& source) {
+    std::unique_lock lock(mutex_);
+    progress_.begin_round(BootClock::now());
+    lock.unlock();
+    Round round = renderer.round(source.input());
+    lock.lock();
+    progress_.end_round(BootClock::now(), round.outcome);
+    return round;
+  }
+
+  registry::BridgeReport current_report() {
+    const std::lock_guard lock(mutex_);
+    const std::string why = progress_.why_stuck(BootClock::now());
+    if (why.empty()) return {};
+    const std::string text = "render on " + HolderInfo::of_this_process({}).host + " is stuck at " +
+                             options_.file.path + ": " + why;
+    registry::BridgeReport report;
+    for (const std::string& service : options_.source.services) report.stuck.emplace(service, text);
+    if (report.stuck.empty()) report.stuck.emplace("", text);
+    return report;
+  }
+
+  // Needs a thread of its own, because a round can hang, and must not wait for the store.
+  void report_progress(Store& store, const std::stop_token& stop) {
+    registry::MissingKey key(store);
+    for (bool is_denied = false; sleep_for(std::chrono::seconds(is_denied ? 30 : 1), stop);) {
+      const Result<void> written = key.write(current_report(), stop);
+      const bool was_denied = is_denied;
+      is_denied = !written && written.error().code == Errc::permission_denied;
+      if (!is_denied || was_denied) continue;
+      tell_(
+          "status cannot show that render is stuck; the user needs: conclave role grant-permission "
+          "ROLE write " +
+          std::string(roots::kMissing) + " --prefix");
+    }
+  }
+
   // Makes the same checks at the start as after SIGHUP.
   Result<Template> accept_template(const std::string& text) const {
     const std::string& name = options_.template_name;
@@ -393,6 +437,8 @@ class RenderJob {
   std::stop_source stop_file_;
   std::unique_ptr<OutputFile> file_;
   std::optional<Hangups> hangups_;  // none with `once`
+  std::mutex mutex_;
+  Progress progress_;  // under mutex_
 };
 
 }  // namespace
