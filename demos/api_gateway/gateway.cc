@@ -33,6 +33,7 @@ http {
   upstream api {
 {{#services}}{{#available}}
     server {{address}} weight={{weight}} max_fails=1 fail_timeout=2s;
+    server {{address}} weight={{weight}} max_fails=0 backup;
 {{/available}}{{/services}}
   }
   server {

@@ -6,14 +6,24 @@ from release_list import VERSIONS
 from rig import BIN
 from transcripts import is_same_line, replay
 
+CADDY_FAILURES = ["  fail_duration 4s", "  max_fails 3", "  lb_retry_match {", "    method NONE", "  }"]
+NGINX_SERVERS = {f"{server} max_fails=1 fail_timeout=2s;": [f"{server} max_fails=1 fail_timeout=5s;", f"{server} max_fails=0 backup;"]
+                 for server in ("    server 10.0.0.7:80 weight=100", "  server 10.0.0.7:80 weight=100", "  server 10.0.0.8:80 weight=50")}
 # Wrong results of earlier releases: for a command, each line that has changed, with the lines that stand in its place.
 CORRECTED = {
     # Caddy gave up its retries before its first connection to a dead machine had timed out.
     "conclave render caddy Caddyfile --once && cat Caddyfile | tail -n +2": {
-        "      lb_try_duration 2s": ["      lb_try_duration 5s"],
-        "      fail_duration 2s": ["      fail_duration 2s", "      transport http {", "        dial_timeout 1s",
+        "      lb_try_duration 2s": ["      lb_try_duration 15s"],
+        "      fail_duration 2s": [*("    " + line for line in CADDY_FAILURES), "      transport http {", "        dial_timeout 1s",
                                    "        keepalive 1s", "      }"],
     },
+    # One GET without an answer took all instances out, behind Caddy and behind nginx.
+    "conclave render caddy-upstreams caddy --once --service web --tag blue && grep '^[^#]' caddy": {
+        "  fail_duration 2s": [*CADDY_FAILURES, "  lb_try_interval 250ms"],
+    },
+    r"conclave render nginx nginx.conf --once --set port=8081 && grep 'upstream \|server [0-9]\|listen\|location' nginx.conf": NGINX_SERVERS,
+    "conclave render nginx-upstreams nginx --once --service web && grep -v '^#' nginx": NGINX_SERVERS,
+    "conclave render nginx-upstreams nginx --once --service wbe; grep -c 10.0.0 nginx": {"2": ["4"]},
 }
 
 

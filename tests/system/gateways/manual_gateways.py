@@ -37,9 +37,9 @@ class ManualGateways(Rig):
         text = re.sub(r"(?:(?<=127\.0\.0\.1:)|(?<=^:))\d+", lambda number: str(ports[number[0]]), text, flags=re.M)
         return text.replace("/etc/", f"{self.folder}/etc/").replace("/var/lib/", "").replace("/run/", "./")
 
-    def configure(self, name: str, folder: str = ".", before: str = "") -> int:
+    def configure(self, name: str, folder: str = ".", before: str = "", page: str = "gateways.md") -> int:
         """Writes the manual's file with this test's ports, and returns that of the gateway."""
-        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs/gateways.md").read_text(), re.S)
+        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
         port = self.port()
         (self.folder / folder / name).write_text(before + self.localized(text, port))
         return port

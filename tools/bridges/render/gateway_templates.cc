@@ -6,6 +6,8 @@ namespace {
 // These templates use only labels, addresses and weights. None of them can have a character that
 // ends a word, so nothing in the store can add a directive.
 
+// nginx repeats a GET that gets no answer on every server, and then counts them all as failed. So
+// each instance is also a backup that never counts as failed.
 // nginx before 1.15.3 refuses keepalive_timeout in an upstream, so the user has to ask for it.
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
@@ -17,7 +19,8 @@ http {
 {{#services}}
   upstream {{small_label}} {
 {{#available}}
-    server {{address}} weight={{weight}} max_fails=1 fail_timeout=2s;
+    server {{address}} weight={{weight}} max_fails=1 fail_timeout=5s;
+    server {{address}} weight={{weight}} max_fails=0 backup;
 {{/available}}{{^available}}
     server 127.0.0.1:1 down;
 {{/available}}
@@ -54,6 +57,7 @@ defaults
   retries 3
   option redispatch 1
   default-server init-addr last,libc,none pool-purge-delay 250ms
+  default-server check inter 1s fall 2 rise 1 observe layer4 error-limit 1 on-error mark-down
   retry-on conn-failure empty-response
 
 frontend services
@@ -74,6 +78,9 @@ backend {{label}}
 
 // Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
 // A time limit for answers would end long requests that work today, so the user has to choose it.
+// Caddy holds a request without an answer against the instance. As no request has the method NONE,
+// it repeats only those that could not connect. The retries last longer than fail_duration, so that
+// a request waits instead of failing if all instances are out.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
 {{#services}}
@@ -83,8 +90,14 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
       to {{address}}
 {{/shares}}
       lb_policy random
-      lb_try_duration 5s
-      fail_duration 2s
+      lb_try_duration 15s
+      fail_duration 4s
+      max_fails 3
+      lb_retry_match {
+        method NONE
+      }{{#set.check}}
+      health_uri {{set.check}}
+      health_interval 2s{{/set.check}}
       transport http {
         dial_timeout 1s
         keepalive 1s{{#set.timeout}}
@@ -97,7 +110,7 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 )";
 
 // A time-out for connecting would clash with one that the user has set, so these three templates
-// can only advise it.
+// can only advise it. HAProxy's `check` would turn on an `option httpchk` of the user's defaults.
 constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
@@ -105,7 +118,8 @@ constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Us
 {{#services}}
 upstream {{caseless_label}} {
 {{#available}}
-  server {{address}} weight={{weight}} max_fails=1 fail_timeout=2s;
+  server {{address}} weight={{weight}} max_fails=1 fail_timeout=5s;
+  server {{address}} weight={{weight}} max_fails=0 backup;
 {{/available}}{{^available}}
   server 127.0.0.1:1 down;
 {{/available}}
@@ -120,6 +134,7 @@ constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. U
 # To get past a dead machine, have in the defaults:
 #   timeout connect 1s
 #   option redispatch 1
+#   default-server check inter 1s fall 2 rise 1 observe layer4 error-limit 1 on-error mark-down
 {{#services}}
 
 backend {{label}}
@@ -144,7 +159,12 @@ constexpr std::string_view kCaddyUpstreams =
 {{#shares}}
   to {{address}}
 {{/shares}}
-  fail_duration 2s
+  fail_duration 4s
+  max_fails 3
+  lb_retry_match {
+    method NONE
+  }{{#available}}{{#first}}
+  lb_try_interval 250ms{{/first}}{{/available}}
 }
 {{/services}}
 )";

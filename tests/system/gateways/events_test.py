@@ -1,0 +1,227 @@
+"""One table of events for every configuration that Conclave ships or teaches. It needs root.
+
+All gateways follow the same six instances on two machines, in a network of the test's own. Each gets 20 requests a second.
+"""
+import concurrent.futures
+import ctypes
+import functools
+import pathlib
+import random
+import re
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+
+from envoy_rig import EnvoyRig
+from manual_gateways import CONDA, DEBIAN, HERE, NGINX_PATHS
+from promise_test import Request
+from rig import BIN, Process, get
+
+ROWS = ("nginx_by_render", "nginx_whole", "haproxy_of_manual", "haproxy_of_tutorial", "haproxy_by_render", "haproxy_whole",
+        "caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check", "traefik_by_catalog", "generated", "own_file")
+# The exceptions in the first table of docs/gateways.md.
+IGNORE_WEIGHTS = {"caddy_by_dns"}
+KEEP_WAITING = {"caddy_by_dns", "caddy_whole"}
+CLOSE_AT_RELOADS = {row for row in ROWS if row.startswith("caddy")}
+
+DOCS = HERE / "../../../docs"
+NEAR, FAR, NAME_SERVER, HOST_NAME = "127.0.1.1", "127.0.1.2", "127.0.0.53", "near.site.test"
+NEW_NETWORK_AND_MOUNTS = 0x40020000
+
+
+def serve_host_name(server: socket.socket) -> None:
+    question = b"".join(bytes([len(label)]) + label.encode() for label in HOST_NAME.split(".")) + b"\0\0\1\0\1"
+    record = bytes.fromhex("c00c 0001 0001 0000003c 0004") + socket.inet_aton(NEAR)
+    while True:
+        query, client = server.recvfrom(512)
+        asked = query[12:query.index(0, 12) + 5]
+        answers = int(asked == question)
+        server.sendto(query[:2] + bytes([0x81, 0x80, 0, 1, 0, answers, 0, 0, 0, 0]) + asked + record * answers, client)
+
+
+class Events(EnvoyRig):
+    def setUp(self) -> None:
+        if ctypes.CDLL(None).unshare(NEW_NETWORK_AND_MOUNTS) != 0:
+            self.skipTest("only root can make a network")
+        subprocess.run("mount --make-rprivate / && ip link set lo up", shell=True, check=True)
+        super().setUp()
+        (self.folder / "resolv.conf").write_text(f"nameserver {NAME_SERVER}\n")
+        self.shell("mount --bind resolv.conf /etc/resolv.conf")
+        names = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
+        names.bind((NAME_SERVER, 53))
+        threading.Thread(target=serve_host_name, args=(names,), daemon=True).start()
+        self.instances: dict[str, Process] = {}
+        self.requests: dict[str, list[Request]] = {row: [] for row in ROWS}
+        self.sent: list[concurrent.futures.Future[None]] = []
+        self.reloads: list[Callable[[], None]] = []
+
+    def shell(self, line: str) -> None:
+        self.assertEqual(self.start("/bin/sh", "-ec", line).wait(), 0, self.recent())
+
+    def whole(self, template: str, program: pathlib.Path, arguments: str, reload: str, *flags: str) -> int:
+        """In `arguments` and `reload`, FILE is the rendered file, and PID the gateway's process."""
+        port = self.port()
+        file = f"whole-{port}"
+        (self.folder / f"{file}.tmpl").write_text(template)
+        words = ("render", f"{file}.tmpl", file, "--set", f"port={port}", *flags)
+        self.do(*words, "--once")
+        gateway = self.start(program, *arguments.replace("FILE", file).split())
+        self.listening(port)
+        reload = reload.replace("FILE", file).replace("PID", str(gateway.pid))
+        self.conclave(*words, "--exec", reload)
+        self.reloads.append(functools.partial(self.shell, reload))
+        return port
+
+    def nginx_whole(self) -> int:
+        template = "daemon off; pid whole.pid;\n" + self.output("render", "nginx", "--show").replace("http {", "http {" + NGINX_PATHS)
+        return self.whole(template, DEBIAN / "nginx", f"-p {self.folder} -e stderr -c FILE", "kill -HUP PID")
+
+    def haproxy_whole(self) -> int:
+        reload = self.command("render haproxy-backends", "gateways.md")[-1].replace("haproxy-master", "FILE")
+        return self.whole(self.output("render", "haproxy", "--show"), DEBIAN / "haproxy", "-W -db -S unix@FILE.sock -f FILE", reload)
+
+    def caddy_whole(self, *flags: str) -> int:
+        template = f"{{\nadmin 127.0.0.1:{self.port()}\n}}\n" + self.output("render", "caddy", "--show")
+        file = "--adapter caddyfile --config FILE"
+        return self.whole(template, CONDA / "caddy", f"run {file}", f"caddy reload --force {file}", "--set", "timeout=60s", *flags)
+
+    def caddy_whole_with_check(self) -> int:
+        return self.caddy_whole("--set", "check=/health")
+
+    def haproxy_of_manual(self, page: str = "gateways.md") -> int:
+        self.bridge("dns")
+        (self.folder / page).mkdir()
+        port = self.configure("haproxy.cfg", folder=page, page=page)
+        master = self.start(DEBIAN / "haproxy", "-W", "-db", "-f", f"{page}/haproxy.cfg")
+        self.reloads.append(lambda: master.send_signal(signal.SIGUSR2))
+        return self.listening(port)
+
+    def haproxy_of_tutorial(self) -> int:
+        return self.haproxy_of_manual("tutorial-gateway.md")
+
+    def register(self, name: str, host: str) -> None:
+        port = 9000 + ord(name)
+        tags = [f"--tag={tag}" for tag in sorted(set(re.findall(r"--tag (traefik[^\s`]+)", (DOCS / "gateways.md").read_text())))]
+        # All gateways share this machine's processors when they reload, so they get more than the default drain time.
+        self.instances[name] = self.conclave("register", "web", f"{host}:{port}", "--id", name, "--check", f"tcp://{host}:{port}", *tags,
+                                             "--drain", "6s", "--", sys.executable, "-S", HERE / "fragile_backend.py", host, port, name)
+
+    def ask(self, row: str) -> None:
+        began = time.monotonic()
+        status, body, _ = get(self.ports[row], "/web/")
+        self.requests[row].append(Request(began, time.monotonic(), status, body))
+
+    def send_requests(self, stop: threading.Event) -> None:
+        """A request does not wait for the one before, or slow answers would hide how many they are."""
+        with concurrent.futures.ThreadPoolExecutor(1000) as threads:
+            while not stop.wait(random.uniform(0, 0.1)):
+                self.sent += [threads.submit(self.ask, row) for row in ROWS]
+
+    def reaches(self, names: str) -> None:
+        began = time.monotonic()
+        for row, requests in self.requests.items():
+            self.until(f"{names} through {row}", lambda: {each.body for each in requests[-100:] if each.began > began} >= set(names))
+
+    def sample(self, after_s: float, length_s: float) -> dict[str, list[Request]]:
+        time.sleep(after_s)
+        began, first = time.monotonic(), len(self.sent)
+        time.sleep(length_s)
+        concurrent.futures.wait(self.sent[first:])
+        return {row: [each for each in requests if began < each.began < began + length_s] for row, requests in self.requests.items()}
+
+    def deploy(self) -> None:
+        self.instances["a"].terminate()
+        self.instances["a"].wait()
+        self.register("a", NEAR)
+        self.reaches("a")
+
+    def crash(self) -> None:
+        began = time.monotonic()
+        self.instances["b"].kill()
+        self.until("the death", lambda: not subprocess.check_output(["ss", "-Hltn", f"sport = {9000 + ord('b')}"]))
+        self.deaths.append((began, time.monotonic()))
+        time.sleep(12)
+
+    def host_name(self) -> None:
+        self.register("g", HOST_NAME)
+        self.reaches("g")
+
+    def unequal_weights(self) -> None:
+        self.do("override", "web", "a", "--weight", 250)
+        for row, requests in self.sample(after_s=5, length_s=20).items():
+            with self.subTest(row=row):
+                share = sum(each.body == "a" for each in requests) / len(requests)
+                self.assertAlmostEqual(share, 1 / 6 if row in IGNORE_WEIGHTS else 1 / 3, delta=0.1)
+        self.do("override", "web", "a", "--clear")
+        time.sleep(5)
+
+    def poisoned_request(self) -> None:
+        """A user tries the broken page a few times, too."""
+        for count in 1, 6:
+            for row, port in self.ports.items():
+                for _ in range(count):
+                    self.assertIn(get(port, "/web/bug")[0], (502, 503), row)
+            time.sleep(3)
+
+    def reload(self) -> None:
+        """Traefik reloads when its file changes. Envoy has no reload, but gets everything again from a new bridge."""
+        for reload in self.reloads:
+            reload()
+        self.shell("nginx -s reload; sed -i s/20/21/ retry.yml; for file in Caddyfile etc/caddy/Caddyfile; do caddy reload --force --config $file; done")
+        self.shell(self.command("render haproxy-backends", "gateways.md")[-1])
+        self.xds[0].kill()
+        self.xds.pop(0).wait()
+        self.start_xds()
+        self.reaches("acdefg")
+
+    def dead_machine(self) -> None:
+        self.shell(f"nft 'add table power; add chain power off {{ type filter hook input priority 0; }}; "
+                   f"add rule power off ip daddr {FAR} drop; add rule power off ip saddr {FAR} drop'")
+        for name in "def":
+            self.instances[name].kill()
+        # For one more second, a gateway may send a request on a connection that it has kept.
+        self.last_sent_to_dead = time.monotonic() + 1
+        for row, requests in self.sample(after_s=15, length_s=35).items():
+            share = sum(each.ended - each.began > 1 for each in requests) / len(requests)
+            print(f"{row}: {share:.1%} of {len(requests)} requests waited for the dead machine", file=sys.stderr)
+            with self.subTest(row=row):
+                self.assertLess(share, 0.5 if row in KEEP_WAITING else 0.05)
+        self.assertGreaterEqual(self.output("discover", "web").count(" missing "), 3)
+
+    def was_in_flight(self, request: Request) -> bool:
+        has_hung = request.ended - request.began > 14 and request.began < self.last_sent_to_dead
+        return has_hung or any(request.ended > began and request.began < ended for began, ended in self.deaths)
+
+    def test_the_table(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.deaths: list[tuple[float, float]] = []
+        for name in "abcdef":
+            self.register(name, NEAR if name < "d" else FAR)
+        self.until("the instances", lambda: self.output("get", "--prefix", "+svc/").count("status=up") == 6)
+        self.ports: dict[str, int] = {row: getattr(self, row)() for row in ROWS}
+        stop = threading.Event()
+        load = threading.Thread(target=self.send_requests, args=(stop,))
+        load.start()
+        self.addCleanup(load.join)
+        self.addCleanup(stop.set)
+        self.reaches("abcdef")
+        times = {}
+        for event in self.deploy, self.crash, self.host_name, self.unequal_weights, self.poisoned_request, self.reload, self.dead_machine:
+            began = time.monotonic()
+            event()
+            times[event.__name__] = began, time.monotonic()
+        stop.set()
+        load.join()
+        for row, requests in self.requests.items():
+            failures = {name: [each for each in requests if began <= each.began < ended and each.status != 200]
+                        for name, (began, ended) in times.items()}
+            print(f"{row}: {len(requests)} requests, failed:", {name: len(some) for name, some in failures.items() if some}, file=sys.stderr)
+            for name, some in failures.items():
+                with self.subTest(row=row, event=name):
+                    failed = [each for each in some if not self.was_in_flight(each)]
+                    closed = [each for each in failed if each.body.startswith(("RemoteDisconnected", "ConnectionReset"))]
+                    self.assertEqual(failed, closed[:2] if row in CLOSE_AT_RELOADS else [], f"it began at {times[name][0]}")
