@@ -7,7 +7,7 @@ from rig import BIN
 from transcripts import is_same_line, replay
 
 CADDY_FAILURES = ["  fail_duration 4s", "  max_fails 3", "  lb_retry_match {", "    method NONE", "  }"]
-NGINX_SERVERS = {f"{server} max_fails=1 fail_timeout=2s;": [f"{server} max_fails=1 fail_timeout=5s;", f"{server} max_fails=0 backup;"]
+NGINX_SERVERS = {f"{server} max_fails=1 fail_timeout=2s;": [f"{server} max_fails=1 fail_timeout=10s;", f"{server} max_fails=0 backup;"]
                  for server in ("    server 10.0.0.7:80 weight=100", "  server 10.0.0.7:80 weight=100", "  server 10.0.0.8:80 weight=50")}
 # Wrong results of earlier releases: for a command, each line that has changed, with the lines that stand in its place.
 CORRECTED = {

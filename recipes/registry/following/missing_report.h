@@ -79,8 +79,8 @@ class MissingKey {
 };
 
 // Returns all reports as one. Some missing instances may just have registered again.
-// Blocks for one read. Returns an empty report on an error, because the user might lack permission to
-// read these keys.
+// Blocks for one read. Returns an empty report on an error, because the user might lack permission
+// to read these keys.
 BridgeReport read_bridge_reports(Store& store);
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service);
 

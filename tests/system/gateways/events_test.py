@@ -78,7 +78,7 @@ class Events(EnvoyRig):
 
     def nginx_whole(self) -> int:
         template = "daemon off; pid whole.pid;\n" + self.output("render", "nginx", "--show").replace("http {", "http {" + NGINX_PATHS)
-        return self.whole(template, DEBIAN / "nginx", f"-p {self.folder} -e stderr -c FILE", "kill -HUP PID")
+        return self.whole(template, DEBIAN / "nginx", f"-p {self.folder} -e stderr -c FILE", "kill -HUP PID", "--set", "idle=1s")
 
     def haproxy_whole(self) -> int:
         reload = self.command("render haproxy-backends", "gateways.md")[-1].replace("haproxy-master", "FILE")
@@ -118,7 +118,9 @@ class Events(EnvoyRig):
     def send_requests(self, stop: threading.Event) -> None:
         """A request does not wait for the one before, or slow answers would hide how many they are."""
         with concurrent.futures.ThreadPoolExecutor(1000) as threads:
-            while not stop.wait(random.uniform(0, 0.1)):
+            due = time.monotonic()
+            while not stop.wait(due - time.monotonic()):
+                due += random.uniform(0, 0.1)
                 self.sent += [threads.submit(self.ask, row) for row in ROWS]
 
     def reaches(self, names: str) -> None:

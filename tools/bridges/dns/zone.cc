@@ -31,8 +31,8 @@ constexpr std::uint8_t kCompressedLabelsMax = 16;
 // Some clients use an SRV record for a little longer than its TTL.
 constexpr std::chrono::seconds kTargetGrace(5);
 // HAProxy divides the weight of an SRV record by this. But after a failure, nginx takes as many
-// requests to trust a server again as its weight says. So weights are the smallest multiples of this
-// that have the right ratios.
+// requests to trust a server again as its weight says. So weights are the smallest multiples of
+// this that have the right ratios.
 constexpr std::int64_t kWeightFactor = 256;
 
 using Packet = std::unique_ptr<ldns_pkt, decltype(&ldns_pkt_free)>;
@@ -169,7 +169,7 @@ class DnsZone::Reply {
   std::string address_of_host(std::string_view host) const {
     return zone_.hosts_.address_for(host, client_);
   }
-  // Adds the address unless it is empty or of a type that was not asked for. False: there is no room.
+  // Adds the address unless it is empty or of a type that was not asked for. False: no room.
   bool add_address(const std::string& bytes) {
     const Record::Type type = bytes.size() == 4 ? Record::Type::a : Record::Type::aaaa;
     return bytes.empty() || !asks_for(type) || add_answer({.type = type, .address = bytes}, {});

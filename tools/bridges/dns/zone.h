@@ -34,8 +34,8 @@ struct DnsOptions {
   // the domain is delegated. Such a one asks for A before any other type (RFC 9156), and follows
   // the alias: so its clients do not find the SRV records of that name.
   bool has_aliases_for_all = false;
-  // Whether the system's resolver may ask this server. A host name is then refused while it is being
-  // looked up, or the server would confirm its own last answer forever.
+  // Whether the system's resolver may ask this server. A host name is then refused while it is
+  // being looked up, or the server would confirm its own last answer forever.
   bool may_ask_itself = false;
   // Is called with each name that is refused. May be empty.
   std::function<void(const std::string& name)> on_refused{};

@@ -19,7 +19,7 @@ http {
 {{#services}}
   upstream {{small_label}} {
 {{#available}}
-    server {{address}} weight={{weight}} max_fails=1 fail_timeout=5s;
+    server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;
     server {{address}} weight={{weight}} max_fails=0 backup;
 {{/available}}{{^available}}
     server 127.0.0.1:1 down;
@@ -118,7 +118,7 @@ constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Us
 {{#services}}
 upstream {{caseless_label}} {
 {{#available}}
-  server {{address}} weight={{weight}} max_fails=1 fail_timeout=5s;
+  server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;
   server {{address}} weight={{weight}} max_fails=0 backup;
 {{/available}}{{^available}}
   server 127.0.0.1:1 down;

@@ -8,7 +8,7 @@
 
 namespace conclave::render {
 
-// Decides whether `render` is stuck: its rounds have failed for 5 s, or one has not ended after 30 s.
+// Decides whether `render` is stuck: its rounds have failed for 5 s, or one has run for 30 s.
 // A failure that the first retry cures does not count. Pure.
 class Progress {
  public:
