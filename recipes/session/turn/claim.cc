@@ -16,6 +16,12 @@ Error overdue_error() {
   return {Errc::not_held, "no heartbeat came in time"};
 }
 
+Error take_error(std::optional<Error>& kept) {
+  std::optional<Error> error = std::exchange(kept, std::nullopt);
+  CONCLAVE_CHECK(error.has_value(), "an error has been kept");
+  return std::move(*error);
+}
+
 struct LastCommit {
   void finish_part() {
     if (--open_parts == 0) done(std::move(answer));
@@ -197,7 +203,7 @@ void Claim::on_session_lost(const Error& reason) {
   if (remover_) return;
   // A session that has ended removes nothing.
   removals_ = 0;
-  if (ended_) finish_wait(*std::exchange(ended_, std::nullopt));
+  if (ended_) finish_wait(take_error(ended_));
   if (release_done_) finish_release(Error{Errc::session_lost, reason.message, reason.reason});
 }
 
@@ -260,7 +266,7 @@ void Claim::report(Ended ended) {
   ended_ = error_of_wait(std::move(ended.error), executor().now() - started_at_);
   const auto give_up = [this] {
     grace_timer_ = 0;
-    if (ended_) finish_wait(*std::exchange(ended_, std::nullopt));
+    if (ended_) finish_wait(take_error(ended_));
     leave_session_if_done();
   };
   grace_timer_ =
@@ -301,7 +307,7 @@ void Claim::on_removed(bool own_key, Removed removed) {
   return_nonce_if_clean();
   if (release_done_ && removals_ == 0 && loss_) {
     // One of several keys was taken away; the others have stayed until now.
-    finish_release(*std::exchange(loss_, std::nullopt));
+    finish_release(take_error(loss_));
   } else if (release_done_ && removals_ == 0) {
     finish_release(own_key_found_ ? Result<void>{}
                                   : Error{Errc::not_held, "somebody else had deleted " + key_});
@@ -312,7 +318,7 @@ void Claim::on_removed(bool own_key, Removed removed) {
 
 void Claim::finish_wait_if_clean() {
   if (!ended_ || removals_ > 0 || machine_->phase() == ClaimMachine::Phase::abandoned) return;
-  finish_wait(*std::exchange(ended_, std::nullopt));
+  finish_wait(take_error(ended_));
 }
 
 void Claim::finish_wait(Result<void> result) {
