@@ -107,6 +107,20 @@ class OnConclaved(Candidates):
         self.serves("db-replica", C)
         self.assertEqual(self.events(f"{B} follow"), followed)
 
+    def test_a_replica_that_has_lost_data_and_fails_to_follow_prevents_a_failover(self) -> None:
+        flags = ("--copies", 2, "--on-detach", "sh hook detach")
+        self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.replica(B, 1000, *flags)
+        replica = self.replica(C, 1000, *flags)
+        self.serves("db-replica", B, C)
+        replica.terminate()
+        self.assertEqual(replica.wait(), 0)
+        self.touch(f"{C}.follow.fails")
+        self.replica(C, 995, *flags)
+        self.finding("follow_fails", C)
+        self.finding("no_successor", f"would have no leader if {A} failed")
+
     def test_under_copies_a_new_leader_without_a_replica_is_a_problem(self) -> None:
         flags = ("--copies", 2, "--on-detach", "sh hook detach")
         self.replica(A, 1000, *flags)

@@ -230,7 +230,7 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
   return finish(arguments, runner::run_candidate(*options, request, print_leader));
 }
 
-// Scripts follow what --leader and --listen print, so a lock in an election with hooks is no leader.
+// Scripts follow what --leader and --listen print, so they hide a lock in an election with hooks.
 bool is_lock_in_election(Client& client, const std::string& name, const Leader& first) {
   if (!election::is_lock_key(first.key, first.value)) return false;
   const auto history = Election::history(client, name);
