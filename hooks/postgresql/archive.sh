@@ -81,7 +81,7 @@ is_abandoned() {
 
 # For on-follower. Archives what this server has left as a primary, before a rewind or a restartpoint removes it.
 complete_archive() {
-  local leader_history=$1 file
+  local leader_history=$1 file gap_at=
   read_control && was_primary || return 0
   if is_archiving; then
     # An archiver that is killed may leave half a file in the archive.
@@ -94,8 +94,10 @@ complete_archive() {
     list_unarchived
     for file in "${unarchived[@]}"; do
       if is_abandoned "$file" "$leader_history"; then continue; fi
-      if ! archive_own_file "$file"; then
-        note_archive_gap "the archive has a gap from $file on" archive-gap
+      if ! archive_own_file "$file" "$gap_at"; then
+        [[ -n $gap_at ]] || note_archive_gap "the archive has a gap from $file on" archive-gap
+        # The archive may have refused only this file, because it has it. But a broken archive must not keep the server down for long.
+        if ((SECONDS - ${gap_at:=$SECONDS} < 10)); then continue; fi
         break
       fi
       run mv "$data/pg_wal/archive_status/$file".{ready,done} || true
@@ -144,7 +146,8 @@ archive_inherited_files() {
   run rm -rf "$state/inherited"
 }
 
-# Like the archiver, this tries a file three times. The leader may have archived the file in this server's place.
+# Like the archiver, this tries a file three times, unless $2 says that another file has failed.
+# The leader may have archived the file in this server's place.
 archive_own_file() {
   local pause
   for pause in 1 2 0; do
@@ -152,6 +155,7 @@ archive_own_file() {
     [[ $(ask_leader "SELECT pg_read_file(current_setting('data_directory') || '.conclave/archived-for-others')" 2> /dev/null)$'\n' != *"$1"$'\n'* ]] ||
       return 0
     report progress
+    [[ -z $2 ]] || break
     nap "$pause"
   done
   return 1

@@ -59,6 +59,27 @@ try_replication() {
   read -r peer_archive_mode peer_names <<< "${said//[$'\t\n']/ }"
 }
 
+# For the primary, after try_replication: whether enough of the other servers are in the synchronous_standby_names of the server $1.
+# If not, it sets `problem`.
+would_get_acknowledgers() {
+  local copies named_replicas own_name each lines its_name its_level count=0
+  [[ -n $peer_names ]] && each=$(sql "SELECT '=' || current_setting('cluster_name')" \
+    "SELECT application_name FROM pg_stat_replication WHERE replay_lsn IS NOT NULL" 2> /dev/null) || return 0
+  split_lines "$each"
+  find_own_name "${lines[0]#=}"
+  count_copies on "$peer_names"
+  if names_replica "$peer_names" "$own_name"; then count=1; fi
+  ((count < named_replicas)) || return 0
+  IFS='|' read -r its_level its_name < <(ask_leader "SELECT $COMMIT_LEVEL, $REPLICA_NAME" 2> /dev/null) || true
+  count_copies "$its_level" "$peer_names"
+  for each in "${lines[@]:1}"; do
+    # That server cannot acknowledge its own commits, but another may have the same name.
+    if [[ $each == "$its_name" ]]; then its_name=; elif names_replica "$peer_names" "$each"; then count=$((count + 1)); fi
+  done
+  problem="too few servers could acknowledge the commits of $1; name every machine in synchronous_standby_names there, also \"$own_name\""
+  ((count >= copies - 1))
+}
+
 # Sets `own_name`, under which this server connects as a replica. $1 is its cluster_name.
 find_own_name() {
   own_name=${1:-walreceiver}

@@ -55,8 +55,9 @@ plan_following() {
 
 # Whether the error $1 of a PostgreSQL program may be gone at the next attempt, without any change of a setting or a right.
 is_passing_error() {
-  local pattern='too many (clients|connections)|slots are reserved|exceeds max_wal_senders|database system is|terminating connection|canceling'
+  local pattern='too many (clients|connections)|slots are reserved|exceeds max_wal_senders|terminating connection|canceling'
   pattern+='|closed the connection|closed unexpectedly|was lost|Connection (refused|reset)|timeout expired|timed out|unreachable|No route'
   pattern+='|SSL SYSCALL|translate host name|could not fork|out of memory|allocate memory|No space left|checkpoint request failed'
+  pattern+='|database system is (starting|shutting|in recovery|not)'
   [[ $1 =~ $pattern ]]
 }

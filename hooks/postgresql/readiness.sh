@@ -15,9 +15,9 @@ WAITING_FILE="SELECT replace(min(name), '.ready', '') FROM pg_ls_archive_statusd
 SLOTS_IN_USE="SELECT concat(string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
     string_agg(slot_name, ' ' ORDER BY slot_name) FILTER (WHERE is_copied))
   FROM pg_replication_slots slot, LATERAL (SELECT to_jsonb(slot) @> '{\"failover\": true}'
-    OR slot_type = 'logical' AND current_setting('shared_preload_libraries') ~ 'pg_failover_slots') kind (is_copied)
-  WHERE active AND NOT temporary AND (slot_type = 'logical'
-    OR active_pid IN (SELECT pid FROM pg_stat_get_wal_senders() WHERE write_lsn IS NOT NULL AND replay_lsn IS NULL))"
+    OR slot_type = 'physical' OR current_setting('shared_preload_libraries') ~ 'pg_failover_slots') kind (is_copied)
+  WHERE active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' AND (slot_type = 'logical'
+    OR active_pid IN (SELECT pid FROM pg_stat_replication WHERE write_lsn IS NOT NULL AND replay_lsn IS NULL AND application_name <> 'pg_basebackup'))"
 
 READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_number) FROM pg_hba_file_rules WHERE error IS NOT NULL),
   current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
@@ -39,11 +39,13 @@ test_primary() {
 
 test_slot_copies() {
   local each copied
-  copied=$(ask_leader "SELECT string_agg(slot_name, ' ') FROM pg_replication_slots WHERE NOT temporary AND wal_status <> 'lost'
-                         AND to_jsonb(pg_replication_slots) ->> 'invalidation_reason' IS NULL" 2> /dev/null) || return 0
+  copied=$(ask_leader "SELECT string_agg(slot_name, ' ') FROM pg_replication_slots WHERE NOT temporary AND wal_status IS DISTINCT FROM 'lost'
+                         AND to_jsonb(pg_replication_slots) ->> 'invalidation_reason' IS NULL AND (slot_type = 'physical'
+                           OR current_setting('shared_preload_libraries') ~ 'pg_failover_slots' OR to_jsonb(pg_replication_slots) ->> 'synced' = 'true'
+                             AND current_setting('sync_replication_slots', true) = 'on' AND current_setting('hot_standby_feedback') = 'on')" 2> /dev/null) || return 0
   for each in $failover_slots; do
-    [[ " $copied " == *" $each "* ]] || finding 40 "a failover to $1 would strand the slot $each; set sync_replication_slots," \
-      "hot_standby_feedback and primary_slot_name there, and see that server's log"
+    [[ " $copied " == *" $each "* ]] || finding 30 "a failover to $1 would strand the slot $each; for a logical slot, set sync_replication_slots," \
+      "hot_standby_feedback and primary_slot_name there; create a physical one there too"
   done
 }
 
@@ -52,7 +54,8 @@ test_peer() {
   local problem peer_archive_mode peer_names own_name
   if ! try_replication "$1"; then
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
-    if ! is_passing_error "$problem"; then finding 5 "$problem"; elif [[ $2 != none ]]; then finding 20 "$problem"; fi
+    [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
+    if is_passing_error "$problem"; then finding 20 "$problem"; else finding 5 "$problem"; fi
     return 0
   fi
   find_own_name "$cluster_name"
@@ -60,6 +63,8 @@ test_peer() {
   if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
     { [[ -z ${PGAPPNAME:-} ]] || names_replica "${standby_names:-}" "$own_name"; }; then
     finding 5 "could acknowledge no commit of $1; add \"$own_name\" to synchronous_standby_names there"
+  elif [[ $is_standby == f ]] && { [[ $peer_names != "${standby_names:-}" ]] || ! names_replica "$peer_names" "$own_name"; }; then
+    would_get_acknowledgers "$1" || finding 15 "$problem"
   fi
   if [[ $is_standby == f && $archive_mode != off && $peer_archive_mode == off ]]; then
     finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server"

@@ -70,6 +70,7 @@ note_lost_slots() {
     # A slot's file has a header of 16 bytes, a name of 64, and then the database, which is 0 for a physical slot.
     if [[ $(run od -An -tu4 -j80 -N4 "$data/pg_replslot/$each/state" 2> /dev/null) == *[1-9]* ]]; then lost+=${lost:+, }$each; fi
   done
+  if [[ -n $lost && $(run cat "$state/lost-slots" 2> /dev/null) =~ :\ ([a-z0-9_, ]+)\; ]]; then lost+=", ${BASH_REMATCH[1]}"; fi
   [[ -z $lost ]] || write_file "$state/lost-slots" <<< "has lost these logical slots in a rewind or a clone: $lost; set their\
  consumers up again on the primary, and then delete $state/lost-slots"
 }

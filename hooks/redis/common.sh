@@ -159,6 +159,7 @@ try_replication() {
     *'# Cluster'*$'"OK"\n"OK"') return 0 ;;
     *'# Cluster'*) problem="check masterauth and masteruser here, and that user's password and rights there" ;;
     *AUTH* | *NOPERM*) problem="check REDISCLI_AUTH here, and the password and rights of the hooks' user there" ;;
+    *'Connection refused'*) problem="nothing listens at that address; check bind and the firewall there" ;;
     *) problem="check bind, protected-mode, maxclients, TLS and the firewall there" ;;
   esac
   problem="could not follow $1; $problem"

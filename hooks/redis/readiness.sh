@@ -26,6 +26,6 @@ test_readiness() {
   for each in "${peers[@]}"; do
     try_replication "$each" "$login" && continue
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
-    if [[ $problem != *firewall* ]]; then finding 5 "$problem"; elif [[ $1 != none ]]; then finding 20 "$problem"; fi
+    if [[ $problem != *firewall* ]]; then finding 5 "$problem"; elif [[ $1 != none || $problem != *'nothing listens'* ]]; then finding 20 "$problem"; fi
   done
 }

@@ -14,7 +14,7 @@ namespace conclave {
 // etcd's Go client counts as a lock key if its value is empty, and as an election key otherwise.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
-  election,  // no key in the queue belongs to a lock
+  election,  // no key in the queue belongs to a lock, or an election with hooks is running
   job,       // the lock that is held while a `conclave once` job runs
 };
 

@@ -16,12 +16,16 @@ class WithCandidates(WithCopies):
         file = self.folder / "candidates"
         file.write_text("".join(f"{other.value}\n" for other in others))
         server.environment["CONCLAVE_CANDIDATES"] = str(file)
-        self.watcher = self.monitor(server)
+        self.watched, self.watcher = server, self.monitor(server)
 
     def expect(self, role: str, leader: Server, *texts: str) -> None:
         """Waits for exactly these warnings. The server stays healthy meanwhile."""
         def has_them() -> bool:
             *lines, health = self.lines(self.watcher, role, leader)
+            # On a busy machine, the monitor may find the postmaster waiting for the disk.
+            if health == "check":
+                self.succeeds(self.watched, "check", CONCLAVE_ROLE=role, CONCLAVE_LEADER=leader.value)
+                return False
             self.assertEqual(health, "ok")
             warnings = [line for line in lines if line.startswith("warning")]
             return len(warnings) == len(texts) and all(text in "".join(warnings) for text in texts)
@@ -47,7 +51,9 @@ class Readiness(WithCandidates):
         rules.write_text(before)
         replica.sql("SELECT pg_reload_conf()")
         self.expect("leader", leader, 'add "walreceiver" to synchronous_standby_names there')
-        self.refuses(leader, "before-hand-over", "no server could acknowledge", CONCLAVE_SUCCESSOR=replica.value)
+        self.refuses(leader, "before-hand-over", "too few servers could acknowledge", CONCLAVE_SUCCESSOR=replica.value)
+        self.change(replica, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 2 (walreceiver)'")
+        self.refuses(leader, "before-hand-over", "too few servers could acknowledge", CONCLAVE_SUCCESSOR=replica.value)
         self.change(replica, "ALTER SYSTEM RESET synchronous_standby_names")
         self.expect("leader", leader)
         self.succeeds(leader, "before-hand-over", CONCLAVE_SUCCESSOR=replica.value)
@@ -62,6 +68,18 @@ class Readiness(WithCandidates):
         self.watch(leader)
         self.expect("none", leader, "these slots: feed;", "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
                     "would not start again")
+
+    def test_the_slot_of_a_backup_must_exist_on_the_replica_too(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        leader.sql("SELECT pg_create_physical_replication_slot('backup')")
+        (self.folder / "wal").mkdir()
+        self.start(PROGRAMS / "pg_receivewal", "-h", self.folder, "-p", leader.port, "-U", OWNER.pw_name, "--slot", "backup", "--no-loop",
+                   "--synchronous", "-D", self.folder / "wal")
+        self.until("the receiver", lambda: leader.answers("SELECT count(write_lsn) FROM pg_stat_replication", "2"))
+        self.watch(leader, replica)
+        self.expect("leader", leader, "would strand the slot backup")
+        replica.sql("SELECT pg_create_physical_replication_slot('backup')")
+        self.expect("leader", leader)
 
     def test_a_kept_answer_hides_no_write(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
