@@ -81,7 +81,7 @@ groups:
       - alert: ConclaveServiceShrunk
         expr: >-
           0 < conclave_service_available_instances < floor(quantile_over_time(0.9, conclave_service_available_instances[6h]))
-          unless on () delta(conclave_rollout_done_hosts[5m]) > 0
+          unless on (job, instance) delta(conclave_rollout_done_hosts[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} has shrunk to {{ $value }} instances; see conclave discover."}

@@ -1,6 +1,6 @@
 """One table of events for every configuration that Conclave ships or teaches. It needs root.
 
-All gateways follow the same six instances on two machines, in a network of the test's own. Each gets 20 requests a second.
+The gateways of a case follow the same six instances on two machines, in a network of the test's own. Each gets 20 requests a second.
 """
 import concurrent.futures
 import ctypes
@@ -21,12 +21,10 @@ from manual_gateways import CONDA, DEBIAN, HERE, NGINX_PATHS
 from promise_test import Request
 from rig import BIN, Process, get
 
-ROWS = ("nginx_by_render", "nginx_whole", "haproxy_of_manual", "haproxy_of_tutorial", "haproxy_by_render", "haproxy_whole",
-        "caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check", "traefik_by_catalog", "generated", "own_file")
 # The exceptions in the first table of docs/gateways.md.
 IGNORE_WEIGHTS = {"caddy_by_dns"}
 KEEP_WAITING = {"caddy_by_dns", "caddy_whole"}
-CLOSE_AT_RELOADS = {row for row in ROWS if row.startswith("caddy")}
+CLOSE_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check"}
 
 DOCS = HERE / "../../../docs"
 NEAR, FAR, NAME_SERVER, HOST_NAME = "127.0.1.1", "127.0.1.2", "127.0.0.53", "near.site.test"
@@ -55,7 +53,7 @@ class Events(EnvoyRig):
         names.bind((NAME_SERVER, 53))
         threading.Thread(target=serve_host_name, args=(names,), daemon=True).start()
         self.instances: dict[str, Process] = {}
-        self.requests: dict[str, list[Request]] = {row: [] for row in ROWS}
+        self.requests: dict[str, list[Request]] = {}
         self.sent: list[concurrent.futures.Future[None]] = []
         self.reloads: list[Callable[[], None]] = []
 
@@ -121,7 +119,7 @@ class Events(EnvoyRig):
             due = time.monotonic()
             while not stop.wait(due - time.monotonic()):
                 due += random.uniform(0, 0.1)
-                self.sent += [threads.submit(self.ask, row) for row in ROWS]
+                self.sent += [threads.submit(self.ask, row) for row in self.ports]
 
     def reaches(self, names: str) -> None:
         began = time.monotonic()
@@ -173,11 +171,16 @@ class Events(EnvoyRig):
         """Traefik reloads when its file changes. Envoy has no reload, but gets everything again from a new bridge."""
         for reload in self.reloads:
             reload()
-        self.shell("nginx -s reload; sed -i s/20/21/ retry.yml; for file in Caddyfile etc/caddy/Caddyfile; do caddy reload --force --config $file; done")
-        self.shell(self.command("render haproxy-backends", "gateways.md")[-1])
-        self.xds[0].kill()
-        self.xds.pop(0).wait()
-        self.start_xds()
+        lines = {"nginx_by_render": "nginx -s reload", "traefik_by_catalog": "sed -i s/20/21/ retry.yml",
+                 "haproxy_by_render": self.command("render haproxy-backends", "gateways.md")[-1],
+                 "caddy_by_dns": "caddy reload --force", "caddy_by_render": "caddy reload --force --config etc/caddy/Caddyfile"}
+        for row in lines.keys() & self.ports.keys():
+            self.shell(lines[row])
+        if self.xds:
+            self.xds[0].kill()
+            self.xds.pop(0).wait()
+            self.start_xds()
+        time.sleep(2)
         self.reaches("acdefg")
 
     def dead_machine(self) -> None:
@@ -195,16 +198,17 @@ class Events(EnvoyRig):
         self.assertGreaterEqual(self.output("discover", "web").count(" missing "), 3)
 
     def was_in_flight(self, request: Request) -> bool:
-        has_hung = request.ended - request.began > 14 and request.began < self.last_sent_to_dead
+        has_hung = request.ended - request.began > 14 and request.began < self.last_sent_to_dead < request.ended
         return has_hung or any(request.ended > began and request.began < ended for began, ended in self.deaths)
 
-    def test_the_table(self) -> None:
+    def check(self, *rows: str) -> None:
         self.start_store(BIN / "conclaved")
         self.deaths: list[tuple[float, float]] = []
         for name in "abcdef":
             self.register(name, NEAR if name < "d" else FAR)
         self.until("the instances", lambda: self.output("get", "--prefix", "+svc/").count("status=up") == 6)
-        self.ports: dict[str, int] = {row: getattr(self, row)() for row in ROWS}
+        self.ports: dict[str, int] = {row: getattr(self, row)() for row in rows}
+        self.requests = {row: [] for row in rows}
         stop = threading.Event()
         load = threading.Thread(target=self.send_requests, args=(stop,))
         load.start()
@@ -227,3 +231,12 @@ class Events(EnvoyRig):
                     failed = [each for each in some if not self.was_in_flight(each)]
                     closed = [each for each in failed if each.body.startswith(("RemoteDisconnected", "ConnectionReset"))]
                     self.assertEqual(failed, closed[:2] if row in CLOSE_AT_RELOADS else [], f"it began at {times[name][0]}")
+
+    def test_nginx_and_haproxy(self) -> None:
+        self.check("nginx_by_render", "nginx_whole", "haproxy_of_manual", "haproxy_of_tutorial", "haproxy_by_render", "haproxy_whole")
+
+    def test_caddy(self) -> None:
+        self.check("caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check")
+
+    def test_traefik_and_envoy(self) -> None:
+        self.check("traefik_by_catalog", "generated", "own_file")

@@ -289,14 +289,14 @@ TEST(RenderText, CaddyGetsWeightsAsRepeatedAddresses) {
 TEST(RenderRules, OnlyALastingFailureOrAHangCountsAsStuck) {
   const auto at = [](int seconds) { return Instant() + std::chrono::seconds(seconds); };
   Progress progress;
-  for (const int second : {0, 4}) {
+  for (const int second : {0, 11}) {
     progress.begin_round(at(second));
     progress.end_round(at(second), Error{Errc::refused, "a typo"});
   }
-  EXPECT_EQ(progress.why_stuck(at(4)), "");
-  EXPECT_EQ(progress.why_stuck(at(5)), "a typo");
-  progress.begin_round(at(6));
-  progress.end_round(at(6), {});
+  EXPECT_EQ(progress.why_stuck(at(14)), "");
+  EXPECT_EQ(progress.why_stuck(at(15)), "a typo");
+  progress.begin_round(at(21));
+  progress.end_round(at(21), {});
   EXPECT_EQ(progress.why_stuck(at(100)), "");
   progress.begin_round(at(100));
   EXPECT_EQ(progress.why_stuck(at(129)), "");

@@ -3,11 +3,13 @@
 #include <atomic>
 #include <chrono>
 #include <mutex>
+#include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
@@ -25,9 +27,11 @@ Result<std::vector<std::string>> ips_of(const HostLookups::Answer& answer) {
   return ips;
 }
 
-// Keeps `hosts`, which `mutex` guards, up to date until a stop is requested.
+// Keeps `hosts`, which `mutex` guards, up to date until a stop is requested. Stops `starting` once
+// the first names have their answers.
 void look_up_hosts(const Directory& directory, HostAddresses& hosts, std::mutex& mutex,
-                   const http::OperatorLog& log, const std::stop_token& stop) {
+                   const http::OperatorLog& log, std::stop_source& starting,
+                   const std::stop_token& stop) {
   HostLookups lookups;
   auto seen = std::make_shared<const DirectoryView>(0, DirectoryView::Services(),
                                                     std::vector<std::string>());
@@ -43,6 +47,7 @@ void look_up_hosts(const Directory& directory, HostAddresses& hosts, std::mutex&
     const std::vector<std::string> due = hosts.take_lookups(BootClock::now());
     lock.unlock();
     for (const std::string& host : due) lookups.ask(host);
+    if (!lookups.is_busy()) starting.request_stop();
     for (const std::string& host : lost) {
       log.warn("finds no address for " + host + ", so instances at that name may get no requests");
     }
@@ -68,17 +73,24 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   options.log.inform("answers for " + options.zone.domain + " on " + address.address());
   DnsOptions zone_options = options.zone;
   zone_options.own_addresses = server->addresses();
-  zone_options.may_ask_itself = server->port() == 53;
+  const std::string& host = options.listen.host;
+  zone_options.may_ask_itself =
+      server->port() == 53 &&
+      (host == "0.0.0.0" || host == "::" ||
+       read_file("/etc/resolv.conf").value_or("").find(host) != std::string::npos);
   http::RefusalLog refusals(options.log.warn);
   zone_options.on_refused = [&](const std::string& name) {
     refusals.add(BootClock::now(), "a query for " + name,
-                 "the name is not in --domain " + options.zone.domain);
+                 "no such address is known in ." + name.substr(name.rfind('.') + 1) +
+                     ", and --domain is " + options.zone.domain);
   };
   DnsZone zone(zone_options, random_seed());
   std::mutex mutex;  // for the zone
+  std::stop_source starting;
   const std::jthread finder([&](const std::stop_token& end) {
-    look_up_hosts(source.directory(), zone.hosts(), mutex, options.log, end);
+    look_up_hosts(source.directory(), zone.hosts(), mutex, options.log, starting, end);
   });
+  sleep_for(std::chrono::seconds(1), starting.get_token());
   DirectoryReader reader(source.directory());
   const auto answer = [&](std::string_view query, bool over_udp, std::string_view client) {
     ++(over_udp ? over_udp_count : over_tcp_count);

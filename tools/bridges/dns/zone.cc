@@ -360,8 +360,15 @@ void DnsZone::add_service_records(Reply& reply, const RecordRing& records, const
   }
   if (!may_be_alias || records.has(a) || records.has(aaaa)) {
     if (!reply.asks_for(a) && !reply.asks_for(aaaa)) return;
+    // A resolver on this machine may pass the answer on. So the service's other addresses decide
+    // whether a loopback address is of use.
+    std::string_view neighbour;
+    records.offer(a, {}, [&](const Record& record) {
+      neighbour = record.address;
+      return false;
+    });
     records.offer(cname, client, [&](const Record& record) {
-      return reply.add_address(reply.address_of_host(record.target));
+      return reply.add_address(hosts_.address_for(record.target, neighbour));
     });
     return;
   }

@@ -39,6 +39,7 @@ http {
     proxy_set_header Host $client_host;
     proxy_connect_timeout 1s;
     proxy_next_upstream error timeout;
+    proxy_next_upstream_timeout 30s;
 {{#services}}
     location /{{label}}/ {
       proxy_pass http://{{small_label}}/;
@@ -57,7 +58,8 @@ defaults
   retries 3
   option redispatch 1
   default-server init-addr last,libc,none pool-purge-delay 250ms
-  default-server check inter 1s fall 2 rise 1 observe layer4 error-limit 1 on-error mark-down
+  default-server check inter 1s downinter 200ms fall 2 rise 1
+  default-server observe layer4 error-limit 1 on-error mark-down
   retry-on conn-failure empty-response
 
 frontend services
@@ -115,6 +117,7 @@ constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Us
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
 #   proxy_connect_timeout 1s;
+#   proxy_next_upstream_timeout 30s;
 {{#services}}
 upstream {{caseless_label}} {
 {{#available}}
@@ -134,7 +137,8 @@ constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. U
 # To get past a dead machine, have in the defaults:
 #   timeout connect 1s
 #   option redispatch 1
-#   default-server check inter 1s fall 2 rise 1 observe layer4 error-limit 1 on-error mark-down
+#   default-server check inter 1s downinter 200ms fall 2 rise 1
+#   default-server observe layer4 error-limit 1 on-error mark-down
 {{#services}}
 
 backend {{label}}

@@ -8,8 +8,8 @@
 
 namespace conclave::render {
 
-// Decides whether `render` is stuck: its rounds have failed for 5 s, or one has run for 30 s.
-// A failure that the first retry cures does not count. Pure.
+// Decides whether `render` is stuck: its rounds have failed for 15 s, or one has run for 30 s.
+// A failure that the first two retries cure does not count. Pure.
 class Progress {
  public:
   void begin_round(Instant now) {
@@ -17,7 +17,7 @@ class Progress {
   }
   void end_round(Instant now, const Result<void>& outcome) {
     if (outcome) stuck_at_ = Instant::max();
-    if (!outcome && failure_.empty() && now < stuck_at_) stuck_at_ = now + std::chrono::seconds(5);
+    if (!outcome && failure_.empty() && now < stuck_at_) stuck_at_ = now + std::chrono::seconds(15);
     failure_ = outcome ? "" : outcome.error().message;
   }
   // Empty if it is not stuck.

@@ -375,7 +375,7 @@ class RenderJob {
     const std::string why = progress_.why_stuck(BootClock::now());
     if (why.empty()) return {};
     const std::string text = "render on " + HolderInfo::of_this_process({}).host + " is stuck at " +
-                             options_.file.path + ": " + why;
+                             options_.file.path + ": " + why + "; see its log";
     registry::BridgeReport report;
     for (const std::string& service : options_.source.services) report.stuck.emplace(service, text);
     if (report.stuck.empty()) report.stuck.emplace("", text);
