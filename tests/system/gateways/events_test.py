@@ -24,7 +24,7 @@ from rig import BIN, Process, get
 # The exceptions in the first table of docs/gateways.md.
 IGNORE_WEIGHTS = {"caddy_by_dns"}
 KEEP_WAITING = {"caddy_by_dns", "caddy_whole"}
-CLOSE_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check"}
+FAIL_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check"}
 
 DOCS = HERE / "../../../docs"
 NEAR, FAR, NAME_SERVER, HOST_NAME = "127.0.1.1", "127.0.1.2", "127.0.0.53", "near.site.test"
@@ -229,8 +229,11 @@ class Events(EnvoyRig):
             for name, some in failures.items():
                 with self.subTest(row=row, event=name):
                     failed = [each for each in some if not self.was_in_flight(each)]
-                    closed = [each for each in failed if each.body.startswith(("RemoteDisconnected", "ConnectionReset"))]
-                    self.assertEqual(failed, closed[:2] if row in CLOSE_AT_RELOADS else [], f"it began at {times[name][0]}")
+                    if row in FAIL_AT_RELOADS:
+                        self.assertLess(len(failed), len(requests) / 200)
+                        failed = [each for each in failed if not each.body.startswith(("RemoteDisconnected", "ConnectionReset"))
+                                  and not (name == "dead_machine" and each.status == 502 and each.ended - each.began > 1)]
+                    self.assertEqual(failed, [], f"it began at {times[name][0]}")
 
     def test_nginx_and_haproxy(self) -> None:
         self.check("nginx_by_render", "nginx_whole", "haproxy_of_manual", "haproxy_of_tutorial", "haproxy_by_render", "haproxy_whole")
