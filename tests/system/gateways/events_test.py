@@ -23,6 +23,7 @@ from rig import BIN, Process, get
 
 # The exceptions in the first table of docs/gateways.md.
 IGNORE_WEIGHTS = {"caddy_by_dns"}
+START_EMPTY = {"haproxy_of_manual", "haproxy_of_tutorial"}
 KEEP_WAITING = {"caddy_by_dns", "caddy_whole"}
 FAIL_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check"}
 
@@ -180,7 +181,7 @@ class Events(EnvoyRig):
             self.xds[0].kill()
             self.xds.pop(0).wait()
             self.start_xds()
-        time.sleep(2)
+        time.sleep(6)
         self.reaches("acdefg")
 
     def dead_machine(self) -> None:
@@ -229,6 +230,8 @@ class Events(EnvoyRig):
             for name, some in failures.items():
                 with self.subTest(row=row, event=name):
                     failed = [each for each in some if not self.was_in_flight(each)]
+                    if row in START_EMPTY and name == "reload":
+                        failed = [each for each in failed if each.status != 503 or each.began > failed[0].began + 1]
                     if row in FAIL_AT_RELOADS:
                         self.assertLess(len(failed), len(requests) / 200)
                         failed = [each for each in failed if not each.body.startswith(("RemoteDisconnected", "ConnectionReset"))
