@@ -244,7 +244,11 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
       out.notice("paused", "is paused, so there is no failover", pause->since_ms);
     }
   }
-  if (const CandidateList locks = running_with(status, is_stray_lock); !locks.empty()) {
+  // In an election of etcd's own clients, a candidate may have no value, like their locks.
+  const bool is_plain =
+      status.leader_acts && std::ranges::none_of(status.candidates, &CandidateStatus::takes_part);
+  if (const CandidateList locks = running_with(status, is_stray_lock);
+      !locks.empty() && !is_plain) {
     out.problem(
         "lock_in_queue",
         "has " + stray_lock_text(locks.front()->contender) +

@@ -316,7 +316,10 @@ TEST_F(DnsZoneTest, ASubsetIsStable) {
   EXPECT_EQ(used.size(), 40U) << "all clients together use all instances";
   instances.push_back(web_instance(40, "a", 256));
   show(instances);
-  EXPECT_EQ(subset().front(), "SRV 0 65535 80 h10040.web.example.internal.") << "of our zone";
+  EXPECT_EQ(subset().front(), "SRV 0 16384 80 h10040.web.example.internal.") << "of our zone";
+  instances.push_back(web_instance(41, "b", 1));
+  show(instances);
+  EXPECT_EQ(subset().front(), "SRV 0 65535 80 h10040.web.example.internal.") << "the largest";
 }
 
 TEST_F(DnsZoneTest, FollowsChanges) {
