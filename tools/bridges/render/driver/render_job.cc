@@ -361,11 +361,12 @@ class RenderJob {
 
  private:
   Round timed_round(Renderer& renderer, const Source& source) {
-    std::unique_lock lock(mutex_);
-    progress_.begin_round(BootClock::now());
-    lock.unlock();
+    {
+      const std::lock_guard lock(mutex_);
+      progress_.begin_round(BootClock::now());
+    }
     Round round = renderer.round(source.input());
-    lock.lock();
+    const std::lock_guard lock(mutex_);
     progress_.end_round(BootClock::now(), round.outcome);
     return round;
   }
