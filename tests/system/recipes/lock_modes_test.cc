@@ -231,12 +231,15 @@ TEST_F(LockModesTest, EachKindOfHolderWritesAndReleasesInOneRevision) {
 
 TEST_F(LockModesTest, ARefusedLastCommitReleasesAndWritesNothing) {
   MultiMutex mutex(*session_, {"a", "b"});
-  for (const Errc code : {Errc::mismatch, Errc::not_held, Errc::invalid_argument}) {
+  // etcd's proxy drops the status of this refusal, so its code depends on the store.
+  const Errc duplicate_key =
+      client_->txn().then(Delete{.key = "k"}).then(Put{.key = "k"}).commit().error().code;
+  for (const Errc code : {Errc::mismatch, Errc::not_held, duplicate_key}) {
     const MultiLock both = mutex.try_acquire().value();
     GuardedTxn txn = both.txn().then(Put{.key = "data"});
     if (code == Errc::mismatch) txn.when(exists("nothing"));
     if (code == Errc::not_held) Mutex::break_holder(*client_, "b", both.fence()).value();
-    if (code == Errc::invalid_argument) txn.then(Put{.key = both.key()});
+    if (code == duplicate_key) txn.then(Put{.key = both.key()});
     EXPECT_EQ(txn.commit_and_release().error().code, code);
     EXPECT_EQ(client_->get(Get{.key = "a", .range_end = "z"}).value().count, 0);
   }
