@@ -61,7 +61,9 @@ class Teller final : public testing::EmptyTestEventListener {
 };
 
 bool run_simulation(std::uint64_t seeds, std::string_view violation) {
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  // In seed 1, an assertion of the product finds election_renews_leases before its checker can.
+  const std::uint64_t first = violation == "has a TTL of" ? 2 : 1;
+  for (std::uint64_t seed = first; seed <= seeds; ++seed) {
     tell(kAt, "sim, seed " + std::to_string(seed));
     const sim::RunResult result = sim::run_seed(seed, {.only_violation = std::string(violation)});
     if (result.violations.empty()) continue;
