@@ -11,13 +11,13 @@ namespace play {
 namespace {
 
 // In the child, between fork and exec: only system calls.
-[[noreturn]] void become(char* const* arguments, int output, int log, pid_t parent) {
+[[noreturn]] void become(char* const* arguments, Streams streams, int log, pid_t parent) {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (streams.input < 0) streams.input = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   // If the parent ended before prctl(), the kernel will not send the signal, so the child ends
   // itself.
-  if (::getppid() == parent && ::dup2(output, STDOUT_FILENO) >= 0 &&
-      ::dup2(log, STDERR_FILENO) >= 0 &&
-      ::dup2(::open("/dev/null", O_RDONLY | O_CLOEXEC), STDIN_FILENO) >= 0) {
+  if (::getppid() == parent && ::dup2(streams.output, STDOUT_FILENO) >= 0 &&
+      ::dup2(log, STDERR_FILENO) >= 0 && ::dup2(streams.input, STDIN_FILENO) >= 0) {
     ::execv(arguments[0], arguments);
   }
   constexpr int kCannotRun = 127;
@@ -26,15 +26,28 @@ namespace {
 
 }  // namespace
 
-conclave::Result<Child> Child::start(std::string name, const std::vector<std::string>& command,
-                                     const std::filesystem::path& log) {
+conclave::Result<Pipe> Pipe::make() {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) {
-    return conclave::Error{conclave::Errc::io, "cannot make a pipe for " + name};
+    return conclave::Error{conclave::Errc::io, "cannot make a pipe"};
   }
-  conclave::UniqueFd output(ends[0]);
-  const conclave::UniqueFd input(ends[1]);
-  ::fcntl(output.get(), F_SETFL, O_NONBLOCK);
+  return Pipe{conclave::UniqueFd(ends[0]), conclave::UniqueFd(ends[1])};
+}
+
+void Pipe::read_without_blocking() const {
+  ::fcntl(reader.get(), F_SETFL, O_NONBLOCK);
+}
+
+conclave::Result<Child> Child::start(std::string name, const std::vector<std::string>& command,
+                                     const std::filesystem::path& log, Streams streams) {
+  Pipe output;
+  if (streams.output < 0) {
+    conclave::Result<Pipe> made = Pipe::make();
+    if (!made) return made.error();
+    output = std::move(*made);
+    output.read_without_blocking();
+    streams.output = output.writer.get();
+  }
   const conclave::UniqueFd log_file(
       ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!log_file) return conclave::Error{conclave::Errc::io, "cannot write " + log.string()};
@@ -46,8 +59,8 @@ conclave::Result<Child> Child::start(std::string name, const std::vector<std::st
   const pid_t parent = ::getpid();
   const pid_t pid = ::fork();
   if (pid < 0) return conclave::Error{conclave::Errc::io, "cannot start " + name};
-  if (pid == 0) become(arguments.data(), input.get(), log_file.get(), parent);
-  return Child(std::move(name), pid, std::move(output));
+  if (pid == 0) become(arguments.data(), streams, log_file.get(), parent);
+  return Child(std::move(name), pid, std::move(output.reader));
 }
 
 Child::Child(Child&& other) noexcept
@@ -76,7 +89,7 @@ bool Child::reap(int options) {
 
 std::vector<std::string> Child::read_lines() {
   std::vector<std::string> lines;
-  lines_.fill(output_.get());
+  if (output_) lines_.fill(output_.get());
   for (std::string line; lines_.next(line);) lines.push_back(line);
   return lines;
 }

@@ -12,6 +12,21 @@
 
 namespace play {
 
+struct Pipe {
+  // No child inherits an end, except as one of its Streams. Errors: io.
+  static conclave::Result<Pipe> make();
+  void read_without_blocking() const;
+
+  conclave::UniqueFd reader;
+  conclave::UniqueFd writer;
+};
+
+// Descriptors that a child gets as its standard input and output. They remain the caller's.
+struct Streams {
+  int input = -1;   // -1: the input is empty
+  int output = -1;  // -1: the output goes to Child::read_lines()
+};
+
 // A child process that is killed when this object is destroyed or this process ends, even by
 // SIGKILL.
 //
@@ -22,7 +37,7 @@ class Child {
   // Runs `command` with its standard error in the file `log`. Its standard output is read with
   // read_lines(). Errors: io. If the program cannot be run, the child ends with status 127.
   static conclave::Result<Child> start(std::string name, const std::vector<std::string>& command,
-                                       const std::filesystem::path& log);
+                                       const std::filesystem::path& log, Streams streams = {});
 
   Child(Child&&) noexcept;
   Child& operator=(Child&&) = delete;

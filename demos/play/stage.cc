@@ -37,8 +37,9 @@ TemporaryDirectory::~TemporaryDirectory() {
   if (!path_.empty()) std::filesystem::remove_all(path_, ignored);
 }
 
-Result<void> Stage::start(const std::string& name, const std::vector<std::string>& command) {
-  Result<Child> child = Child::start(name, command, log_of(name));
+Result<void> Stage::start(const std::string& name, const std::vector<std::string>& command,
+                          Streams streams) {
+  Result<Child> child = Child::start(name, command, log_of(name), streams);
   if (!child) return child.error();
   children_.push_back(std::make_unique<Child>(std::move(*child)));
   return {};

@@ -41,7 +41,8 @@ class Stage {
 
   const std::filesystem::path& directory() const { return directory_.path(); }
 
-  conclave::Result<void> start(const std::string& name, const std::vector<std::string>& command);
+  conclave::Result<void> start(const std::string& name, const std::vector<std::string>& command,
+                               Streams streams = {});
   // Starts this program again, in another role.
   conclave::Result<void> start_role(const std::string& name, std::vector<std::string> arguments);
   // Kills the process, if it runs.
