@@ -1,5 +1,5 @@
 # The front door. A target that builds does its own set-up on a machine with apt; see scripts/setup.sh.
-.PHONY: help build demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-releases check-platforms asan tsan lint tidy format clean
+.PHONY: help build tour demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-releases check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
 BUILD ?= build
@@ -9,6 +9,7 @@ PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current core share
 LAST_RELEASE = $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' tests/releases/releases.txt)
 
 help:
+	@echo "make tour        build only the server and four recipes, then watch them at work (half a minute once built)"
 	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
 	@echo "make test        build, then test the server, the recipes and each job once (two minutes at most, once built)"
 	@echo "make test-all    the same, and the tests with etcd, databases, gateways and a browser; test-rest runs only these"
@@ -54,6 +55,11 @@ package: $(BUILD)/build.ninja
 docs: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS) --quiet conclave-reference
 	@$(BUILD)/bin/conclave-reference --write docs
+
+tour: $(BUILD)/build.ninja
+	@echo "tour: building the server, the client and four recipes; later commands reuse them"
+	@ninja -C $(BUILD) -j $(JOBS) tour
+	@$(BUILD)/bin/tour
 
 # Each story prints the address of its console, which is the same for all; an open page goes on to the next.
 demo: export DEMO_CONSOLE = on

@@ -3,7 +3,7 @@
 # It starts no service: etcd, which tests and benchmarks compare with, and the demos' nginx and Redis are
 # unpacked under build/peers, not installed.
 #
-#   scripts/setup.sh build    packages for the build
+#   scripts/setup.sh build    packages for the build and `make tour`
 #   scripts/setup.sh demo     also nginx and Redis
 #   scripts/setup.sh quick    packages for the build and `make test`
 #   scripts/setup.sh test     also those for `make test-all`, and the system's etcd

@@ -38,3 +38,6 @@ add_test(NAME master_slave_closed_output
 set_tests_properties(master_slave_full_output master_slave_closed_output PROPERTIES
   LABELS processes TIMEOUT 900
   PASS_REGULAR_EXPRESSION "^master_slave: [^\n]*standard output[^\n]*\nrefused\n$")
+
+conclave_python_test(demo_tour processes tour_demo_test.Whole)
+conclave_python_test(demo_tour_failures processes tour_demo_test.Failures)

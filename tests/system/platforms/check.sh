@@ -38,7 +38,7 @@ follow_readme() {
     exit 1
   fi
   make_system "$1"
-  inside "$2" 'time make test && time make demo'
+  inside "$2" 'time make tour && time make test && time make demo'
   # The new system has no Go to build etcd 3.7 with, and Debian 13 has no etcd 3.4. So it gets this machine's.
   as_root install -D -t "$work/$part/conclave/build/peers/usr/bin" build/peers/usr/bin/etcd*-[0-9]*
   as_root install build/peers/usr/bin/etcd "$work/$part/conclave/build/peers/usr/bin/etcd-3.4"
