@@ -16,6 +16,7 @@ conclave::Result<void> lead(const std::string& endpoint, const std::string& name
   auto session = conclave::Session::open(*client);
   if (!session) return session.error();
 
+  std::clog << name + " campaigns\n";
   auto term = conclave::Election(*session, "scheduler").campaign(name);
   if (!term) return term.error();
   // A leader that cannot reach the cluster loses its term, so it asks before each step.

@@ -22,6 +22,7 @@ conclave::Result<void> send_requests(const std::string& endpoint, long count) {
     const conclave::Pick backend = balancer.pick(directory->view()->service("web"));
     if (!backend) return conclave::Error{conclave::Errc::not_found, "no instance of web is up"};
     std::cout << "request " << request << " goes to " << backend->address << "\n";
+    // This stands for the request.
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
   }
   return {};

@@ -67,7 +67,9 @@ bool Director::show_election() {
   };
   if (!start_example("alice", {"election", "alice", kEndless}) ||
       !wait_for("alice leads", [&] { return steps_of_alice > 0; }) ||
-      !start_example("bob", {"election", "bob", "2"})) {
+      !start_example("bob", {"election", "bob", "2"}) || !wait_for("bob campaigns", [&] {
+        return std::ranges::count(stage().recent_output("bob", 5), "bob campaigns") > 0;
+      })) {
     return false;
   }
   tell("bob", "campaigns too");
@@ -138,7 +140,10 @@ bool Director::show_registry() {
             "service.cc and service_client.cc");
   const std::string first = "web-1:8080";
   const std::string second = "web-2:8080";
+  // This many requests take the client 20 s, and a change reaches it in milliseconds.
+  constexpr std::size_t kPicksMax = 40;
   bool is_registered = false;
+  bool has_followed = true;
   std::vector<std::string> picks;  // since the last change of the instances
   listener_ = [&](const std::string& who, const std::string& line) {
     if (who == "client") {
@@ -151,7 +156,10 @@ bool Director::show_registry() {
   };
   const auto wait_for_picks = [&](const std::string& what, const std::vector<std::string>& run) {
     picks.clear();
-    return wait_for(what, [&] { return !std::ranges::search(picks, run).empty(); });
+    const auto has_come = [&] { return !std::ranges::search(picks, run).empty(); };
+    const bool has_ended = wait_for(what, [&] { return has_come() || picks.size() >= kPicksMax; });
+    has_followed = has_followed && has_come();
+    return has_ended;
   };
   // An instance withdraws when its standard input ends.
   auto input_1 = play::Pipe::make();
@@ -174,8 +182,8 @@ bool Director::show_registry() {
   if (!wait_for_picks("the client leaves web-1", {second, second, second})) return false;
   stage().remove("client");
   stage().remove("web-2");
-  judge(picks.back() == second, "the client found web-2 and left web-1, without a restart.",
-        "the client went back to web-1.");
+  judge(has_followed, "the client found web-2 and left web-1, without a restart.",
+        "the client did not follow the instances.");
   return true;
 }
 

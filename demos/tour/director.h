@@ -9,8 +9,7 @@
 
 namespace tour {
 
-// Runs the programs of demos/examples, shows what they print, and checks it. No check depends on
-// how fast a process runs.
+// Runs the programs of demos/examples, shows what they print, and checks it.
 class Director : public play::Director {
  public:
   using play::Director::Director;

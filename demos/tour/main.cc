@@ -23,8 +23,9 @@ constexpr char kUsage[] =
     "written; 2 usage.\n";
 
 // With a variable such as ETCD_CONFIG_FILE, the tour's server would open the user's own data.
+// DEMO_CONSOLE would ask for the command, which the tour does not build.
 void forget_server_settings() {
-  std::vector<std::string> names;
+  std::vector<std::string> names{"DEMO_CONSOLE"};
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view variable = *entry;
     if (variable.starts_with("CONCLAVE_") || variable.starts_with("ETCD_")) {

@@ -10,20 +10,25 @@ from processes import working_in
 from rig import BIN, Rig
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
-# These print what the examples would if their recipes excluded nobody. Files order their steps.
+# These print what the examples would if their recipes did not work.
 BROKEN_EXAMPLES = {
     "lock": "printf 'number %s\\n' 1 2 3",
     "election": """echo "$2 leads: step 1"
-if [ "$2" = bob ]; then touch bob-leads; exit; fi
-until [ -e bob-leads ]; do sleep 0.05; done
-printf 'alice leads: step %s\\n' 2 3
-exec sleep 600""",
+if [ "$2" = bob ]; then echo 'bob campaigns' >&2; exit; fi
+exec python3 repeat.py 'alice leads: step 2'""",
     "semaphore": """echo "$2 begins"
 echo >> begun
 until [ "$(wc -l < begun)" -ge 3 ]; do sleep 0.05; done
 echo "$2 ends" """,
-    "service": "echo 'cannot register' >&2; exit 1",
+    "service": "echo registered; exec cat",
+    "service_client": "exec python3 repeat.py 'request 1 goes to web-1:8080'",
 }
+# A shell's loop would leave its `sleep` behind when the tour kills it.
+REPEAT = """import sys, time
+while True:
+    print(sys.argv[1], flush=True)
+    time.sleep(0.02)
+"""
 
 
 class Tour(Rig):
@@ -77,9 +82,10 @@ class Failures(Tour):
         shutil.copy(BIN / "tour", self.folder)
         (self.folder / "conclaved").symlink_to(BIN / "conclaved")
         (self.folder / "examples").mkdir()
+        (self.folder / "repeat.py").write_text(REPEAT)
         for name, script in BROKEN_EXAMPLES.items():
             (self.folder / "examples" / name).write_text(f"#!/bin/sh\n{script}\n")
             (self.folder / "examples" / name).chmod(0o755)
         output = self.finish(self.start_tour(self.folder / "tour"), 1)
-        self.assertRegex(output, "(?s)BROKEN: a number.*BROKEN: alice and bob.*BROKEN: 5 workers ran, at most [3-5].*cannot register")
+        self.assertRegex(output, "(?s)BROKEN: a number.*BROKEN: alice and bob.*BROKEN: 5 workers ran, at most [3-5].*BROKEN: the client")
         self.assertNotRegex(output, "OK: |checks passed")
