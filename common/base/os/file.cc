@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/read_failure.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
 
 namespace conclave {
@@ -132,28 +133,32 @@ std::string read_failure_text(const fs::path& path, int error_number) {
          (is_folder ? "enter " + obstacle.string() : "read the file");
 }
 
-Result<std::string> read_file(const fs::path& path) {
+Result<std::string> read_file(const fs::path& path, std::size_t bytes_max) {
   const auto failed = [&path](int error) {
     return Error{error == ENOENT ? Errc::not_found : Errc::io,
                  "cannot read " + path.string() + ": " + read_failure_text(path, error)};
   };
-  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return failed(errno);
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid()) return failed(errno);
   std::string text;
   for (;;) {
     char bytes[16'384];
-    const ssize_t size = ::read(file, bytes, sizeof(bytes));
-    const int error = errno;
-    if (size > 0) text.append(bytes, static_cast<std::size_t>(size));
-    if (size > 0 || (size < 0 && error == EINTR)) continue;
-    ::close(file);
+    const ssize_t size = ::read(file.get(), bytes, sizeof(bytes));
     if (size == 0) return text;
-    return failed(error);
+    if (size < 0 && errno == EINTR) continue;
+    if (size < 0) return failed(errno);
+    // Pipes and devices do not tell their size beforehand.
+    if (static_cast<std::size_t>(size) > bytes_max - text.size()) {
+      return Error{Errc::io,
+                   "cannot read " + path.string() + ": it is " + over_limit_text(bytes_max)};
+    }
+    text.append(bytes, static_cast<std::size_t>(size));
   }
 }
 
-Result<std::optional<std::string>> read_file_if_present(const fs::path& path) {
-  Result<std::string> bytes = read_file(path);
+Result<std::optional<std::string>> read_file_if_present(const fs::path& path,
+                                                        std::size_t bytes_max) {
+  Result<std::string> bytes = read_file(path, bytes_max);
   if (bytes) return std::optional(std::move(*bytes));
   if (bytes.error().code == Errc::not_found) return std::optional<std::string>();
   return bytes.error();

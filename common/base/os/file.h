@@ -1,18 +1,22 @@
 #pragma once
 
+#include <cstddef>
 #include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "conclave/base/result.h"
+#include "conclave/base/text/input_limits.h"
 
 namespace conclave {
 
-// Errors: not_found: there is no such file; io, with the path.
-Result<std::string> read_file(const std::filesystem::path& path);
+// Errors: not_found: there is no such file; io, with the path, also if it has over `bytes_max`.
+Result<std::string> read_file(const std::filesystem::path& path,
+                              std::size_t bytes_max = kInputBytesMax);
 // The same, but a missing file is nullopt instead of an error.
-Result<std::optional<std::string>> read_file_if_present(const std::filesystem::path& path);
+Result<std::optional<std::string>> read_file_if_present(const std::filesystem::path& path,
+                                                        std::size_t bytes_max = kInputBytesMax);
 
 // For files that are replaced as a whole: first write a new one beside the old one, then rename it.
 
