@@ -85,7 +85,9 @@ class RolledBackDisk(Rig):
             self.put(name, name)
         self.kill("a")
         self.put("b", "the cluster")
-        for names in ("b", "copy"), ("copy", "b"):
+        self.put("c", "the cluster")
+        # One of the two is the Raft leader, and the other follows it.
+        for names in ("b", "copy"), ("copy", "b"), ("c", "copy"), ("copy", "c"):
             endpoints = ",".join(f"127.0.0.1:{self.ports[name]}" for name in names)
             self.assertIn("is split", subprocess.run([BIN / "conclave", "--endpoints", endpoints, "status"], text=True, capture_output=True).stdout)
 

@@ -159,7 +159,8 @@ void separate_foreign(Client& client, std::uint64_t listing_cluster, const CallO
   for (const auto& [endpoint, answer] : answers) {
     if (answer.cluster_id == 0 || endpoint == cluster.own_endpoint) continue;
     const bool has_seceded = (is_listed(own) && answer.leads() && !is_listed(answer)) ||
-                             has_given_up(client, endpoint, answer, own, options);
+                             has_given_up(client, endpoint, answer, own, options) ||
+                             has_given_up(client, own_endpoint, own, answer, options);
     if (answer.cluster_id != own.cluster_id || has_seceded ||
         (answer.member_id == own.member_id &&
          are_copies(client, cluster.own_endpoint, endpoint, own.member_id, options))) {
