@@ -10,7 +10,7 @@ Copies::Verdict Copies::judge(const LinkEnd& caller, std::span<const LinkEnd> op
   if (!any(&LinkEnd::is_dialled)) return Verdict::member;
   if (!any([&](const LinkEnd& end) { return end.is_dialled && end.run == caller.run; })) {
     const std::uint64_t first_call = first_calls_.try_emplace(caller.run, now).first->second;
-    return alive_at_ >= first_call ? Verdict::copy : Verdict::other_process;
+    return has_echoed(first_call) ? Verdict::copy : Verdict::other_process;
   }
   // Behind NAT, the peer itself calls from another host than the one that is dialled.
   const bool is_second = any([&](const LinkEnd& end) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,6 +14,11 @@
 #include "conclave/transport/lane_queue.h"
 
 namespace conclave::transport {
+
+// The clock of the timestamps that peers echo.
+inline std::uint64_t echo_clock() {
+  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+}
 
 // The writing end of an established link, whichever side dialled it. There is one write at a time,
 // and packets that come meanwhile go together in the next.

@@ -96,7 +96,7 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   // Sends a timestamp that the peer echoes, to measure the round-trip time.
   void ask() {
     if (is_ending_) return;
-    writer_.ask(static_cast<std::uint64_t>(steady_clock::now().time_since_epoch().count()));
+    writer_.ask(echo_clock());
     lane_->shared_.loop.after(kAskPause, [weak = weak_from_this()] {
       if (const auto call = weak.lock()) call->ask();
     });

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/transport/incoming_link.h"
+#include "conclave/transport/prober.h"
 #include "conclave/transport/snapshots/snapshot_fetch.h"
 
 namespace conclave::transport {
@@ -17,19 +18,12 @@ constexpr std::size_t kReasonsMax = 16;
 // A refused caller tries again after a second.
 constexpr std::chrono::milliseconds kEchoTimeout{900};
 
-// gRPC writes "ipv4:10.0.0.1:2380" and "ipv6:%5B::1%5D:2380".
-std::string host_in(const std::string& address) {
-  std::string host = address.substr(address.find(':') + 1);
-  host = host.substr(0, host.rfind(':'));
-  return host.starts_with("%5B") ? host.substr(3, host.size() - 6) : host;
+std::string host_in(const std::string& grpc_peer) {
+  return socket_address(grpc_peer).value_or(SocketAddress()).ip();
 }
 
 LinkEnd end_of(const IncomingLink& link) {
   return {link.hello().run, host_in(link.address()), link.hello().lane};
-}
-
-std::uint64_t echo_clock() {
-  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
 }
 
 }  // namespace
@@ -190,8 +184,7 @@ std::optional<LinkRefusal> PeerLinks::refuse_copy(const IncomingLink& link) {
 bool PeerLinks::is_advertised(const Url& url, const std::string& host) const {
   if (std::ranges::count(advertised_, url) == 0) return false;
   const std::string target = ChannelMaker::target_of(url).value_or("");
-  return target.starts_with("dns:") || target.find(host + ":") != std::string::npos ||
-         target.find(host + "%5D") != std::string::npos;
+  return target.starts_with("dns:") || lists_host(target, host);
 }
 
 // After a power cut, the links to the former process stay open, and would keep the new one out.

@@ -47,6 +47,17 @@ std::optional<SocketAddress> socket_address(const std::string& grpc_peer) {
   return socket_address(*url);
 }
 
+bool lists_host(const std::string& grpc_target, const std::string& ip) {
+  for (std::size_t before = grpc_target.find(':'); before != std::string::npos;) {
+    const std::size_t end = grpc_target.find(',', before + 1);
+    const auto address = socket_address(":" + grpc_target.substr(before + 1, end - before - 1));
+    // A target with both families has its IPv4 addresses in the form of IPv6.
+    if (address && (address->ip() == ip || address->ip() == "::ffff:" + ip)) return true;
+    before = end;
+  }
+  return false;
+}
+
 // Reserves the descriptor now: when a probe is needed, clients may have taken all others.
 Prober::Prober() : wake_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   CONCLAVE_CHECK(wake_.valid(), "no file descriptor is left to wake a thread with");

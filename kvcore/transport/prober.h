@@ -18,6 +18,8 @@ namespace conclave::transport {
 std::optional<SocketAddress> socket_address(const Url& url);
 // Parses gRPC's name of the other end: ipv4:127.0.0.1:80 or ipv6:%5B::1%5D:80.
 std::optional<SocketAddress> socket_address(const std::string& grpc_peer);
+// Whether one of the addresses in a target, such as ipv4:10.0.0.1:80,10.0.0.2:80, has this IP.
+bool lists_host(const std::string& grpc_target, const std::string& ip);
 
 // Finds out by plain connections whether any process listens at an address. gRPC neither reports
 // why it could not connect nor tries at once.

@@ -294,5 +294,15 @@ TEST(DirectFrames, TlsHidesThemAndNoticesAChange) {
   EXPECT_EQ(plain, "");
 }
 
+TEST(GrpcTarget, ListsOnlyWholeAddresses) {
+  EXPECT_TRUE(lists_host("ipv4:10.0.0.1:2380,10.0.0.2:2380", "10.0.0.1"));
+  EXPECT_TRUE(lists_host("ipv4:10.0.0.1:2380,10.0.0.2:2380", "10.0.0.2"));
+  EXPECT_TRUE(lists_host("ipv6:%5Bfd00::1%5D:2380,%5B::ffff:10.0.0.1%5D:2380", "10.0.0.1"));
+  EXPECT_TRUE(lists_host("ipv6:%5Bfd00::1%5D:2380", "fd00::1"));
+  EXPECT_FALSE(lists_host("ipv4:110.0.0.1:2380", "10.0.0.1"));
+  EXPECT_FALSE(lists_host("ipv6:%5Bfd00::1%5D:2380", "::1"));
+  EXPECT_FALSE(lists_host("", "10.0.0.1"));
+}
+
 }  // namespace
 }  // namespace conclave::transport
