@@ -19,7 +19,7 @@ class Failure : public std::runtime_error {
   explicit Failure(Error error)
       : std::runtime_error(std::string(name_of(error.code)) + ": " + error.message),
         error_(std::move(error)) {}
-  const Error& error() const noexcept { return error_; }
+  const Error& error() const noexcept CONCLAVE_LIFETIME_BOUND { return error_; }
 
  private:
   Error error_;
