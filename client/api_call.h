@@ -12,6 +12,12 @@
 //   const auto reply = call<api::MemberListCall>(client);
 namespace conclave::client {
 
+// The part of call_at() that is the same for all calls, so that it is compiled only once.
+Result<void> exchange_messages(Client& client, const std::string& endpoint, const char* path,
+                               const google::protobuf::MessageLite& request,
+                               google::protobuf::MessageLite& reply, CallKind kind,
+                               const CallOptions& options);
+
 // Asks only `endpoint`, and only once; if it is empty, any endpoint. Give `kind` if the call's need
 // for an entry in the log does not tell whether it may be repeated.
 template <class Call>
@@ -20,14 +26,10 @@ Result<typename Call::Response> call_at(Client& client, const std::string& endpo
                                         const CallOptions& options = {},
                                         std::optional<CallKind> kind = std::nullopt) {
   const CallKind its_kind = kind.value_or(Call::writes(request) ? CallKind::write : CallKind::read);
-  RawClient raw(client);
-  const Result<std::string> bytes =
-      endpoint.empty()
-          ? raw.call(Call::kPath, request.SerializeAsString(), its_kind, options)
-          : raw.call_at(endpoint, Call::kPath, request.SerializeAsString(), its_kind, options);
-  if (!bytes) return bytes.error();
   typename Call::Response reply;
-  if (!reply.ParseFromString(*bytes)) return Error{Errc::refused, "the reply cannot be read"};
+  const Result<void> done =
+      exchange_messages(client, endpoint, Call::kPath, request, reply, its_kind, options);
+  if (!done) return done.error();
   return reply;
 }
 

@@ -93,10 +93,26 @@ function(conclave_optimize_lightly)
   endforeach()
 endfunction()
 
+# conclave_optimize_barely(target …): for code that runs once for a command or for a rare event. -Og takes a quarter
+# less time again, and accepts the precompiled header of -O1. At this level gcc sees uninitialized values where there
+# are none.
+function(conclave_optimize_barely)
+  conclave_optimize_lightly(${ARGN})
+  if(CONCLAVE_CHOOSES_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    foreach(target IN LISTS ARGN)
+      target_compile_options(${target} PRIVATE -Og -Wno-maybe-uninitialized)
+    endforeach()
+  endif()
+endfunction()
+
 # conclave_optimize_not(target): for tests that take longer to compile than to run. -O0 takes two thirds of the time
 # of -O1.
 function(conclave_optimize_not target)
   target_compile_options(${target} PRIVATE -O0)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
+    # Otherwise std::move and std::forward become a function for each type.
+    target_compile_options(${target} PRIVATE -ffold-simple-inlines)
+  endif()
   set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION none)
 endfunction()
 

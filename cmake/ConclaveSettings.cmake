@@ -47,10 +47,16 @@ endif()
 
 find_program(CCACHE_PROGRAM ccache)
 if(CCACHE_PROGRAM AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
+  # The compiler takes much memory, which it gets faster in large pages, and from jemalloc if it can load that.
+  set(allocator LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
+  execute_process(COMMAND ${CMAKE_COMMAND} -E env ${allocator} ${CMAKE_CXX_COMPILER} --version
+    OUTPUT_QUIET ERROR_VARIABLE complaint RESULT_VARIABLE status)
+  if(complaint OR status OR DEFINED ENV{LD_PRELOAD})
+    set(allocator GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
+  endif()
   # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
   # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
-  # The compiler takes much memory, which it gets faster in large pages.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env ${allocator}
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
     CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true ${CCACHE_PROGRAM})
 endif()

@@ -6,4 +6,4 @@ conclave_room(api_gateway
 conclave_program(api_gateway
   SOURCES main.cc backend.cc director.cc grpc.cc
   LINKS conclave_api_gateway conclave_play conclave_registry conclave_client conclave_base gRPC::grpc++)
-conclave_optimize_lightly(conclave_api_gateway api_gateway)
+conclave_optimize_barely(conclave_api_gateway api_gateway)

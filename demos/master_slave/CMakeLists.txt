@@ -9,4 +9,4 @@ conclave_program(master_slave
   LINKS conclave_master_slave conclave_play conclave_election conclave_session conclave_client
         conclave_base)
 target_compile_definitions(master_slave PRIVATE CONCLAVE_REDIS_HOOKS="${PROJECT_SOURCE_DIR}/hooks/redis")
-conclave_optimize_lightly(conclave_master_slave master_slave)
+conclave_optimize_barely(conclave_master_slave master_slave)

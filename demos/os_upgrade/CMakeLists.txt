@@ -6,4 +6,4 @@ conclave_room(os_upgrade
 conclave_program(os_upgrade
   SOURCES main.cc commands.cc director.cc host.cc witness.cc
   LINKS conclave_os_upgrade conclave_api_gateway conclave_play conclave_client conclave_base)
-conclave_optimize_lightly(conclave_os_upgrade os_upgrade)
+conclave_optimize_barely(conclave_os_upgrade os_upgrade)

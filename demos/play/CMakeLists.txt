@@ -2,4 +2,4 @@
 conclave_room(play
   SOURCES child.cc console.cc director.cc lines.cc screen.cc stage.cc
   DEPENDS base)
-conclave_optimize_lightly(conclave_play)
+conclave_optimize_barely(conclave_play)

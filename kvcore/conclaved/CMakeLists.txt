@@ -13,7 +13,7 @@ if(gRPC_VERSION VERSION_GREATER_EQUAL 1.65)
 endif()
 
 conclave_program(conclaved SOURCES main.cc LINKS conclave_conclaved conclave_node)
-conclave_optimize_lightly(conclave_conclaved conclaved)
+conclave_optimize_barely(conclave_conclaved conclaved)
 # glibc's allocator takes a tenth of a call's processor time. The sanitizers have allocators of their own.
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(conclaved PRIVATE PkgConfig::JEMALLOC)

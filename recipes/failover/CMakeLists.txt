@@ -14,7 +14,7 @@ conclave_room(failover
   DEPENDS base store machine session plain_election
   LIBRARIES OpenSSL::Crypto
   PUBLIC_HEADERS candidate.h)
-conclave_optimize_lightly(conclave_failover)
+conclave_optimize_barely(conclave_failover)
 
 # Programs that were written for releases up to 0.6 include <conclave/election/candidate.h>.
 set(generated ${PROJECT_BINARY_DIR}/generated)

@@ -22,6 +22,10 @@ conclave_test_library(conclave_test_linearizability
 set_source_files_properties(simulated/model_client.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_test_library(conclave_test_model SOURCES simulated/model_client.cc simulated/model_store.cc simulated/sim_world.cc LINKS conclave_store)
 
+# The same store in real time, for the tests of blocking calls.
+conclave_test_library(conclave_test_local_store SOURCES local_store.cc LINKS conclave_client conclave_test_model)
+conclave_optimize_barely(conclave_test_local_store)
+
 # Switches on CONCLAVE_COSTLY_CHECK, in every test program and simulation.
 add_library(costly_checks OBJECT costly_checks.cc)
 target_link_libraries(costly_checks PRIVATE conclave_warnings conclave_base)

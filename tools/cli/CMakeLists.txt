@@ -48,4 +48,4 @@ target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERS
 conclave_program(conclave SOURCES main.cc)
 include(ConclaveArchives)
 conclave_link_archives(conclave conclave_cli)
-conclave_optimize_lightly(conclave_cli conclave)
+conclave_optimize_barely(conclave_cli conclave)

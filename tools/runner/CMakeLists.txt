@@ -16,4 +16,4 @@ conclave_room(runner
           supervisor/unreachable_notice.cc supervisor/wait_machine.cc
   DEPENDS base api store client machine session lock failover once semaphore rollout registry tls
   LIBRARIES PkgConfig::NGHTTP2)
-conclave_optimize_lightly(conclave_runner)
+conclave_optimize_barely(conclave_runner)

@@ -4,4 +4,4 @@ conclave_room(setup
           restore.cc restore_plan.cc
   DEPENDS base api client machine session registry runner tls wal lmdb replica transport node
   LIBRARIES OpenSSL::Crypto)
-conclave_optimize_lightly(conclave_setup)
+conclave_optimize_barely(conclave_setup)

@@ -15,6 +15,7 @@ target_link_libraries(conclave_sim PRIVATE conclave_warnings
                              conclave_semaphore conclave_shards conclave_transport)
 
 conclave_program(sim SOURCES main.cc LINKS conclave_sim costly_checks)
+conclave_optimize_lightly(conclave_sim sim)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(sim PRIVATE PkgConfig::JEMALLOC)
 endif()

@@ -52,8 +52,7 @@ class SimulatedMember {
       ticket->answered = true;
       ticket->refusal = refusal;
     };
-    api::AnyCall call = call_of(ticket->request, ticket->response);
-    std::visit([this](auto& each) { each.credentials = credentials_; }, call);
+    const api::AnyCall call = call_of(ticket->request, ticket->response, credentials_);
     replica_->submit(id, call, now_);
     return ticket;
   }

@@ -54,8 +54,7 @@ class SlicesTest : public testing::Test {
       ticket->answered = true;
       ticket->refusal = refusal;
     };
-    api::AnyCall call = test::call_of(ticket->request, ticket->response);
-    std::visit([this](auto& each) { each.credentials = &credentials_; }, call);
+    const api::AnyCall call = test::call_of(ticket->request, ticket->response, &credentials_);
     replica_->submit(last_id_, call, now_);
     return ticket;
   }

@@ -1,6 +1,6 @@
 conclave_test(rollout_test
   SOURCES rollout_test.cc
-  LINKS conclave_rollout conclave_client conclave_test_model
+  LINKS conclave_rollout conclave_test_local_store
   LABELS quick
   APART RolloutTest.ASoakThatAnOlderRelease*)
 conclave_test(rollout_location_test SOURCES location_test.cc name_finder_test.cc LINKS conclave_rollout LABELS quick)

@@ -183,8 +183,8 @@ class SimNode {
     post([this, ticket] {
       const replica::RequestId id = next_request_++;
       tickets_[id] = ticket;
-      api::AnyCall call = test::call_of(ticket->request, ticket->response);
-      std::visit([&](auto& each) { each.credentials = &ticket->credentials; }, call);
+      const api::AnyCall call =
+          test::call_of(ticket->request, ticket->response, &ticket->credentials);
       replica_->submit(id, call, local_now());
     });
     return [this, waiting = std::weak_ptr(ticket)] {
