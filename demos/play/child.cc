@@ -16,7 +16,7 @@ namespace {
   if (streams.input < 0) streams.input = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   // If the parent ended before prctl(), the kernel will not send the signal, so the child ends
   // itself.
-  if (::getppid() == parent && ::dup2(streams.output, STDOUT_FILENO) >= 0 &&
+  if (::getppid() == parent && streams.input >= 0 && ::dup2(streams.output, STDOUT_FILENO) >= 0 &&
       ::dup2(log, STDERR_FILENO) >= 0 && ::dup2(streams.input, STDIN_FILENO) >= 0) {
     ::execv(arguments[0], arguments);
   }
