@@ -159,7 +159,7 @@ std::string assignments_sent(Ads& ads, StreamId id) {
         text += locality.priority() > 0 ? "@" + std::to_string(locality.priority()) + " " : " ";
       }
     }
-    text += assignment.policy().drop_overloads_size() > 0 ? "drop | " : "| ";
+    text += assignment.has_policy() ? "drop | " : "| ";
   }
   return text;
 }
@@ -193,6 +193,28 @@ TEST_F(AdsTest, GrpcClientsGetNeitherMetadataNorEndpointsThatLeave) {
   ads_.open(now_, 2, "envoy");
   ads_.on_request(2, encode({.type_url = std::string(url_of(Type::assignment)), .names = {"web"}}));
   EXPECT_EQ(assignments_sent(ads_, 2), "1:metadata | ");
+}
+
+TEST_F(AdsTest, OnlyOurOwnClustersAreKeptInTheirZone) {
+  Instance near = web_at(1);
+  near.zone = "near";
+  ads_.show(view_of({near, web_at(2)}));
+  const auto subscribe = [this](StreamId id, Type type) {
+    wire::DiscoveryRequest request;
+    request.set_type_url(std::string(url_of(type)));
+    request.mutable_node()->mutable_locality()->set_zone("near");
+    if (type == Type::assignment) request.add_resource_names("web");
+    ads_.on_request(id, request.SerializeAsString());
+    std::string response = ads_.take_response(now_, id).value_or("");
+    ads_.on_written(id);
+    return response;
+  };
+  ads_.open(now_, 2, "envoy");
+  subscribe(2, Type::cluster);
+  for (const StreamId id : {1U, 2U}) {
+    const auto sent = first_resource<wire::ClusterLoadAssignment>(subscribe(id, Type::assignment));
+    EXPECT_EQ(sent.policy().has_overprovisioning_factor(), id == 2);
+  }
 }
 
 class AdsWithoutRoomTest : public ::testing::Test {

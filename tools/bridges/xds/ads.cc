@@ -79,7 +79,7 @@ void Ads::show(std::shared_ptr<const DirectoryView> view) {
   for (std::string& line : clusters_.take_warnings()) warn(std::move(line));
   if (!has_other_clusters) return;
   for (auto& [id, stream] : streams_) {
-    const bool has_clusters = stream.of(Type::cluster).wants_all;
+    const bool has_clusters = stream.has_our_clusters();
     const bool has_routes = stream.of(Type::route).names.contains(kHostRoutes);
     if (has_clusters) stream.of(Type::cluster).is_due = true;
     if (has_routes) stream.of(Type::route).unsent.insert(kHostRoutes);
@@ -375,7 +375,7 @@ bool Ads::is_withheld(const Stream& stream, Type type, const std::string& name) 
 const Encoded* Ads::assignment_with_leaving(const Stream& stream, const std::string& service) {
   const auto held = stream.held.find(service);
   if (held == stream.held.end()) return nullptr;
-  return assignments_.with_leaving(service, stream.zone, held->second);
+  return assignments_.with_leaving(service, stream.zone, held->second, stream.has_our_clusters());
 }
 
 std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
@@ -391,7 +391,10 @@ std::optional<Ads::Body> Ads::partial_body(Stream& stream, Type type) {
     const Encoded* encoded = leaving;
     Encoded route;
     if (type == Type::assignment) {
-      if (leaving == nullptr) encoded = &assignments_.encoded(*name, stream.zone, !stream.is_grpc);
+      if (leaving == nullptr) {
+        encoded =
+            &assignments_.encoded(*name, stream.zone, !stream.is_grpc, stream.has_our_clusters());
+      }
     } else if (*name == kHostRoutes && !stream.is_grpc) {
       encoded = &clusters_.host_routes();
     } else {

@@ -150,6 +150,9 @@ class Ads {
     std::size_t earlier_clusters = 0;
 
     Subscription& of(Type type) { return subscriptions.at(static_cast<std::size_t>(type)); }
+    bool has_our_clusters() const {
+      return subscriptions.at(static_cast<std::size_t>(Type::cluster)).wants_all;
+    }
   };
   struct Body {
     std::string resources{};

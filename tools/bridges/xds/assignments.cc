@@ -97,22 +97,23 @@ bool Assignments::rebuild(const std::string& name, Service& service) {
 }
 
 const Encoded& Assignments::encoded(const std::string& service, const std::string& zone,
-                                    bool has_metadata) {
+                                    bool has_metadata, bool stays_near) {
   Service& followed = services_.at(service);
   const std::string near = followed.zones.contains(zone) ? zone : "";
-  const auto [at, is_new] = followed.encoded.try_emplace({near, has_metadata});
+  const auto [at, is_new] = followed.encoded.try_emplace({near, has_metadata, stays_near});
   if (is_new) {
-    at->second = Encoded::of(encode_assignment(service, {*followed.endpoints, near, has_metadata}));
+    at->second = Encoded::of(
+        encode_assignment(service, {*followed.endpoints, near, has_metadata, {}, stays_near}));
   }
   return at->second;
 }
 
 const Encoded* Assignments::with_leaving(const std::string& service, const std::string& zone,
-                                         const Endpoints& held) {
+                                         const Endpoints& held, bool stays_near) {
   Service& followed = services_.at(service);
   if (held == followed.endpoints) return nullptr;
   const std::string near = followed.zones.contains(zone) ? zone : "";
-  const auto [at, is_new] = followed.with_leaving.try_emplace({near, held});
+  const auto [at, is_new] = followed.with_leaving.try_emplace({near, held, stays_near});
   if (is_new) {
     const auto all = held ? std::vector<Endpoint>() : addresses_of(*followed.instances);
     std::vector<Endpoint> leaving;
@@ -120,8 +121,8 @@ const Encoded* Assignments::with_leaving(const std::string& service, const std::
                                 std::back_inserter(leaving), std::greater(), address_of_endpoint,
                                 address_of_endpoint);
     if (!leaving.empty()) {
-      at->second =
-          Encoded::of(encode_assignment(service, {*followed.endpoints, near, true, leaving}));
+      at->second = Encoded::of(
+          encode_assignment(service, {*followed.endpoints, near, true, leaving, stays_near}));
     }
   }
   return at->second.bytes.empty() ? nullptr : &at->second;

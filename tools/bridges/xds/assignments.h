@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -46,11 +47,12 @@ class Assignments {
   // It has no endpoints, but the first lookup of a host name has not ended.
   bool is_pending(const std::string& service) const { return services_.at(service).is_pending; }
   // For a client in `zone`. Encoded once for all that get the same.
-  const Encoded& encoded(const std::string& service, const std::string& zone, bool has_metadata);
+  const Encoded& encoded(const std::string& service, const std::string& zone, bool has_metadata,
+                         bool stays_near);
   // The same with metadata, and with those of `held` that have left marked as unhealthy. If `held`
   // is null, the client may hold any instance of the service. Returns null if none has left.
   const Encoded* with_leaving(const std::string& service, const std::string& zone,
-                              const Endpoints& held);
+                              const Endpoints& held, bool stays_near);
 
   // Each is to be answered by on_lookup(), once or more often.
   std::vector<Lookup> take_lookups(Instant now);
@@ -67,9 +69,9 @@ class Assignments {
     std::set<std::string> zones{};
     std::set<std::string> hosts{};
     bool is_pending = false;
-    // Both by the zone that is preferred, and by the last argument of their function.
-    std::map<std::pair<std::string, bool>, Encoded> encoded{};
-    std::map<std::pair<std::string, Endpoints>, Encoded> with_leaving{};
+    // Both by the zone that is preferred, and by the last arguments of their function.
+    std::map<std::tuple<std::string, bool, bool>, Encoded> encoded{};
+    std::map<std::tuple<std::string, Endpoints, bool>, Encoded> with_leaving{};
   };
   struct Host {
     std::optional<std::string> ip{};  // nullopt: not known yet; empty: it has none

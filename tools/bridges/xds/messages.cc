@@ -51,8 +51,9 @@ constexpr std::uint32_t kFailuresToEject = 3;
 constexpr std::uint32_t kEjectionSeconds = 30;
 // In percent. Envoy stays in its own zone while a hundredth of the endpoints there are healthy.
 constexpr std::uint32_t kOverprovisioning = 10'000;
-// With fewer healthy endpoints than this, Envoy tries the ejected ones again.
-constexpr double kPanicPercent = 20;
+// With fewer healthy endpoints than this, Envoy tries the ejected ones again, so that a brief
+// fault of the network does not leave all requests to a few.
+constexpr double kPanicPercent = 33;
 constexpr std::string_view kHexPrefix = "conclave-hex:";
 
 // Protobuf merges messages that follow each other, so this is a response with one resource.
@@ -337,7 +338,7 @@ std::string encode_assignment(const std::string& service, const Assignment& cont
         endpoint.set_metadata(member->metadata);
     }
   }
-  if (content.has_metadata && !content.near_zone.empty()) {
+  if (content.stays_near && !content.near_zone.empty()) {
     assignment.mutable_policy()->mutable_overprovisioning_factor()->set_value(kOverprovisioning);
   }
   if (!content.leaving.empty()) add_leaving(assignment, content.leaving);

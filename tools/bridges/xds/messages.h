@@ -73,6 +73,9 @@ struct Assignment {
   std::string_view near_zone{};
   bool has_metadata = false;
   std::span<const Endpoint> leaving{};  // these are marked as unhealthy, and get no requests
+  // Only our own clusters need this, since they eject endpoints. A user's cluster with health
+  // checks keeps Envoy's rule, by which a zone that has lost endpoints passes some requests on.
+  bool stays_near = false;
 };
 std::string encode_assignment(const std::string& service, const Assignment& content);
 
