@@ -42,6 +42,15 @@ def serve_host_name(server: socket.socket) -> None:
         server.sendto(query[:2] + bytes([0x81, 0x80, 0, 1, 0, answers, 0, 0, 0, 0]) + asked + record * answers, client)
 
 
+def share_that_waited(requests: list[Request]) -> float:
+    """A busy machine delays all requests alike. One that waits for a dead machine is overtaken by quick ones."""
+    quick = [each for each in requests if each.ended - each.began < 0.5]
+    slow = [each for each in requests if each.ended - each.began > 0.99]
+    if len(quick) > len(slow):
+        slow = [each for each in slow if any(each.began + 0.25 < other.began and other.ended < each.ended - 0.25 for other in quick)]
+    return len(slow) / len(requests)
+
+
 class Events(EnvoyRig):
     def setUp(self) -> None:
         if ctypes.CDLL(None).unshare(NEW_NETWORK_AND_MOUNTS) != 0:
@@ -57,6 +66,7 @@ class Events(EnvoyRig):
         self.requests: dict[str, list[Request]] = {}
         self.sent: list[concurrent.futures.Future[None]] = []
         self.reloads: list[Callable[[], None]] = []
+        self.stand_in("caddy", f'began=$(date +%s.%N); {CONDA}/caddy "$@" && echo "$began $(date +%s.%N) $*" >> caddy-runs')
 
     def shell(self, line: str) -> None:
         self.assertEqual(self.start("/bin/sh", "-ec", line).wait(), 0, self.recent())
@@ -119,7 +129,7 @@ class Events(EnvoyRig):
         with concurrent.futures.ThreadPoolExecutor(1000) as threads:
             due = time.monotonic()
             while not stop.wait(due - time.monotonic()):
-                due += random.uniform(0, 0.1)
+                due = max(due, time.monotonic() - 0.1) + random.uniform(0, 0.1)
                 self.sent += [threads.submit(self.ask, row) for row in self.ports]
 
     def reaches(self, names: str) -> None:
@@ -153,10 +163,10 @@ class Events(EnvoyRig):
 
     def unequal_weights(self) -> None:
         self.do("override", "web", "a", "--weight", 250)
-        for row, requests in self.sample(after_s=5, length_s=20).items():
-            with self.subTest(row=row):
-                share = sum(each.body == "a" for each in requests) / len(requests)
-                self.assertAlmostEqual(share, 1 / 6 if row in IGNORE_WEIGHTS else 1 / 3, delta=0.1)
+        time.sleep(20)
+        for row, requests in self.requests.items():
+            share = 1 / 6 if row in IGNORE_WEIGHTS else 1 / 3
+            self.until(f"the weights through {row}", lambda: abs(sum(each.body == "a" for each in requests[-400:]) / 400 - share) < 0.05)
         self.do("override", "web", "a", "--clear")
         time.sleep(5)
 
@@ -174,7 +184,8 @@ class Events(EnvoyRig):
             reload()
         lines = {"nginx_by_render": "nginx -s reload", "traefik_by_catalog": "sed -i s/20/21/ retry.yml",
                  "haproxy_by_render": self.command("render haproxy-backends", "gateways.md")[-1],
-                 "caddy_by_dns": "caddy reload --force", "caddy_by_render": "caddy reload --force --config etc/caddy/Caddyfile"}
+                 "caddy_by_dns": "caddy reload --force --config Caddyfile",
+                 "caddy_by_render": "caddy reload --force --config etc/caddy/Caddyfile"}
         for row in lines.keys() & self.ports.keys():
             self.shell(lines[row])
         if self.xds:
@@ -192,7 +203,7 @@ class Events(EnvoyRig):
         # For one more second, a gateway may send a request on a connection that it has kept.
         self.last_sent_to_dead = time.monotonic() + 1
         for row, requests in self.sample(after_s=15, length_s=35).items():
-            share = sum(each.ended - each.began > 1 for each in requests) / len(requests)
+            share = share_that_waited(requests)
             print(f"{row}: {share:.1%} of {len(requests)} requests waited for the dead machine", file=sys.stderr)
             with self.subTest(row=row):
                 self.assertLess(share, 0.5 if row in KEEP_WAITING else 0.05)
@@ -201,6 +212,17 @@ class Events(EnvoyRig):
     def was_in_flight(self, request: Request) -> bool:
         has_hung = request.ended - request.began > 14 and request.began < self.last_sent_to_dead < request.ended
         return has_hung or any(request.ended > began and request.began < ended for began, ended in self.deaths)
+
+    def was_cut_by_reload(self, row: str, event: str, request: Request) -> bool:
+        """Caddy closes a connection that it has just accepted, and gives up on a request that has met a dead instance."""
+        was_retried = event in ("crash", "dead_machine") and request.status == 502
+        if not was_retried and not request.body.startswith(("RemoteDisconnected", "ConnectionReset")):
+            return False
+        file = {"caddy_by_dns": "Caddyfile", "caddy_by_render": "etc/caddy/Caddyfile"}.get(row, f"whole-{self.ports[row]}")
+        runs = map(str.split, (self.folder / "caddy-runs").read_text().splitlines())
+        offset = time.time() - time.monotonic()
+        return any(float(began) < request.ended + offset and request.began + offset < float(ended) + 0.5
+                   for began, ended, verb, *words in runs if verb == "reload" and file in words)
 
     def check(self, *rows: str) -> None:
         self.start_store(BIN / "conclaved")
@@ -234,8 +256,7 @@ class Events(EnvoyRig):
                         failed = [each for each in failed if each.status != 503 or each.began > failed[0].began + 1]
                     if row in FAIL_AT_RELOADS:
                         self.assertLess(len(failed), len(requests) / 200)
-                        failed = [each for each in failed if not each.body.startswith(("RemoteDisconnected", "ConnectionReset"))
-                                  and not (name == "dead_machine" and each.status == 502 and each.ended - each.began > 1)]
+                        failed = [each for each in failed if not self.was_cut_by_reload(row, name, each)]
                     self.assertEqual(failed, [], f"it began at {times[name][0]}")
 
     def test_nginx_and_haproxy(self) -> None:
