@@ -104,6 +104,7 @@ case "$what" in
   peers | long)
     packages=()
     if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn buildah runc); fi
+    if [ "$what" = long ]; then peers+=(caddy:bin/caddy); fi # it is older than conda's
     wants_current_etcd=true
     ;;
   *)

@@ -7,7 +7,7 @@ namespace {
 // ends a word, so nothing in the store can add a directive.
 
 // nginx repeats a GET that gets no answer on every server, and then counts them all as failed. So
-// each instance is also a backup that never counts as failed.
+// each instance is also a backup that never counts as failed. A lone server needs none.
 // nginx before 1.15.3 refuses keepalive_timeout in an upstream, so the user has to ask for it.
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
@@ -19,8 +19,9 @@ http {
 {{#services}}
   upstream {{small_label}} {
 {{#available}}
-    server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;
-    server {{address}} weight={{weight}} max_fails=0 backup;
+    server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;{{#first}}{{^last}}
+    server {{address}} weight={{weight}} max_fails=0 backup;{{/last}}{{/first}}{{^first}}
+    server {{address}} weight={{weight}} max_fails=0 backup;{{/first}}
 {{/available}}{{^available}}
     server 127.0.0.1:1 down;
 {{/available}}
@@ -49,6 +50,8 @@ http {
 }
 )";
 
+// A check resets its connection before the handshake ends, so it does not bother the program.
+// HAProxy answers 503 if all servers are down, so each instance is also a backup that never is.
 constexpr std::string_view kHaproxy = R"(# Written by conclave render.
 defaults
   mode http
@@ -57,6 +60,7 @@ defaults
   timeout server 60s
   retries 3
   option redispatch 1
+  option allbackups
   default-server init-addr last,libc,none pool-purge-delay 250ms
   default-server check inter 1s downinter 200ms fall 2 rise 1
   default-server observe layer4 error-limit 1 on-error mark-down
@@ -74,15 +78,19 @@ backend {{label}}
   http-request replace-path /{{label}}/(.*) /\1
 {{#available}}
   server {{label}} {{address}} weight {{weight}}
+  server {{label}}..spare {{address}} weight {{weight}} backup no-check
 {{/available}}
 {{/services}}
 )";
 
 // Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
 // A time limit for answers would end long requests that work today, so the user has to choose it.
-// Caddy holds a request without an answer against the instance. As no request has the method NONE,
-// it repeats only those that could not connect. The retries last longer than fail_duration, so that
-// a request waits instead of failing if all instances are out.
+// Caddy holds each try without an answer against the instance, so one GET must not reach max_fails.
+// A request that could not connect is always repeated. Any other needs an lb_retry_match:
+// - The first lets a request wait if all instances are out. Caddy 2.6 would fail it.
+// - The second repeats a GET once. Caddy has no counter, but path_regexp leaves its match behind,
+//   and the lines with `not` are evaluated in their order.
+// A reload fails the requests that pause between two tries, so the pause is short.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
 {{#services}}
@@ -92,13 +100,20 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
       to {{address}}
 {{/shares}}
       lb_policy random
-      lb_try_duration 15s
+      lb_try_duration {{#shares}}{{#first}}15s{{/first}}{{/shares}}{{^shares}}5s{{/shares}}
+      lb_try_interval 50ms
       fail_duration 4s
       max_fails 3
       lb_retry_match {
-        method NONE
+        not vars_regexp {http.reverse_proxy.upstream.hostport} :
+      }
+      lb_retry_match {
+        method GET
+        not vars_regexp {http.regexp.repeated.0} /
+        not not path_regexp repeated /
       }{{#set.check}}
       health_uri {{set.check}}
+      health_timeout 2s
       health_interval 2s{{/set.check}}
       transport http {
         dial_timeout 1s
@@ -121,8 +136,9 @@ constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Us
 {{#services}}
 upstream {{caseless_label}} {
 {{#available}}
-  server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;
-  server {{address}} weight={{weight}} max_fails=0 backup;
+  server {{address}} weight={{weight}} max_fails=1 fail_timeout=10s;{{#first}}{{^last}}
+  server {{address}} weight={{weight}} max_fails=0 backup;{{/last}}{{/first}}{{^first}}
+  server {{address}} weight={{weight}} max_fails=0 backup;{{/first}}
 {{/available}}{{^available}}
   server 127.0.0.1:1 down;
 {{/available}}
@@ -163,12 +179,16 @@ constexpr std::string_view kCaddyUpstreams =
 {{#shares}}
   to {{address}}
 {{/shares}}
-  fail_duration 4s
+  fail_duration 2s
   max_fails 3
   lb_retry_match {
-    method NONE
-  }{{#available}}{{#first}}
-  lb_try_interval 250ms{{/first}}{{/available}}
+    not vars_regexp {http.reverse_proxy.upstream.hostport} :
+  }
+  lb_retry_match {
+    method GET
+    not vars_regexp {http.regexp.repeated.0} /
+    not not path_regexp repeated /
+  }
 }
 {{/services}}
 )";
