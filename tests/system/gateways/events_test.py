@@ -24,8 +24,8 @@ from rig import BIN, Process, get
 # The exceptions in the first table of docs/gateways.md.
 IGNORE_WEIGHTS = {"caddy_by_dns"}
 START_EMPTY = {"haproxy_of_manual", "haproxy_of_tutorial"}
-KEEP_WAITING = {"caddy_by_dns", "caddy_whole"}
-FAIL_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check"}
+KEEP_WAITING = {"caddy_by_dns", "caddy_whole", "caddy_without_check"}
+FAIL_AT_RELOADS = {"caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check", "caddy_without_check"}
 
 DOCS = HERE / "../../../docs"
 NEAR, FAR, NAME_SERVER, HOST_NAME = "127.0.1.1", "127.0.1.2", "127.0.0.53", "near.site.test"
@@ -93,10 +93,19 @@ class Events(EnvoyRig):
         reload = self.command("render haproxy-backends", "gateways.md")[-1].replace("haproxy-master", "FILE")
         return self.whole(self.output("render", "haproxy", "--show"), DEBIAN / "haproxy", "-W -db -S unix@FILE.sock -f FILE", reload)
 
-    def caddy_whole(self, *flags: str) -> int:
-        template = f"{{\nadmin 127.0.0.1:{self.port()}\n}}\n" + self.output("render", "caddy", "--show")
+    def caddy(self, text: str, *flags: str) -> int:
+        template = f"{{\nadmin 127.0.0.1:{self.port()}\n}}\n" + text
         file = "--adapter caddyfile --config FILE"
-        return self.whole(template, CONDA / "caddy", f"run {file}", f"caddy reload --force {file}", "--set", "timeout=60s", *flags)
+        return self.whole(template, CONDA / "caddy", f"run {file}", f"caddy reload --force {file}", *flags)
+
+    def caddy_without_check(self) -> int:
+        """The snippet with only the lines that its header advises, as in the manual of 0.7."""
+        snippet = self.output("render", "caddy-upstreams", "--show")
+        advice = "".join(re.findall(r"^#   (.*\n)", snippet, re.M)).replace("NAME", "web")
+        return self.caddy(snippet + ":{{set.port}} {\nreverse_proxy {\n" + advice + "}\n}\n")
+
+    def caddy_whole(self, *flags: str) -> int:
+        return self.caddy(self.output("render", "caddy", "--show"), "--set", "timeout=60s", *flags)
 
     def caddy_whole_with_check(self) -> int:
         return self.caddy_whole("--set", "check=/health")
@@ -196,6 +205,8 @@ class Events(EnvoyRig):
         self.reaches("acdefg")
 
     def dead_machine(self) -> None:
+        # Within its TTL and a minute, the crashed instance would be listed again. Its second end would be another event amid this one.
+        time.sleep(max(0, self.deaths[-1][1] + 65 - time.monotonic()))
         self.shell(f"nft 'add table power; add chain power off {{ type filter hook input priority 0; }}; "
                    f"add rule power off ip daddr {FAR} drop; add rule power off ip saddr {FAR} drop'")
         for name in "def":
@@ -204,9 +215,10 @@ class Events(EnvoyRig):
         self.last_sent_to_dead = time.monotonic() + 1
         for row, requests in self.sample(after_s=15, length_s=35).items():
             share = share_that_waited(requests)
-            print(f"{row}: {share:.1%} of {len(requests)} requests waited for the dead machine", file=sys.stderr)
+            slow = sum(each.ended - each.began > 1 for each in requests)
+            print(f"{row}: {share:.1%} of {len(requests)} requests waited for the dead machine; {slow} took over 1 s", file=sys.stderr)
             with self.subTest(row=row):
-                self.assertLess(share, 0.5 if row in KEEP_WAITING else 0.05)
+                self.assertLess(share, 0.35 if row in KEEP_WAITING else 0.05)
         self.assertGreaterEqual(self.output("discover", "web").count(" missing "), 3)
 
     def was_in_flight(self, request: Request) -> bool:
@@ -215,7 +227,7 @@ class Events(EnvoyRig):
 
     def was_cut_by_reload(self, row: str, event: str, request: Request) -> bool:
         """Caddy closes a connection that it has just accepted, and gives up on a request that has met a dead instance."""
-        was_retried = event in ("crash", "dead_machine") and request.status == 502
+        was_retried = request.status == 502 and (event == "crash" or (event == "dead_machine" and request.ended - request.began > 1))
         if not was_retried and not request.body.startswith(("RemoteDisconnected", "ConnectionReset")):
             return False
         file = {"caddy_by_dns": "Caddyfile", "caddy_by_render": "etc/caddy/Caddyfile"}.get(row, f"whole-{self.ports[row]}")
@@ -255,7 +267,8 @@ class Events(EnvoyRig):
                     if row in START_EMPTY and name == "reload":
                         failed = [each for each in failed if each.status != 503 or each.began > failed[0].began + 1]
                     if row in FAIL_AT_RELOADS:
-                        self.assertLess(len(failed), len(requests) / 200)
+                        # Each of the dead machine's three leases ends with a reload, which can fail the requests of a second.
+                        self.assertLess(len(failed), 3 * 20 if name == "dead_machine" else len(requests) / 200)
                         failed = [each for each in failed if not self.was_cut_by_reload(row, name, each)]
                     self.assertEqual(failed, [], f"it began at {times[name][0]}")
 
@@ -263,7 +276,7 @@ class Events(EnvoyRig):
         self.check("nginx_by_render", "nginx_whole", "haproxy_of_manual", "haproxy_of_tutorial", "haproxy_by_render", "haproxy_whole")
 
     def test_caddy(self) -> None:
-        self.check("caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check")
+        self.check("caddy_by_dns", "caddy_by_render", "caddy_whole", "caddy_whole_with_check", "caddy_without_check")
 
     def test_traefik_and_envoy(self) -> None:
         self.check("traefik_by_catalog", "generated", "own_file")
