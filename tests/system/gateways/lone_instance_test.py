@@ -1,6 +1,6 @@
 """The templates in front of a service with one instance, which a gateway must not give up.
 
-The files around the snippets have only what the manual of 0.7 asked for, because an upgrade does not change them.
+An upgrade does not change a site's own file, so most cases give nginx and Caddy no more than the manual of 0.7 asked for.
 """
 import contextlib
 import socket
@@ -60,17 +60,25 @@ class Nginx(LoneInstance):
 
 
 class Haproxy(LoneInstance):
-    def test_an_instance_serves_as_soon_as_it_is_back(self) -> None:
+    def expect_service_as_soon_as_the_instance_is_back(self, port: int) -> None:
         server = self.start_backend()
+        self.until("the instance", lambda: get(port, "/web/")[1] == "a")
+        for _ in range(2):
+            server.shutdown(socket.SHUT_RDWR)
+            self.assertEqual(get(port, "/web/")[0], 503)
+            server = self.start_backend()
+            self.assertEqual(get(port, "/web/")[1], "a")
+
+    def test_the_whole_file(self) -> None:
         self.render("haproxy")
         self.start(DEBIAN / "haproxy", "-db", "-f", "rendered")
-        self.listening(self.gateway)
-        server.shutdown(socket.SHUT_RDWR)
-        self.assertEqual(get(self.gateway, "/web/")[0], 503)
-        self.until("a failed check", lambda: "web/a is DOWN" in self.recent())
-        self.start_backend()
-        self.assertEqual(get(self.gateway, "/web/")[1], "a")
-        self.until("a passed check", lambda: "web/a is UP" in self.recent())
+        self.expect_service_as_soon_as_the_instance_is_back(self.gateway)
+
+    def test_dns(self) -> None:
+        self.expect_service_as_soon_as_the_instance_is_back(self.haproxy_by_dns())
+
+    def test_the_backends(self) -> None:
+        self.expect_service_as_soon_as_the_instance_is_back(self.start_haproxy_master())
 
 
 class Caddy(LoneInstance):
@@ -86,6 +94,14 @@ class Caddy(LoneInstance):
     def test_a_bad_get_is_repeated_once(self) -> None:
         self.run_caddy("caddy-upstreams")
         self.expect_tries("GET", 2)
+
+    def test_with_the_manuals_file_a_user_may_reload_a_broken_page(self) -> None:
+        self.start_backend()
+        self.first_file("caddy-upstreams", "etc/caddy/upstreams")
+        port = self.configure("etc/caddy/Caddyfile", before="{\nadmin off\ndefault_bind 127.0.0.1\n}\n")
+        self.start(self.program, "run", "--config", "etc/caddy/Caddyfile")
+        self.until("the instance", lambda: get(port, "/")[1] == "a")
+        self.assertEqual([get(port, path)[0] for path in ["/bug", "/"] * 20], [502, 200] * 20)
 
     def test_a_bad_post_is_not_repeated(self) -> None:
         self.run_caddy("caddy-upstreams")

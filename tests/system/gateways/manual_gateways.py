@@ -55,8 +55,8 @@ class ManualGateways(Rig):
         if words not in self.bridges:
             self.bridges[words] = self.conclave(*words)
 
-    def first_file(self, template: str, path: str) -> None:
-        self.do("render", template, path, "--service", "web", "--once")
+    def first_file(self, template: str, path: str, *flags: str) -> None:
+        self.do("render", template, path, "--service", "web", "--once", *flags)
 
     def listening(self, port: int) -> int:
         self.until(f"a gateway on {port}", lambda: get(port, "/")[0] != 0)
@@ -88,7 +88,7 @@ class ManualGateways(Rig):
 
     def start_haproxy_master(self) -> int:
         port = self.configure("etc/haproxy/haproxy.cfg")
-        self.first_file("haproxy-backends", "etc/haproxy/backends.cfg")
+        self.first_file("haproxy-backends", "etc/haproxy/backends.cfg", "--set", "spare=yes")
         self.start(DEBIAN / "haproxy", "-W", "-db", "-S", "unix@haproxy-master.sock",
                    "-f", "etc/haproxy/haproxy.cfg", "-f", "etc/haproxy/backends.cfg")
         self.stand_in("socat", f'exec {PEERS}/socat "$@"')

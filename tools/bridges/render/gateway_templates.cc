@@ -89,7 +89,7 @@ backend {{label}}
 // A request that could not connect is always repeated. Any other needs an lb_retry_match:
 // - The first lets a request wait if all instances are out. Caddy 2.6 would fail it.
 // - The second repeats a GET once. Caddy has no counter, but path_regexp leaves its match behind,
-//   and the lines with `not` are evaluated in their order.
+//   and both 2.6 and 2.11 evaluate the lines with `not` in their order.
 // A reload fails the requests that pause between two tries, so the pause is short.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
@@ -127,7 +127,8 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 )";
 
 // A time-out for connecting would clash with one that the user has set, so these three templates
-// can only advise it. HAProxy's `check` would turn on an `option httpchk` of the user's defaults.
+// can only advise it. HAProxy's `check` would turn on an `option httpchk` of the user's defaults,
+// and backups would overrule the user's checks.
 constexpr std::string_view kNginxUpstreams = R"(# Written by conclave render. Use in a location:
 #   proxy_pass http://NAME;
 #   proxy_set_header Host $host;
@@ -150,7 +151,7 @@ upstream {{caseless_label}} {
 
 constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. Use in a frontend:
 #   default_backend NAME
-# To get past a dead machine, have in the defaults:
+# To get past a dead machine, render with --set spare=yes, and have in the defaults:
 #   timeout connect 1s
 #   option redispatch 1
 #   default-server check inter 1s downinter 200ms fall 2 rise 1
@@ -158,9 +159,11 @@ constexpr std::string_view kHaproxyBackends = R"(# Written by conclave render. U
 {{#services}}
 
 backend {{label}}
-  default-server init-addr last,libc,none
+  default-server init-addr last,libc,none{{#set.spare}}
+  option allbackups{{/set.spare}}
 {{#available}}
-  server {{label}} {{address}} weight {{weight}}
+  server {{label}} {{address}} weight {{weight}}{{#set.spare}}
+  server {{label}}..spare {{address}} weight {{weight}} backup no-check{{/set.spare}}
 {{/available}}
 {{/services}}
 )";
