@@ -59,6 +59,7 @@ class Events(EnvoyRig):
         super().setUp()
         (self.folder / "resolv.conf").write_text(f"nameserver {NAME_SERVER}\n")
         self.shell("mount --bind resolv.conf /etc/resolv.conf")
+        self.addCleanup(subprocess.run, ["umount", "--lazy", "/etc/resolv.conf"], check=True)
         names = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
         names.bind((NAME_SERVER, 53))
         threading.Thread(target=serve_host_name, args=(names,), daemon=True).start()
