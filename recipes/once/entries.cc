@@ -59,6 +59,7 @@ std::string encode(const JobRun& run) {
     fields.set("status", run.status);
     fields.set("duration_ms", run.duration.count());
   }
+  if (!run.terminated.empty()) fields.set("terminated", run.terminated);
   fields.set("lock", run.lock.key());
   fields.set("fence", run.lock.fence().revision);
   return fields.encode();
@@ -92,7 +93,8 @@ std::optional<JobRun> decode(const KeyValue& kv) {
              .duration = std::chrono::milliseconds(*duration_ms),
              .info = *std::move(info),
              .lock = Guard(fields->text("lock"), {.revision = *fence}),
-             .every_ms = fields->bounded_number("every_ms")};
+             .every_ms = fields->bounded_number("every_ms"),
+             .terminated = fields->text("terminated")};
   for (const JobRun::State state : {JobRun::State::succeeded, JobRun::State::failed}) {
     if (fields->text("state") == name_of(state)) run.state = state;
   }

@@ -32,6 +32,7 @@ struct JobRun {
   std::int64_t left_out = 0;
   std::int64_t left_out_ms = 0;
   std::int64_t every_ms = 0;  // the period; 0: a release before 0.5 has written the run
+  std::string terminated{};   // as given to ActiveRun::note_terminated()
 };
 
 // The state of a tick for a machine that asks whether to run the job.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 
 #include "conclave/base/clock.h"
 #include "conclave/base/lifetime.h"
@@ -47,6 +48,10 @@ class [[nodiscard]] ActiveRun {
   const JobRun& record() const CONCLAVE_LIFETIME_BOUND { return run_; }
   Lock& lock() CONCLAVE_LIFETIME_BOUND { return lock_; }
   const Lock& lock() const CONCLAVE_LIFETIME_BOUND { return lock_; }
+
+  // Names processes that the job had left running, and that you had to terminate. finish() records
+  // them, and `conclave status` then reports that the run's work may be incomplete.
+  void note_terminated(std::string processes) { run_.terminated = std::move(processes); }
 
   // Records the run's result and releases the lock. `status` 0 means success; any other value lets
   // the next machine retry. Waits up to `timeout` for the store. You may call it after losing the

@@ -42,6 +42,12 @@ inline summary::Summary summarize(JobRecord job) {
     out.problem("failed", "has died" + where, run.info.since_ms);
   } else if (is_running && run.left_out > 0) {
     out.problem("overdue", "runs for longer than its period" + where, run.info.since_ms);
+  } else if (!run.terminated.empty()) {
+    out.problem("terminated",
+                "may be incomplete" + where +
+                    ", because its last processes were terminated: " + printable(run.terminated) +
+                    "; let the job wait for them, or give --leave-running",
+                JobRecord::end_ms(run));
   }
   out.state = std::move(job);
   return out;

@@ -56,6 +56,7 @@ conclave_python_test(moving processes moving_test.Files moving_test.WithCurrentE
 conclave_python_test(moving_old_etcd long moving_test.WithDebiansEtcd)
 conclave_python_test(cli_habits processes habits_test)
 conclave_python_test(cli_advice processes advice_test)
+conclave_python_test(cli_ending processes ending_test)
 conclave_python_test(cli_age processes age_test)
 conclave_python_test(cli_identity processes identity_test.OnConclaved identity_test.SecondCluster)
 conclave_python_test(cli_identity_etcd long identity_test.OnEtcd)

@@ -1,5 +1,8 @@
 #include "conclave/runner/guardian/deadline.h"
 
+#include <chrono>
+#include <utility>
+
 #include <gtest/gtest.h>
 
 #include "conclave/session/session_machine.h"
@@ -100,6 +103,49 @@ TEST(KillSchedule, LossHurriesAnEndingThatWasGentle) {
   schedule.end(EndCause::lost, kStart + 10ms);
   EXPECT_EQ(schedule.decide(kStart + 10ms).action, Action::kill);
   EXPECT_EQ(schedule.cause(), EndCause::leftovers);
+}
+
+// The seconds of SIGTERM and SIGKILL, if a lease of 10 s is renewed in each second before `outage`.
+std::pair<int, int> signal_seconds(KillSchedule schedule, int outage) {
+  int terminated = -1;
+  for (int second = 0; second < 1000; ++second) {
+    const Instant now = kStart + std::chrono::seconds(second);
+    if (second < outage) schedule.extend(now + 10s);
+    const Action action = schedule.decide(now).action;
+    if (action == Action::terminate) terminated = second;
+    if (action == Action::kill) return {terminated, second};
+  }
+  return {terminated, -1};
+}
+
+TEST(KillSchedule, ALongGraceLastsAsLongAsTheLeaseIsRenewed) {
+  KillSchedule schedule(10s, kStart + 10s, kStart + 3s, 60s);
+  EXPECT_EQ(signal_seconds(schedule, 1000), std::pair(3, 63));
+  schedule.end(EndCause::abandoned, kStart);
+  EXPECT_EQ(signal_seconds(schedule, 1000), std::pair(0, 60));
+  EXPECT_EQ(signal_seconds(schedule, 21), std::pair(0, 29));
+  EXPECT_EQ(schedule.decide(kStart).again_at, kStart + 3s);
+  EXPECT_EQ(schedule.decide(kStart + 3s).again_at, kStart + 8s);
+  EXPECT_EQ(schedule.decide(kStart + 8s).again_at, kStart + 9s);
+}
+
+TEST(KillSchedule, LeftoversOutlastNeitherTheLeaseNorTheLongestRuntime) {
+  KillSchedule schedule(10s, kStart + 10s);
+  schedule.end(EndCause::leftovers, kStart, 30s);
+  EXPECT_EQ(signal_seconds(schedule, 1000), std::pair(30, 32));
+  EXPECT_EQ(signal_seconds(schedule, 1), std::pair(8, 9));
+  KillSchedule limited(10s, kStart + 10s, kStart + 4s);
+  limited.end(EndCause::leftovers, kStart, 30s);
+  EXPECT_EQ(limited.decide(kStart + 4s).action, Action::terminate);
+  EXPECT_EQ(limited.cause(), EndCause::leftovers);
+}
+
+TEST(KillSchedule, AKillAfterAForwardedSignalIsNoLossOfTheLock) {
+  KillSchedule schedule(10s, kStart + 10s);
+  schedule.kill_by(kStart + 1s);
+  EXPECT_EQ(schedule.decide(kStart).again_at, kStart + 1s);
+  EXPECT_EQ(schedule.decide(kStart + 1s).action, Action::kill);
+  EXPECT_EQ(schedule.cause(), EndCause::none);
 }
 
 }  // namespace

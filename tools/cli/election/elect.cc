@@ -207,8 +207,10 @@ etcdserverpb::RangeResponse leader_reply(Client& client, const ElectFlags& flags
 
 int campaign(const Arguments& arguments, const ElectFlags& flags) {
   if (!flags.printing) return fail(flags.printing.error());
-  const auto options = supervisor_options(arguments);
+  auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
+  // The workers of a crashed server must not delay the failover.
+  options->guard.linger_after_failure = KillSchedule::kLinger;
   runner::ElectionRequest request = flags.request;
   if (!options->command.empty()) request.candidate.has_no_service = false;
   // A busy service answers slowly, and a failover would not help it. A refusal counts at once.

@@ -26,6 +26,7 @@ constexpr Flag kElectFlags[] = {
     kConflictRow,
     kQuietRow,
     kMaxRuntimeRow,
+    kKillAfterRow,
     kLeaveRunningRow,
     {kStayFlag,
      {.help = "campaign again after a term has ended, until conclave gets a signal",

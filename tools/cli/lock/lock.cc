@@ -173,6 +173,7 @@ constexpr Flag kLockFlags[] = {
     kQuietRow,
     {kLabelFlag, {.help = "what you hold the lock for; waiters see this text"}},
     kMaxRuntimeRow,
+    kKillAfterRow,
     kLeaveRunningRow,
     {kSharedFlag,
      {.help = "hold the lock as a reader, together with other readers",
@@ -184,15 +185,15 @@ constexpr Flag kLockFlags[] = {
     {kDetachFlag,
      {.help = "take the lock, print a token and exit; the lock stays held for --ttl or until "
               "conclave unlock",
-      .excludes = "list break max-runtime COMMAND"}},
+      .excludes = "list break max-runtime kill-after COMMAND"}},
     {kRenewFlag,
      {.help = "restart the TTL of the detached lock that has this token",
       .acts_on_existing = true,
-      .excludes = "downgrade detach list break ttl max-runtime COMMAND"}},
+      .excludes = "downgrade detach list break ttl max-runtime kill-after COMMAND"}},
     {kDowngradeFlag,
      {.help = "turn the holder that has this token into a reader",
       .acts_on_existing = true,
-      .excludes = "detach list break ttl max-runtime COMMAND"}},
+      .excludes = "detach list break ttl max-runtime kill-after COMMAND"}},
     {kListFlag,
      {.help = "show the holders and waiters of NAME, or of all locks", .acts_on_existing = true}},
     kBreakRow,
@@ -204,8 +205,8 @@ constexpr std::string_view kLockDetails =
     "\n"
     "COMMAND and all processes that it started have exited before the next holder gets the "
     "lock. A separate guardian process ensures this even if conclave is killed: it sends them "
-    "SIGTERM and then SIGKILL. The guardian also terminates processes that COMMAND leaves "
-    "behind, unless you give --leave-running.\n"
+    "SIGTERM and then SIGKILL. Processes that COMMAND leaves behind get 10 s to finish, and "
+    "are then terminated, unless you give --leave-running.\n"
     "\n"
     "If the cluster is unreachable, COMMAND keeps running for at least half of --ttl, which is "
     "5 s by default. Then COMMAND is terminated. For a long job such as a backup, use --ttl 5m. "

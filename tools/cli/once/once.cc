@@ -87,6 +87,7 @@ constexpr Flag kOnceFlags[] = {
      {.help = "how long to wait for an unreachable cluster, or for another machine's run under "
               "--standby (default: the value of --every)"}},
     kMaxRuntimeRow,
+    kKillAfterRow,
     {kQuietFlag,
      {.letter = 'q',
       .help = "print no messages about waiting, or about why COMMAND does not run here"}},

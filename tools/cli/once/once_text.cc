@@ -25,6 +25,7 @@ Json run_json(const JobRun& run) {
   // The end of a run that has died is not known.
   if (run.state != JobRun::State::died) out.add("duration_ms", run.duration.count());
   if (run.left_out > 0) out.add("left_out", run.left_out);
+  if (!run.terminated.empty()) out.add("terminated", run.terminated);
   out.add("host", run.info.host).add("pid", run.info.pid).add("label", run.info.label);
   out.add("fence", run.lock.fence().revision);
   return out;
@@ -58,7 +59,10 @@ std::string jobs_text(const std::string& name, const JobList& list) {
       const std::string length =
           run.state == JobRun::State::died ? "-" : runner::length_text(run.duration);
       out += "  " + runner::time_text(run.tick_ms) + "  " + column(end_text(run), 12) +
-             column(length, 11) + process_text(run.info) + "\n";
+             column(length, 11) + process_text(run.info);
+      if (!run.terminated.empty())
+        out += "; its last processes were terminated: " + printable(run.terminated);
+      out += "\n";
     }
   }
   return out;

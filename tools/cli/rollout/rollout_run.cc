@@ -143,6 +143,7 @@ constexpr Flag kRolloutRunFlags[] = {
      {.fallback = "10",
       .help = "if this host dies while it waits, it delays the other hosts for this long"}},
     kMaxRuntimeRow,
+    kKillAfterRow,
     kLeaveRunningRow,
 };
 

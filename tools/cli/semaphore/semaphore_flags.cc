@@ -195,6 +195,7 @@ constexpr Flag kSemaphoreFlags[] = {
     kQuietRow,
     {kLabelFlag, {.help = "what you hold the permit for; waiters see this text"}},
     kMaxRuntimeRow,
+    kKillAfterRow,
     kLeaveRunningRow,
     {kStatusFlag,
      {.help = "show the limit, the holders, the waiters and the unfinished runs",

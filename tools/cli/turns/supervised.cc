@@ -42,12 +42,22 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
     options.timeout_status = static_cast<int>(status);
   }
   options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
-  if (given(kMaxRuntimeFlag)) {
-    const std::chrono::milliseconds most = arguments.get(kMaxRuntimeFlag);
-    if (arguments.command.empty()) return usage_error("--max-runtime needs a COMMAND");
-    if (most.count() <= 0) return usage_error("--max-runtime must be longer than 0");
-    options.guard.max_runtime = std::min<std::chrono::milliseconds>(most, 100 * kLongestTtl);
+  // `register` holds no lock, and would keep a server that has exited in the registry.
+  if (arguments.takes(kLeaveRunningFlag)) {
+    options.guard.linger_after_success = KillSchedule::kJobLinger;
+    options.guard.linger_after_failure = KillSchedule::kJobLinger;
   }
+  for (const DurationFlag flag : {kMaxRuntimeFlag, kKillAfterFlag}) {
+    if (!given(flag)) continue;
+    if (arguments.command.empty()) return usage_error(dashed(flag) + " needs a COMMAND");
+    if (arguments.get(flag).count() <= 0)
+      return usage_error(dashed(flag) + " must be longer than 0");
+  }
+  const auto time_of = [&](DurationFlag flag) -> Duration {
+    return std::min<std::chrono::milliseconds>(arguments.get(flag), 100 * kLongestTtl);
+  };
+  if (given(kMaxRuntimeFlag)) options.guard.max_runtime = time_of(kMaxRuntimeFlag);
+  if (given(kKillAfterFlag)) options.guard.kill_after = time_of(kKillAfterFlag);
   return options;
 }
 

@@ -17,6 +17,7 @@ inline constexpr TextFlag kStateDirFlag{"state-dir"};
 inline constexpr NumberFlag kConflictFlag{"conflict-exit-code"};
 inline constexpr NumberFlag kBreakFlag{"break"};
 inline constexpr DurationFlag kMaxRuntimeFlag{"max-runtime"};
+inline constexpr DurationFlag kKillAfterFlag{"kill-after"};
 
 inline constexpr Flag kTtlRow{
     kTtlFlag,
@@ -35,9 +36,13 @@ inline constexpr Flag kBreakRow{
     kBreakFlag,
     {.help = "remove the holder whose fence is N; --list shows the fence",
      .acts_on_existing = true}};
-inline constexpr Flag kMaxRuntimeRow{kMaxRuntimeFlag,
-                                     {.help = "terminate COMMAND after this time (SIGTERM, then "
-                                              "SIGKILL 2 s later), and exit with status 124"}};
+inline constexpr Flag kMaxRuntimeRow{
+    kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and exit with status 124"}};
+inline constexpr Flag kKillAfterRow{
+    kKillAfterFlag,
+    {.letter = 'k',
+     .help = "the time that COMMAND gets between SIGTERM and SIGKILL, as far as the lease lasts "
+             "(default: 2s, and no limit after a SIGTERM that conclave only forwards)"}};
 
 // Reads --ttl. Errors: invalid_argument.
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace conclave {
 
@@ -20,45 +21,43 @@ Duration extend_interval_for(Duration ttl) {
                               std::chrono::milliseconds(200));
 }
 
-KillSchedule::KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at)
-    : margins_(margins_for(ttl)), overtime_at_(overtime_at) {
+KillSchedule::KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at, Duration grace)
+    : margins_(margins_for(ttl)), overtime_at_(overtime_at), grace_(grace) {
   extend(valid_until);
 }
 
 void KillSchedule::extend(Instant valid_until) {
-  if (cause_ != EndCause::none) return;
   // A lost lock is valid until the earliest Instant; subtracting a margin from that would overflow.
-  valid_until = std::max(valid_until, Instant{});
-  terminate_at_ = valid_until - margins_.terminate;
-  kill_at_ = valid_until - margins_.kill;
+  valid_until_ = std::max(valid_until, Instant{});
 }
 
-void KillSchedule::end(EndCause cause, Instant now) {
+void KillSchedule::end(EndCause cause, Instant now, Duration linger) {
   if (cause_ == EndCause::none) cause_ = cause;
-  const Instant terminate_at = cause == EndCause::leftovers ? now + kLinger : now;
-  terminate_at_ = std::min(terminate_at_, terminate_at);
-  kill_at_ = std::min(kill_at_, cause == EndCause::lost ? now : terminate_at + kGrace);
+  const Instant at = cause == EndCause::leftovers ? now + linger : now;
+  terminate_at_ = std::min(terminate_at_, at);
+  kill_by(cause == EndCause::lost ? now : at + grace_);
+}
+
+void KillSchedule::kill_by(Instant when) {
+  kill_at_ = std::min(kill_at_, when);
 }
 
 KillSchedule::Decision KillSchedule::decide(Instant now) {
-  if (cause_ == EndCause::none && now >= overtime_at_ && overtime_at_ < terminate_at_) {
-    end(EndCause::overtime, now);
-  }
-  if (now >= kill_at_) {
+  const Instant runs_short_at = valid_until_ - margins_.terminate;
+  if (now >= overtime_at_ && overtime_at_ < runs_short_at) end(EndCause::overtime, now);
+  if (now >= runs_short_at) {
     if (cause_ == EndCause::none) cause_ = EndCause::deadline;
-    // Killed processes vanish within milliseconds, but a child born meanwhile must be found too.
-    return {Action::kill, now + std::chrono::milliseconds(5)};
+    terminate_at_ = std::min(terminate_at_, now);
+    kill_by(valid_until_ - margins_.kill);
   }
-  if (now >= terminate_at_) {
-    if (cause_ == EndCause::none) cause_ = EndCause::deadline;
-    if (!terminated_) {
-      terminated_ = true;
-      return {Action::terminate, kill_at_};
-    }
-    return {Action::wait, kill_at_};
+  // Killed processes vanish within milliseconds, but a child born meanwhile must be found too.
+  if (now >= kill_at_) return {Action::kill, now + std::chrono::milliseconds(5)};
+  Instant again_at = kill_at_;
+  for (const Instant at : {terminate_at_, runs_short_at, overtime_at_}) {
+    if (at > now) again_at = std::min(again_at, at);
   }
-  if (cause_ != EndCause::none) return {Action::wait, terminate_at_};
-  return {Action::wait, std::min(terminate_at_, overtime_at_)};
+  const bool terminates = now >= terminate_at_ && !std::exchange(terminated_, true);
+  return {terminates ? Action::terminate : Action::wait, again_at};
 }
 
 }  // namespace conclave

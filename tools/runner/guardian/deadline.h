@@ -42,6 +42,7 @@ enum class EndCause : std::uint8_t {
 // Decides when the command is to be told to end and when it is killed. Pure: time is an argument.
 //
 // An ending is final: an extension that comes later does not save a command that was told to end.
+// It only lets the command use its whole grace, unless the validity has already run short.
 class KillSchedule {
  public:
   enum class Action : std::uint8_t { wait, terminate, kill };
@@ -50,20 +51,25 @@ class KillSchedule {
     Instant again_at;
   };
 
-  // Time from SIGTERM to SIGKILL for an abandoned command and for processes left behind.
+  // The default time from SIGTERM to SIGKILL.
   static constexpr Duration kGrace = std::chrono::seconds(2);
   // Time that processes left behind get to end by themselves, such as the tail of a pipeline.
   static constexpr Duration kLinger = std::chrono::milliseconds(300);
+  // The same after a job, whose compressor or upload may still have work when its input ends.
+  static constexpr Duration kJobLinger = std::chrono::seconds(10);
 
   // `overtime_at`: when the command is ended although the lock is still valid.
-  KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at = Instant::max());
+  KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at = Instant::max(),
+               Duration grace = kGrace);
 
-  // The lock is now valid until `valid_until`. Ignored once the command is being ended.
+  // The lock is now valid until `valid_until`.
   void extend(Instant valid_until);
   // Ends the command: with SIGKILL at once if the lock is lost, otherwise with SIGTERM and, after
-  // kGrace or when the lock's validity requires it, SIGKILL. If called again, cause() keeps the
-  // first cause, but a lost lock still brings SIGKILL at once.
-  void end(EndCause cause, Instant now);
+  // the grace or when the lock's validity requires it, SIGKILL. Leftovers get SIGTERM only after
+  // `linger`. If called again, cause() keeps the first cause, and the earlier times count.
+  void end(EndCause cause, Instant now, Duration linger = kLinger);
+  // Brings SIGKILL forward to `when`, and leaves cause() as it is.
+  void kill_by(Instant when);
 
   Decision decide(Instant now);
   EndCause cause() const { return cause_; }
@@ -71,8 +77,10 @@ class KillSchedule {
  private:
   KillMargins margins_;
   Instant overtime_at_;
-  Instant terminate_at_;
-  Instant kill_at_;
+  Duration grace_;
+  Instant valid_until_;
+  Instant terminate_at_ = Instant::max();
+  Instant kill_at_ = Instant::max();
   EndCause cause_ = EndCause::none;
   bool terminated_ = false;
 };

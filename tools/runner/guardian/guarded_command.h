@@ -56,8 +56,10 @@ class GuardedCommand {
   void pass_foreground() { send({.kind = ToGuardian::Kind::foreground}); }
   // The lock is lost: the command is killed without grace.
   void end_now() { send({.kind = ToGuardian::Kind::end}); }
-  // Sends SIGTERM to the command and its descendants, and SIGKILL 2 s later.
+  // Sends SIGTERM to the command and its descendants, and SIGKILL after its grace.
   void terminate() { send({.kind = ToGuardian::Kind::terminate}); }
+  // The same within 2 s, because the process that held the lock is gone.
+  void orphan() { send({.kind = ToGuardian::Kind::orphan}); }
 
   // Becomes readable when poll_end() may have a result.
   int fd() const { return connection_.get(); }

@@ -87,10 +87,11 @@ class Guardian {
 
   void act() {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
-    if (decision.action == KillSchedule::Action::terminate) {
-      if (schedule_->cause() == EndCause::leftovers) name_leftovers();
-      signal_family(SIGTERM);
+    if (decision.action != KillSchedule::Action::wait && !std::exchange(has_acted_, true) &&
+        schedule_->cause() == EndCause::leftovers) {
+      name_leftovers();
     }
+    if (decision.action == KillSchedule::Action::terminate) signal_family(SIGTERM);
     if (decision.action == KillSchedule::Action::kill) {
       const Signalled killed = signal_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
@@ -120,7 +121,8 @@ class Guardian {
   // The guardian waits for processes that it cannot end only while the lock is held and no signal
   // has asked for an end.
   bool gives_up() const {
-    return in_vain_ && (schedule_->cause() != EndCause::leftovers || told_to_end_);
+    return in_vain_ && schedule_->cause() != EndCause::none &&
+           (schedule_->cause() != EndCause::leftovers || told_to_end_);
   }
 
   void name_leftovers() {
@@ -158,9 +160,14 @@ class Guardian {
     if (gives_up()) return true;
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
-    schedule_->end(EndCause::leftovers, BootClock::now());
+    schedule_->end(EndCause::leftovers, BootClock::now(), linger());
     act();
     return false;
+  }
+
+  Duration linger() const {
+    if (end_.signal != 0 || !WIFEXITED(end_.wait_status)) return KillSchedule::kLinger;
+    return end_.wait_status == 0 ? options_.linger_after_success : options_.linger_after_failure;
   }
 
   // Continues a command that ^Z has suspended: it would do nothing while it keeps others from the
@@ -206,7 +213,11 @@ class Guardian {
   void pass_on(int signal) {
     if (command_ended_) {
       told_to_end_ = told_to_end_ || asks_for_end(signal);
+      if (told_to_end_) schedule_->end(EndCause::leftovers, BootClock::now());
       return;
+    }
+    if (signal == SIGTERM && options_.kill_after) {
+      schedule_->kill_by(BootClock::now() + *options_.kill_after);
     }
     if (asks_for_end(signal)) end_.signal = signal;
     // SIGUSR1 and SIGUSR2 mean something only to the command, and would kill its children.
@@ -224,7 +235,7 @@ class Guardian {
     if (!packet) return;
     if (packet->empty()) {
       if (!schedule_) ::_exit(0);
-      schedule_->end(EndCause::abandoned, BootClock::now());
+      obey({.kind = ToGuardian::Kind::orphan});
       // poll() would report the closed connection again and again.
       connection_.reset();
       return;
@@ -254,6 +265,10 @@ class Guardian {
         pass_terminal(job_, pid_);
         ::kill(-pid_, SIGCONT);
         break;
+      case ToGuardian::Kind::orphan:
+        // A keeper that is restarted may take its turn back before the lease has expired.
+        schedule_->kill_by(BootClock::now() + KillSchedule::kGrace);
+        [[fallthrough]];
       case ToGuardian::Kind::terminate:
         schedule_->end(EndCause::abandoned, BootClock::now());
         break;
@@ -264,7 +279,8 @@ class Guardian {
     const Instant now = BootClock::now();
     const Duration most = options_.max_runtime;
     const bool limited = most > Duration(0) && most < Instant::max() - now;
-    KillSchedule schedule(message.ttl, message.valid_until, limited ? now + most : Instant::max());
+    KillSchedule schedule(message.ttl, message.valid_until, limited ? now + most : Instant::max(),
+                          options_.kill_after.value_or(KillSchedule::kGrace));
     if (schedule.decide(now).action != KillSchedule::Action::wait) {
       end_.cause = EndCause::deadline;
       report();
@@ -338,6 +354,7 @@ class Guardian {
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;
+  bool has_acted_ = false;    // the schedule has demanded a signal
   bool in_vain_ = false;      // all processes that are left run as another user
   bool told_to_end_ = false;  // a signal arrived after the command's end
   CommandEnd end_;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -7,6 +8,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/runner/guardian/deadline.h"
 
 namespace conclave {
 
@@ -19,8 +21,13 @@ struct GuardOptions {
   // Standard output or error that is closed or full at the start is replaced by /dev/null: a hook
   // or a check must not die or hang at its first `echo`.
   bool outlasts_readers = false;
-  // The command is ended this long after its start: SIGTERM and, 2 s later, SIGKILL. 0: never.
+  // The command is ended this long after its start. 0: never.
   Duration max_runtime{};
+  // The time from SIGTERM to SIGKILL. If it is given, it also follows a SIGTERM that is passed on.
+  std::optional<Duration> kill_after{};
+  // How long the processes that are left may go on after the command has exited by itself.
+  Duration linger_after_success = KillSchedule::kLinger;
+  Duration linger_after_failure = KillSchedule::kLinger;
 };
 
 // Runs the guardian, in a process of its own with one thread: waits for a `start` on the

@@ -55,7 +55,7 @@ std::optional<ToGuardian> decode_to_guardian(std::string_view bytes) {
   const auto signal = reader.le<std::int32_t>();
   const auto variables = reader.le<std::uint32_t>();
   if (!kind || !valid_until || !ttl || !signal || !variables) return std::nullopt;
-  if (*kind < 1 || *kind > static_cast<std::uint8_t>(ToGuardian::Kind::terminate)) {
+  if (*kind < 1 || *kind > static_cast<std::uint8_t>(ToGuardian::Kind::orphan)) {
     return std::nullopt;
   }
   ToGuardian message;

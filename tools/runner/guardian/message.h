@@ -22,6 +22,7 @@ struct ToGuardian {
     end = 4,         // the lock is lost: end the command at once
     foreground = 5,  // the shell has put this job into the foreground
     terminate = 6,   // the command is no longer wanted: end it, with time to clean up
+    orphan = 7,      // the process that held the lock is gone: the same, but within 2 s
   };
   Kind kind = Kind::extend;
   Instant valid_until{};

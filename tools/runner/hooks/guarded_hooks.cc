@@ -137,6 +137,7 @@ class HookGuardian {
       if (machine_.is_demotion_due() && machine_.insists()) {
         listener_ = listen_for_next_process(setting_.identity);
       }
+      if (command_) command_->orphan();
       machine_.abandon(BootClock::now());
       return true;
     }

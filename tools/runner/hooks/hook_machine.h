@@ -41,7 +41,7 @@ struct HookRules {
 };
 
 struct HookAction {
-  // `ask`: SIGTERM only. `terminate`: SIGTERM, and SIGKILL after KillSchedule::kGrace.
+  // `ask`: SIGTERM only. `terminate`: SIGTERM, and SIGKILL after the job's grace.
   enum class Kind : std::uint8_t { start, ask, terminate, kill, report };
   Kind kind = Kind::start;
   HookJob job = HookJob::promote;

@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/utf8.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/policies/once_text.h"
@@ -45,7 +46,9 @@ Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRu
                       {"CONCLAVE_JOB_NAME", name},
                       {"CONCLAVE_TICK", std::to_string(run.record().tick_ms / 1000)},
                       {"CONCLAVE_ATTEMPT", std::to_string(run.record().attempt)}}};
-  Outcome outcome = supervisor.outcome_of(supervisor.run_command(turn), turn);
+  const CommandEnd end = supervisor.run_command(turn);
+  run.note_terminated(as_utf8(end.leftovers.data()));
+  Outcome outcome = supervisor.outcome_of(end, turn);
   // If the store cannot be reached, a signal ends the process after StopOnSignal::kPatience.
   supervisor.interruptible([&](const std::stop_token&) {
     Result<void> recorded = run.finish(outcome.status, kRecordRunFor);

@@ -1,0 +1,73 @@
+"""How long a command and its last processes may take to end."""
+import json
+import subprocess
+
+from rig import BIN, Rig
+
+# Ignores SIGTERM, and ends only when the test lets it.
+STUBBORN = "trap 'touch told' TERM; touch runs; until [ -e go ]; do sleep 0.1; done; touch clean"
+
+
+class Ending(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        (self.store,) = self.start_store(BIN / "conclaved").values()
+
+    def appears(self, name: str) -> None:
+        self.until(name, (self.folder / name).exists)
+        (self.folder / name).unlink()
+
+    def stubborn(self, *words: object) -> subprocess.Popen[bytes]:
+        process = self.conclave(*words, "--", "flock", "--no-fork", "alive", "sh", "-c", STUBBORN)
+        self.appears("runs")
+        return process
+
+    def is_gone(self) -> bool:
+        return self.start("/usr/bin/flock", "--nonblock", "alive", "true").wait() == 0
+
+    def test_the_tail_of_a_job_finishes_before_the_release(self) -> None:
+        for verb, status in ("once a --every 1d", 0), ("lock b", 3), ("semaphore c --limit 1", 0), ("elect d v", 0):
+            job = self.conclave(*verb.split(), "--", "bash", "-c", f"echo {verb} > >(sleep 0.6; cat > dump); exit {status}")
+            self.assertEqual(job.wait(), status, self.recent())
+            self.assertEqual((self.folder / "dump").read_text(), verb + "\n")
+        self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
+
+    def test_a_tail_that_is_terminated_is_reported(self) -> None:
+        self.do("once", "backup", "--every", "1s", "--", "sh", "-c", "sleep 600 &")
+        self.assertRegex(self.output("once", "--list"), r"succeeded .* were terminated: \d+ \(sleep\)")
+        (run,) = json.loads(self.output("once", "--list", "-w", "json"))["jobs"][0]["runs"]
+        self.assertIn("(sleep)", run["terminated"])
+        self.assertEqual(self.conclave("status").wait(), 2)
+        self.assertIn("may be incomplete", self.recent())
+        self.do("once", "backup", "--every", "1s", "--", "true")
+        self.assertNotIn("may be incomplete", self.output("status"))
+
+    def test_a_hand_over_waits_for_kill_after(self) -> None:
+        self.stubborn("elect", "db", "old", "--kill-after", "1h")
+        successor = self.conclave("elect", "db", "new", "--", "test", "-e", "clean")
+        self.until("two candidates", lambda: "new" in self.output("elect", "db", "--list"))
+        self.conclave("elect", "db", "--step-down")
+        self.appears("told")
+        self.assertRaises(subprocess.TimeoutExpired, successor.wait, 3)
+        (self.folder / "go").touch()
+        self.assertEqual(successor.wait(60), 0, self.recent())
+
+    def test_kill_after_follows_a_forwarded_signal(self) -> None:
+        holder = self.stubborn("lock", "a", "-k", "100ms")
+        holder.terminate()
+        self.assertEqual(holder.wait(60), -9)
+
+    def test_kill_after_ends_with_the_lease(self) -> None:
+        holder = self.stubborn("lock", "a", "--ttl", 5, "--kill-after", "1h")
+        self.store.kill()
+        self.assertEqual(holder.wait(60), 121)
+        self.assertTrue(self.is_gone())
+
+    def test_kill_after_ends_with_conclave(self) -> None:
+        for verb in "lock a", "elect b v --stay":
+            self.stubborn(*verb.split(), "--ttl", "1h", "--kill-after", "1h").kill()
+            self.until("the command's end", self.is_gone)
+
+    def test_kill_after_needs_a_time_and_a_command(self) -> None:
+        for flags in "--kill-after 0 -- true", "--kill-after 5":
+            self.assertEqual(self.conclave("lock", "a", *flags.split()).wait(60), 123)
