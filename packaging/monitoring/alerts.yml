@@ -103,9 +103,11 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} gives no permits until --unfreeze."}
-      # For jobs that run daily or more often. Copy it with {name="…"} for other periods.
+      # A weekend or a month without a run may be part of the schedule.
       - alert: ConclaveJobLate
-        expr: time() - conclave_job_last_success_timestamp_seconds > 26 * 3600
+        expr: >-
+          time() - conclave_job_last_success_timestamp_seconds > 26 * 3600
+          unless time() - conclave_job_last_success_timestamp_seconds < conclave_job_allowed_pause_seconds
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} has not succeeded for over a day."}

@@ -26,7 +26,7 @@ struct Newest;
 
 struct OnceOptions {
   // The period between ticks, which is how often the machines call begin(). At least 1 s. All
-  // machines should use the same value.
+  // machines should use the same value. If the gaps between ticks vary, give the shortest.
   std::chrono::milliseconds every{0};
   // The maximum number of runs per tick, including retries of runs that failed or died.
   int attempts = 5;

@@ -19,6 +19,28 @@ struct JobRecord {
 
   static std::string state_of(const JobRun& run) { return once::name_of(run.state); }
   static std::int64_t end_ms(const JobRun& run) { return run.info.since_ms + run.duration.count(); }
+
+  // The period, or the longest gap between the runs that are kept.
+  std::int64_t usual_gap_ms() const {
+    std::int64_t gap_ms = runs.front().every_ms;
+    for (std::size_t i = 1; i < runs.size(); ++i) {
+      gap_ms = std::max(gap_ms, runs[i - 1].tick_ms - runs[i].tick_ms);
+    }
+    return gap_ms;
+  }
+
+  // The longest pause after the newest run that the job's schedule may explain.
+  std::int64_t allowed_pause_ms() const {
+    constexpr std::int64_t kHourMs = 3'600'000;
+    constexpr std::int64_t kWeekMs = 168 * kHourMs;
+    // 1970 began on a Thursday, so in these hours of a week it is Friday in some time zone.
+    const std::int64_t hour = runs.front().tick_ms % kWeekMs / kHourMs;
+    const bool is_friday = hour >= 10 && hour < 60;
+    const bool knows_weekends = runs.front().tick_ms - runs.back().tick_ms >= kWeekMs;
+    const std::int64_t gap_ms =
+        std::max(usual_gap_ms(), is_friday && !knows_weekends ? 72 * kHourMs : 0);
+    return gap_ms + (gap_ms / 9);  // 31 days may follow 28
+  }
 };
 
 inline summary::Summary summarize(JobRecord job) {
@@ -33,7 +55,7 @@ inline summary::Summary summarize(JobRecord job) {
                  {"host", run.info.host},
                  {"began_ms", run.info.since_ms},
                  {"last_success_ms", job.last_success_ms}},
-      .gauges = {job.last_success_ms / 1'000}};
+      .gauges = {job.last_success_ms / 1'000, job.allowed_pause_ms() / 1'000}};
   const std::string where = " on " + run.info.host;
   if (run.state == State::failed) {
     out.problem("failed", "has failed with status " + std::to_string(run.status) + where,
@@ -59,22 +81,21 @@ inline void add_missed_periods(summary::Summary& out, const std::string& name,
                                std::int64_t now_ms) {
   constexpr std::int64_t kSlackMs = 10'000;
   constexpr std::int64_t kLongWeekendMs = 4 * 86'400'000LL;
-  const std::vector<JobRun>& runs = out.as<JobRecord>().runs;
-  const JobRun& last = runs.front();
-  std::int64_t usual_ms = last.every_ms;
-  for (std::size_t i = 1; i < runs.size(); ++i) {
-    usual_ms = std::max(usual_ms, runs[i - 1].tick_ms - runs[i].tick_ms);
-  }
+  const JobRun& last = out.as<JobRecord>().runs.front();
+  const std::int64_t usual_ms = out.as<JobRecord>().usual_gap_ms();
   if (usual_ms == 0 || last.state == JobRun::State::running) return;
   const std::int64_t end_ms = JobRecord::end_ms(last);
   const std::int64_t missed_ms = end_ms + usual_ms + (usual_ms / 2) + kSlackMs;
   out.changes_at(missed_ms, now_ms);
   out.changes_at(end_ms + kLongWeekendMs, now_ms);
   if (now_ms < missed_ms) return;
-  out.findings.push_back({now_ms >= end_ms + kLongWeekendMs, "missed",
-                          "has stopped starting; if that is intended, run conclave once " +
-                              shell_word(name) + " --retire",
-                          end_ms});
+  const std::string cure = ", run conclave once " + shell_word(name) + " --retire";
+  if (now_ms >= end_ms + kLongWeekendMs) {
+    out.problem("missed", "has stopped starting; if that is intended" + cure, end_ms);
+  } else {
+    out.notice("missed", "pauses for longer than in its last runs; if it was removed" + cure,
+               end_ms);
+  }
 }
 
 inline Result<summary::Summary> read_job_summary(Store& store, const std::string& name,
@@ -95,7 +116,9 @@ inline Result<summary::Summary> read_job_summary(Store& store, const std::string
 
 inline constexpr summary::Gauge kJobGauges[] = {
     {"conclave_job_last_success_timestamp_seconds",
-     "When the last successful run ended; 0: none is known."}};
+     "When the last successful run ended; 0: none is known."},
+    {"conclave_job_allowed_pause_seconds",
+     "The longest pause after the last run that the schedule may explain."}};
 
 inline constexpr summary::Recipe kJobRecipe{
     .plural = "jobs",

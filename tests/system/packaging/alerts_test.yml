@@ -70,3 +70,13 @@ tests:
       - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: '{alertname="ConclaveServiceShrunk",name="crashed"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="daily"}', values: -200000x120}
+      - {series: 'conclave_job_allowed_pause_seconds{name="daily"}', values: 96000x120}
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="weekdays"}', values: -200000x120}
+      - {series: 'conclave_job_allowed_pause_seconds{name="weekdays"}', values: 288000x120}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{alertname="ConclaveJobLate",name="daily"}', value: 1}]

@@ -74,7 +74,8 @@ int run_once(const Arguments& arguments) {
 
 constexpr Flag kOnceFlags[] = {
     {kEveryFlag,
-     {.help = "the time from one run to the next, such as 1h; use the same value on all machines"}},
+     {.help = "the shortest time from one run to the next, such as 1h; use the same value on all "
+              "machines"}},
     {kStandbyFlag,
      {.help = "wait while another machine runs COMMAND, and take over if that run fails or its "
               "machine dies"}},
@@ -109,6 +110,9 @@ constexpr std::string_view kOnceDetails =
     "machine runs COMMAND, and the others exit with status 0. The machines' clocks may differ "
     "by less than half of --every.\n"
     "\n"
+    "If the gaps in the schedule vary, give the shortest: 1d for a job on weekdays, 1h for an "
+    "hourly job during office hours, and 28d for a monthly job.\n"
+    "\n"
     "If you start this command by hand less than half a period before the next scheduled run, "
     "your run replaces that one. For an extra run, start COMMAND directly.\n"
     "\n"
@@ -116,7 +120,7 @@ constexpr std::string_view kOnceDetails =
     "machine that waits with --standby, or one that starts this command within half a period. "
     "So COMMAND must be idempotent. If it is not, use --attempts 1.\n"
     "\n"
-    "Two runs never overlap. If a run takes longer than --every, the runs that were due "
+    "Each run holds a lock. If a run takes longer than --every, the runs that were due "
     "meanwhile are skipped. One machine reports this on stderr, and --list shows it. Use "
     "--max-runtime to terminate a run that hangs. COMMAND is supervised in the same way as "
     "under conclave lock.\n"

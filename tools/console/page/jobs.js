@@ -24,7 +24,7 @@ function jobCard(job) {
     from: run.since_ms, to: run.state === "running" ? 0 : run.since_ms + run.duration_ms, state: run.state,
     text: `Run ${run.number} on ${run.host}: ${run.state}`,
   })).reverse();
-  const isMissed = job.findings.some((finding) => finding.kind === "missed");
+  const isMissed = job.findings.some((finding) => finding.kind === "missed" && finding.problem);
   return card([ownPage(job), isMissed ? badge("overdue") : badge(job.runs[0].state)],
     h("span.faint", null, job.last_success_ms ? ["Last success ", time(job.last_success_ms)] : "No success is known"),
     alerts(job.findings),
