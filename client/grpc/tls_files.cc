@@ -95,6 +95,10 @@ Result<TlsTexts> read_texts(const TlsOptions& files, TlsTexts texts) {
     if (!bytes && ::faccessat(AT_FDCWD, path->c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES) {
       return Error{Errc::io, *path + ": cannot be read: " + read_failure_text(*path, EACCES)};
     }
+    if (!bytes && bytes.error().code == Errc::io &&
+        !std::filesystem::is_directory(*path, unknown)) {
+      return bytes.error();
+    }
     *text = bytes ? saved_text(*bytes) : "";
     if (text->empty()) return Error{Errc::io, *path + ": cannot be read, or is empty"};
   }

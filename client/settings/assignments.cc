@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <utility>
 
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 
@@ -17,9 +19,15 @@ class AssignmentReader {
   AssignmentReader(std::string_view text, const Lookup& environment)
       : text_(text), rest_(text), environment_(environment) {}
 
-  std::vector<Assignment> read() && {
+  Result<std::vector<Assignment>> read() && {
+    if (const Result<void> fits = check_line_limits(text_); !fits) return fits.error();
     while (!rest_.empty()) {
       while (read_assignment()) {
+      }
+      if (expanded_bytes_ > kParsedBytesMax) {
+        return Error{Errc::invalid_argument, "in line " + std::to_string(line_number()) +
+                                                 ", its variables become " +
+                                                 over_limit_text(kParsedBytesMax)};
       }
       take_until(rest_, '\n');
     }
@@ -73,6 +81,7 @@ class AssignmentReader {
         assignment.name.ends_with("_PASSWORD") ||
         (assignment.name.ends_with("_USER") && written.find(':') < written.find_first_of("#{"));
     assignment.value = is_password ? read_password() : read_value();
+    values_[assignment.name] = assignment.value;
     found_.push_back(std::move(assignment));
     return true;
   }
@@ -118,6 +127,9 @@ class AssignmentReader {
       rest_.remove_prefix(1);
     }
     while (!ends_value(rest_)) {
+      // One blank at a time would make ends_value() search the others again and again.
+      value += rest_.substr(0, rest_.size() - after_blanks(rest_).size());
+      rest_ = after_blanks(rest_);
       const std::size_t end = closing_quote();
       if (end == kNowhere) {
         take_letter(rest_, " \n\"'\\$#;", value);
@@ -146,7 +158,7 @@ class AssignmentReader {
   }
 
   // Moves one character, escape or variable from `text` to `value`.
-  void take_letter(std::string_view& text, std::string_view escapable, std::string& value) const {
+  void take_letter(std::string_view& text, std::string_view escapable, std::string& value) {
     if (text.size() > 1 && text.front() == '\\' && escapable.find(text[1]) != kNowhere) {
       if (text[1] != '\n') value += text[1];
       return text.remove_prefix(2);
@@ -155,8 +167,8 @@ class AssignmentReader {
       const bool has_braces = text.starts_with("${");
       const std::string name(name_at(text.substr(has_braces ? 2 : 1)));
       const std::string with_default = "${" + name + ":-";
-      if (const std::size_t end = text.find('}');
-          text.starts_with(with_default) && end < text.find('\n')) {
+      if (const std::size_t end = text.substr(0, text.find('\n')).find('}');
+          text.starts_with(with_default) && end != kNowhere) {
         const std::string known = value_of(name).value_or("");
         const std::string_view otherwise = text.substr(0, end).substr(with_default.size());
         value += known.empty() ? otherwise : std::string_view(known);
@@ -172,24 +184,27 @@ class AssignmentReader {
     text.remove_prefix(1);
   }
 
-  std::optional<std::string> value_of(const std::string& name) const {
-    for (auto earlier = found_.rbegin(); earlier != found_.rend(); ++earlier) {
-      if (earlier->name == name) return earlier->value;
-    }
-    return environment_ && !name.empty() ? environment_(name) : std::nullopt;
+  std::optional<std::string> value_of(const std::string& name) {
+    if (name.empty() || expanded_bytes_ > kParsedBytesMax) return std::nullopt;
+    std::optional<std::string> value = environment_ ? environment_(name) : std::nullopt;
+    if (const auto earlier = values_.find(name); earlier != values_.end()) value = earlier->second;
+    if (value) expanded_bytes_ += value->size();
+    return value;
   }
 
   std::string_view text_;
   std::string_view rest_;
   const Lookup& environment_;
   std::vector<Assignment> found_;
-  std::size_t counted_bytes_ = 0;  // line_number() has looked at these
+  std::map<std::string, std::string> values_;
+  std::size_t expanded_bytes_ = 0;  // each line A=$A$A doubles them
+  std::size_t counted_bytes_ = 0;   // line_number() has looked at these
   int lines_ = 1;
 };
 
 }  // namespace
 
-std::vector<Assignment> assignments_in(
+Result<std::vector<Assignment>> assignments_in(
     std::string_view text,
     const std::function<std::optional<std::string>(const std::string& name)>& environment) {
   return AssignmentReader(text, environment).read();

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/result.h"
+
 namespace conclave::client {
 
 struct Assignment {
@@ -17,7 +19,8 @@ struct Assignment {
 // Reads a file of shell variables, without running anything; docs/install.md has the format.
 // $NAME is taken from the lines above, or else from `environment`. What cannot be resolved stays in
 // the value as it was written, so that the error about that value shows it. Pure.
-std::vector<Assignment> assignments_in(
+// Errors: invalid_argument: the text, or what its variables stand for, exceeds a limit.
+Result<std::vector<Assignment>> assignments_in(
     std::string_view text,
     const std::function<std::optional<std::string>(const std::string& name)>& environment);
 

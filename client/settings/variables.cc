@@ -14,9 +14,9 @@
 namespace conclave::client {
 
 std::pair<std::string, std::string> setting_of(std::string_view line) {
-  const std::vector<Assignment> found = assignments_in(line, {});
-  if (found.empty()) return {};
-  return {found.front().name, found.front().value};
+  const Result<std::vector<Assignment>> found = assignments_in(line, {});
+  if (!found || found->empty()) return {};
+  return {found->front().name, found->front().value};
 }
 
 std::optional<std::string> process_variable(const std::string& name) {
@@ -29,10 +29,12 @@ Result<bool> Variables::add_settings_file() {
   const std::string path = environment_(kSettingsFileVariable).value_or(kClientSettingsPath);
   std::error_code unknown;
   if (!std::filesystem::is_regular_file(path, unknown)) return false;
-  const Result<std::string> bytes = read_file(path);
+  const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, bytes.error().message};
   const std::string text = saved_text(*bytes);
-  for (Assignment& one : assignments_in(text, environment_)) {
+  Result<std::vector<Assignment>> found = assignments_in(text, environment_);
+  if (!found) return Error{Errc::io, path + ": " + found.error().message};
+  for (Assignment& one : *found) {
     if (is_overridden(one.name)) continue;
     from_file_[one.name] = {std::move(one.value), path + ":" + std::to_string(one.line_number)};
   }

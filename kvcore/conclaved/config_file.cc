@@ -7,6 +7,7 @@
 #include <optional>
 #include <string_view>
 
+#include <yaml-cpp/depthguard.h>
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
@@ -108,7 +109,10 @@ class Reader {
     if (!node.IsMap()) return wrong(path_, node.Mark(), "is no list of KEY: VALUE");
     if (depth > kDepthMax) return wrong(path_, node.Mark(), "is nested too deeply");
     for (const auto& entry : node) {
-      if (++entries_ > kEntriesMax) return wrong(path_, node.Mark(), "has too many entries");
+      if (Result<void> fits =
+              count(node, entry.first.Scalar().size() + entry.second.Scalar().size());
+          !fits)
+        return fits;
       const std::string key = lower_cased(entry.first.as<std::string>());
       if (Result<void> taken = read(key, entry.second, section, depth + 1); !taken) return taken;
     }
@@ -117,6 +121,14 @@ class Reader {
   FileSettings take_file() { return std::move(file_); }
 
  private:
+  // Counts an entry of `parent` each time that an alias leads to it.
+  Result<void> count(const YAML::Node& parent, std::size_t bytes) {
+    if (++entries_ > kEntriesMax) return wrong(path_, parent.Mark(), "has too many entries");
+    bytes_ += bytes;
+    if (bytes_ <= kParsedBytesMax) return {};
+    return wrong(path_, parent.Mark(), "its aliases make it " + over_limit_text(kParsedBytesMax));
+  }
+
   Result<void> read(const std::string& key, const YAML::Node& value, const Section* section,
                     int depth) {
     if (key == "<<") return merge(value, section, depth);
@@ -134,6 +146,7 @@ class Reader {
   Result<void> merge(const YAML::Node& maps, const Section* section, int depth) {
     if (!maps.IsSequence()) return read(maps, section, depth);
     for (std::size_t i = maps.size(); i > 0; --i) {
+      if (Result<void> fits = count(maps, 0); !fits) return fits;
       if (Result<void> taken = read(maps[i - 1], section, depth); !taken) return taken;
     }
     return {};
@@ -156,6 +169,7 @@ class Reader {
     } else if (value.IsSequence()) {
       for (const YAML::Node& each : value) {
         if (!each.IsScalar()) return wrong(path_, each.Mark(), name + " is no list of texts");
+        if (Result<void> fits = count(value, each.Scalar().size()); !fits) return fits;
         text += (text.empty() ? "" : ",") + each.Scalar();
       }
     } else if (is_known) {
@@ -167,18 +181,21 @@ class Reader {
 
   const std::string& path_;
   int entries_ = 0;
+  std::size_t bytes_ = 0;
   FileSettings file_;
 };
 
 }  // namespace
 
 Result<FileSettings> read_config_file(const std::string& path) {
-  const Result<std::string> bytes = read_file(path);
+  const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, "--config-file: " + bytes.error().message};
   Reader reader(path);
   try {
     // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.
     if (Result<void> read = reader.read(YAML::Load(saved_text(*bytes))); !read) return read.error();
+  } catch (const YAML::DeepRecursion& refused) {
+    return wrong(path, refused.mark, "is nested too deeply");
   } catch (const YAML::Exception& refused) {
     return wrong(path, refused.mark, refused.msg);
   }

@@ -24,6 +24,7 @@
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/conclaved/certificate_monitor.h"
 #include "conclave/conclaved/flags.h"
@@ -45,7 +46,7 @@ enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
 constexpr std::chrono::seconds kDrainPatience{5};
 
 int complain(const Error& error, ExitStatus status) {
-  std::fprintf(stderr, "conclaved: %s\n", error.message.c_str());
+  std::fprintf(stderr, "conclaved: %s\n", abridged_message(error.message).c_str());
   return status;
 }
 

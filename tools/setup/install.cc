@@ -111,7 +111,7 @@ void warn_of_authority_key(const std::string& file) {
 }  // namespace
 
 Result<Bundle> read_bundle(const std::string& path) {
-  const Result<std::string> bytes = read_file(path);
+  const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   return bytes ? Bundle::decode(*bytes) : bytes.error();
 }
 

@@ -110,11 +110,17 @@ std::optional<DirectoryCopy> decode_copy(std::string_view text) {
 }
 
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
-  const Result<std::string> text = read_file(path);
+  // Unlike an unreadable copy, such a file is somebody else's, and must not be replaced.
+  if (std::error_code unknown;
+      std::filesystem::file_size(path, unknown) > kStoreCopyBytesMax && !unknown) {
+    return Error{Errc::refused, path.string() + " is " + over_limit_text(kStoreCopyBytesMax)};
+  }
+  const Result<std::string> text = read_file(path, kStoreCopyBytesMax);
   if (!text) return text.error();
   if (std::optional<DirectoryCopy> copy = decode_copy(*text)) {
     const Result<FilePlace> place = find_place(path);
-    if (const Result<std::string> journal = read_file(journal_of(place ? place->path : path))) {
+    if (const Result<std::string> journal =
+            read_file(journal_of(place ? place->path : path), kStoreCopyBytesMax)) {
       replay(*journal, text->substr(text->size() - kChecksumBytes), *copy);
     }
     return std::move(*copy);

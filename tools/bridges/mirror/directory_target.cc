@@ -218,7 +218,7 @@ class DirectoryTarget final : public MirrorTarget {
       state = {};
     }
     state.origin = origin;
-    const auto names = read_file_if_present(root_ / kNames);
+    const auto names = read_file_if_present(root_ / kNames, kStoreCopyBytesMax);
     if (!names) return names.error();
     // If the list is gone, this process still knows what it has written.
     if (*names) records_ = decode_records(names->value_or(""));
@@ -289,7 +289,7 @@ class DirectoryTarget final : public MirrorTarget {
     if (type == fs::file_type::not_found) return std::optional<CopiedKey>();
     const auto record = records_.find(name);
     if (type != fs::file_type::regular || record == records_.end()) return unmanaged;
-    const Result<std::string> text = read_file(file);
+    const Result<std::string> text = read_file(file, kStoreCopyBytesMax);
     if (!text) return Error{Errc::io, text.error().message};
     CopiedKey copied{.digest = digest_of(*text), .author = Author::probably_mirror};
     if (record->second.last) {

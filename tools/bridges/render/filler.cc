@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/render/template_part.h"
 
@@ -11,6 +12,9 @@ namespace conclave::render {
 namespace {
 
 using Part = Template::Part;
+
+// Lists within lists multiply, even if they write nothing.
+constexpr std::size_t kRepeatsMax = 10'000'000;
 
 std::string json_string(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
@@ -79,6 +83,10 @@ class Filler {
       } else {
         write_section(part);
       }
+      if (!error_ && filled_.text.size() > kInputBytesMax) {
+        error_ = Error{Errc::invalid_argument, "the result is " + over_limit_text(kInputBytesMax)};
+      }
+      if (error_) return;
     }
   }
 
@@ -158,6 +166,7 @@ class Filler {
     bool is_empty = true;
     for_each_item(found, [&](const Value& item) {
       is_empty = false;
+      if (++repeats_ > kRepeatsMax) fail(part, "sections are repeated too often");
       if (part.kind == Part::Kind::inverted) return false;
       line_has_section_ = true;
       if (item.type == Type::service) {
@@ -261,6 +270,7 @@ class Filler {
   Template::Fragments old_fragments_;
   std::vector<const Value*> scopes_;
   Filled filled_;
+  std::size_t repeats_ = 0;
   std::size_t line_begin_ = 0;
   bool line_has_section_ = false;
   std::vector<MissingValue*> missing_on_line_;  // on the present line

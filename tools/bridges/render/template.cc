@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <optional>
+#include <sstream>
 #include <vector>
 
 #include <kainjow/mustache.hpp>
@@ -33,6 +34,28 @@ Type item_of(Type list) {
 
 bool needs_member(Type type) {
   return type == Type::service_by_name || type == Type::tag_by_name;
+}
+
+// The position of the first section beyond kDepthMax. The library has no limit, so this finds the
+// tags as the library does, and leaves all other mistakes to it.
+std::optional<std::size_t> too_deep_section(std::string_view text) {
+  std::string open = "{{";
+  std::string close = "}}";
+  std::size_t depth = 0;
+  for (std::size_t at = text.find(open); at != std::string_view::npos; at = text.find(open, at)) {
+    const bool is_triple = open == "{{" && close == "}}" && text.substr(at).starts_with("{{{");
+    const std::size_t begin = at + open.size() + (is_triple ? 1 : 0);
+    const std::size_t end = text.find(is_triple ? "}}}" : close, begin);
+    if (end == std::string_view::npos) break;
+    at = end + close.size() + (is_triple ? 1 : 0);
+    const std::string tag = mustache::trim(std::string(text.substr(begin, end - begin)));
+    if (tag.starts_with('=')) std::istringstream(tag.substr(1, tag.size() - 2)) >> open >> close;
+    if (is_triple) continue;
+    if (tag.starts_with('/') && depth > 0) --depth;
+    if (tag.starts_with('#') || tag.starts_with('^')) ++depth;
+    if (depth > kDepthMax) return begin;
+  }
+  return std::nullopt;
 }
 
 // Turns the library's tree into ours, and checks each name against the sections around it.
@@ -94,7 +117,6 @@ class Reader {
         return error_at(part.line, tag_text(part) + " is no text; it can only begin a section");
       }
     } else {
-      if (scopes_.size() > kDepthMax) return error_at(part.line, "sections are nested too deeply");
       scopes_.push_back(part.kind == Part::Kind::section ? item_of(*type) : Type::no);
       Result<void> good = read(from, part);
       scopes_.pop_back();
@@ -198,6 +220,9 @@ Result<Template> Template::parse(std::string_view text, Data data) {
   // Editors add this mark unasked, and gateways take it for a part of the first word.
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   Reader reader(text, data);
+  if (const std::optional<std::size_t> position = too_deep_section(text)) {
+    return error_at(reader.line_of(*position), "sections are nested too deeply");
+  }
   mustache::context<std::string> no_data;
   mustache::context_internal<std::string> context(no_data);
   mustache::component<std::string> parsed;

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/requests.h"
@@ -77,13 +78,14 @@ PasswordFlags user_passwd_flags(const Arguments& arguments) {
 // --interactive=false from the first line of standard input.
 Result<std::string> read_new_password(const std::string& user, bool is_interactive) {
   if (!is_interactive) {
-    std::string line;
-    std::getline(std::cin, line);
+    Result<std::string> first = read_limited(std::cin, '\n');
+    if (!first) return first;
+    std::string& line = *first;
     // In UTF-16 the byte of a line's end may be half of a letter.
-    if (!std::cin.eof() && (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff"))) {
+    if (line.ends_with('\n') && (line.starts_with("\xff\xfe") || line.starts_with("\xfe\xff"))) {
       const Result<std::string> rest = all_of_standard_input();
       if (!rest) return rest.error();
-      line += '\n' + *rest;
+      line += *rest;
     }
     if (std::string password = password_in(line); !password.empty()) return password;
     return usage_error("there is no password on standard input");

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/args/parse.h"
@@ -16,8 +17,10 @@ using etcdserverpb::Compare;
 using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 
+constexpr std::size_t kLineWordsMax = 1000;
+
 Error malformed(const std::string& what, std::string_view line) {
-  return {Errc::invalid_argument, what + ": " + std::string(line)};
+  return {Errc::invalid_argument, abridged_message(what + ": " + std::string(line))};
 }
 
 bool is_blank(char letter) {
@@ -128,6 +131,7 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
         word += line[at++];
       }
     }
+    if (words.size() == kLineWordsMax) return malformed("too many words", line);
     words.push_back(std::move(word));
   }
   return words;
@@ -211,10 +215,27 @@ Result<TxnRequest> read_txn(std::istream& input, std::ostream* prompts) {
   const auto prompt = [&](std::string_view text) {
     if (prompts != nullptr) *prompts << text << "\n" << std::flush;
   };
-  bool complete = true;
+  std::optional<Error> flaw;
+  std::size_t bytes = 0;
+  std::size_t lines = 0;
   const auto next = [&] {
-    if (!std::getline(input, line)) complete = false;
-    return complete && !trimmed(line).empty();
+    if (flaw) return false;
+    Result<std::string> read = read_limited(input, '\n', bytes);
+    if (!read) {
+      flaw = read.error();
+    } else if (read->empty()) {
+      // Refuses an incomplete transaction, since it might lack some of its conditions.
+      flaw = Error{Errc::invalid_argument,
+                   "the input ends too soon: compares, operations if they hold and operations if "
+                   "not each end with an empty line"};
+    } else if (++lines > kInputLinesMax) {
+      flaw = Error{Errc::invalid_argument,
+                   "the input has more than " + std::to_string(kInputLinesMax) + " lines"};
+    } else {
+      line = *std::move(read);
+      bytes += line.size();
+    }
+    return !flaw && !trimmed(line).empty();
   };
   prompt("compares:");
   while (next()) {
@@ -231,12 +252,7 @@ Result<TxnRequest> read_txn(std::istream& input, std::ostream* prompts) {
       *operations->Add() = std::move(*operation);
     }
   }
-  // Refuses an incomplete transaction, since it might lack some of its conditions.
-  if (!complete) {
-    return Error{Errc::invalid_argument,
-                 "the input ends too soon: compares, operations if they hold and operations if not "
-                 "each end with an empty line"};
-  }
+  if (flaw) return *flaw;
   return request;
 }
 

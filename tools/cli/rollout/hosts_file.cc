@@ -10,6 +10,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
@@ -399,6 +400,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     return Error{Errc::invalid_argument, "this is a spreadsheet's own format; save it as CSV"};
   }
   const std::string whole = saved_text(bytes);
+  if (const Result<void> fits = check_line_limits(whole); !fits) return fits.error();
   std::string_view text = whole;
   HostsFile file;
   const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);

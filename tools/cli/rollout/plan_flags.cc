@@ -117,7 +117,7 @@ Result<std::vector<RolloutPlan::Host>> plan_hosts(HostsRemarks& remarks, const A
   const std::string path = arguments.get(flag);
   if (path.empty()) return empty_plan_list(flag);
   if (path == "none") return std::vector<RolloutPlan::Host>();
-  const Result<std::string> bytes = read_file(path);
+  const Result<std::string> bytes = read_file(path, kHostListBytesMax);
   if (!bytes) return usage_error("--hosts: " + bytes.error().message);
   const Result<HostsFile> file = parse_hosts_file(*bytes);
   if (!file) return usage_error(path + ": " + file.error().message);

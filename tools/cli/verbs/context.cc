@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <iostream>
-#include <iterator>
 #include <memory>
 #include <mutex>
 #include <system_error>
@@ -19,6 +18,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/read_failure.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
 #include "conclave/cli/args/requests.h"
@@ -154,7 +154,7 @@ int fail(const Error& error) {
   } else if (client::tells_of_no_server(text) && !advice().has_said_line) {
     text.append("; ").append(kNoServerAdvice);
   }
-  std::fprintf(stderr, "Error: %s\n", text.c_str());
+  std::fprintf(stderr, "Error: %s\n", abridged_message(std::move(text)).c_str());
   return static_cast<int>(status_of(error.code));
 }
 
@@ -196,7 +196,7 @@ bool output_takes_escapes() {
 }
 
 Result<std::string> all_of_standard_input() {
-  std::string text{std::istreambuf_iterator<char>(std::cin), {}};
+  Result<std::string> text = read_limited(std::cin);
   if (std::ferror(stdin) != 0) return Error{Errc::io, "cannot read standard input"};
   return text;
 }

@@ -1,11 +1,13 @@
 #include "conclave/runner/health/probe.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <mutex>
 
 #include <netdb.h>
 #include <openssl/ssl.h>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
@@ -188,6 +190,11 @@ Result<std::shared_ptr<SSL_CTX>> Probe::tls_context() const {
   const auto unusable = [](const std::string& file) {
     return Error{Errc::io, "the TLS file " + file + " cannot be used: " + take_tls_reason()};
   };
+  // OpenSSL would search a file of any size. A pipe can be read only once.
+  for (const std::string& file : {target_.trusted_ca, target_.certificate, target_.private_key}) {
+    if (std::error_code unknown; std::filesystem::is_fifo(file, unknown)) continue;
+    if (const auto bytes = read_file_if_present(file); !bytes) return bytes.error();
+  }
   if (!target_.trusted_ca.empty()) {
     if (SSL_CTX_load_verify_file(context, target_.trusted_ca.c_str()) != 1) {
       return unusable(target_.trusted_ca);

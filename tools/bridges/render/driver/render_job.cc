@@ -427,7 +427,7 @@ class RenderJob {
     if (std::error_code absent; !std::filesystem::is_regular_file(name, absent)) {
       return Error{Errc::io, name + " is no file that can be read again"};
     }
-    const Result<std::string> text = read_file(name);
+    const Result<std::string> text = read_file(name, kParsedBytesMax);
     if (!text) return text.error();
     return accept_template(*text);
   }
@@ -449,7 +449,12 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
   if (std::error_code absent; std::filesystem::equivalent(name, output, absent)) {
     return Error{Errc::invalid_argument, "FILE would overwrite the template " + name};
   }
-  if (auto text = read_file(name)) return text;
+  Result<std::string> text = read_file(name, kParsedBytesMax);
+  if (text) return text;
+  if (std::error_code unknown;
+      text.error().code == Errc::io && !std::filesystem::is_directory(name, unknown)) {
+    return Error{Errc::invalid_argument, text.error().message};
+  }
   std::string names;
   for (const BuiltInTemplate& each : built_in_templates()) {
     if (!names.empty()) names += &each == &built_in_templates().back() ? " and " : ", ";
