@@ -33,6 +33,11 @@ std::string failure_text(std::string_view endpoint, std::string_view text) {
     cause.remove_prefix(kNotAccepted.size());
     return sentence(kNoServer, cause == "FD Shutdown" ? "Connection timed out" : cause);
   }
+  // OpenSSL takes the first bytes of a plain answer for the version of TLS.
+  if (cause.ends_with("wrong version number") || cause.ends_with("WRONG_VERSION_NUMBER")) {
+    cause =
+        "the server does not use TLS; write http:// and give no TLS files, or turn on TLS there";
+  }
   const bool fails_at_once = cause.starts_with("No such file") ||
                              cause.starts_with("Connection refused") ||
                              cause.starts_with("Network is unreachable");

@@ -83,6 +83,14 @@ class Advice(Rig):
         self.script("good.sh", "#!/bin/sh\nexit 127\n")
         self.assertEqual(self.said("lock a -- ./good.sh", 127), "")
 
+    def test_a_shell_line_in_the_place_of_a_program(self) -> None:
+        for line in "lock a -- 'true && true'", "lock a -- FOO=1 true", "once a --every 1h -- 'date|cat'":
+            self.assertIn("; to run a shell line, write -- sh -c 'LINE'\n", self.said(line, 127))
+
+    def test_tls_to_a_plain_server(self) -> None:
+        self.endpoints = "https://" + self.endpoints
+        self.until("the cause", lambda: "the server does not use TLS" in self.said("get a --command-timeout 1s", 122))
+
     def test_a_file_that_only_a_group_may_read(self) -> None:
         if os.geteuid() != 0:
             self.skipTest("this needs root")

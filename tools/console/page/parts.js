@@ -194,7 +194,9 @@ export function grid(zones, markedAs) {
     const cell = zone.cells[[...event.currentTarget.children].indexOf(event.target)];
     if (cell) location.assign(choose(cell[0]));
   };
-  const letters = isNamed ? Math.max(0, ...zones.flatMap((zone) => zone.cells.map(([id]) => id.length))) : 0;
+  // The icon of a marked cell is as wide as three letters.
+  const letters = isNamed
+    ? Math.max(0, ...zones.flatMap((zone) => zone.cells.map(([id, , marked]) => id.length + (marked ? 3 : 0)))) : 0;
   const made = h(".grid", { class: isNamed ? "named" : "dense", vars: { letters } }, zones.map((zone) => h(".zone", null,
     h("h3", null, zone.zone || "No zone", h("span.faint", null, ` ${number(zone.cells.length)}`)),
     h(".cells", { onclick: !isNamed && onclick(zone), vars: { cells: zone.cells.length } }, zone.cells.map(draw)))));
