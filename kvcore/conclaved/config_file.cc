@@ -7,7 +7,6 @@
 #include <optional>
 #include <string_view>
 
-#include <yaml-cpp/depthguard.h>
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
@@ -194,10 +193,10 @@ Result<FileSettings> read_config_file(const std::string& path) {
   try {
     // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.
     if (Result<void> read = reader.read(YAML::Load(saved_text(*bytes))); !read) return read.error();
-  } catch (const YAML::DeepRecursion& refused) {
-    return wrong(path, refused.mark, "is nested too deeply");
   } catch (const YAML::Exception& refused) {
-    return wrong(path, refused.mark, refused.msg);
+    // yaml-cpp says this at its own limit of depth, and does not export that exception's type.
+    const bool is_too_deep = refused.msg == YAML::ErrorMsg::BAD_FILE;
+    return wrong(path, refused.mark, is_too_deep ? "is nested too deeply" : refused.msg);
   }
   FileSettings file = reader.take_file();
   // It is a file for another program. With all defaults, the server would begin a new cluster.
