@@ -243,6 +243,14 @@ class Pages(Acting):
         self.put_all({"+svc/web/b/instance": fields(address="10.0.0.2:80")})
         self.sees("Nothing holds it up")
 
+    def test_the_icon_of_an_override_leaves_room_for_the_name(self) -> None:
+        self.put_all({f"+svc/web/web-{number}/instance": fields(address=f"10.0.0.{number}:80") for number in (1, 2)})
+        self.do("override", "web", "web-2", "--weight", 7)
+        self.visit("service?name=web")
+        self.sees("overridden")
+        cut = self.browser.run("return [...document.querySelectorAll('.cell span')].map((name) => name.scrollWidth > name.clientWidth)")
+        self.assertEqual(cut, [False, False])
+
     def test_services(self) -> None:
         self.put_all({f"+svc/{service}/{name}/instance": fields(address=address, zone=MARKUP, version=MARKUP)
                       for service, name, address in [(MARKUP, MARKUP, "10.0.0.1:80"), (MARKUP, "other", "10.0.0.2:80"),

@@ -30,7 +30,7 @@ int start_everywhere(JobRecord& job, std::int64_t now_ms, std::int64_t every_ms)
     job.runs.insert(job.runs.begin(), JobRun{.tick_ms = next.tick_ms,
                                              .regular_ms = next.regular_ms,
                                              .state = JobRun::State::succeeded,
-                                             .info = {.since_ms = now_ms},
+                                             .info = {.label = "", .host = "", .since_ms = now_ms},
                                              .every_ms = every_ms});
     if (std::ssize(job.runs) > kKeptRuns) job.runs.pop_back();
     job.last_success_ms = now_ms;
