@@ -42,6 +42,11 @@ class Ending(Rig):
         self.do("once", "backup", "--every", "1s", "--", "true")
         self.assertNotIn("may be incomplete", self.output("status"))
 
+    def test_a_tail_that_somebody_else_kills_is_reported(self) -> None:
+        tail = "while kill -0 $1; do sleep 0.1; done; sleep 3; kill -9 $$"
+        self.do("once", "backup", "--every", "1d", "--", "sh", "-c", f"sh -c '{tail}' tail $$ &")
+        self.assertIn("were terminated", self.output("once", "--list"))
+
     def test_a_hand_over_waits_for_kill_after(self) -> None:
         self.stubborn("elect", "db", "old", "--kill-after", "1h")
         successor = self.conclave("elect", "db", "new", "--", "test", "-e", "clean")
@@ -53,7 +58,7 @@ class Ending(Rig):
         self.assertEqual(successor.wait(60), 0, self.recent())
 
     def test_kill_after_follows_a_forwarded_signal(self) -> None:
-        holder = self.stubborn("lock", "a", "-k", "100ms")
+        holder = self.stubborn("lock", "a", "--kill-after", "100ms")
         holder.terminate()
         self.assertEqual(holder.wait(60), -9)
 

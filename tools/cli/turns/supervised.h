@@ -40,8 +40,7 @@ inline constexpr Flag kMaxRuntimeRow{
     kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and exit with status 124"}};
 inline constexpr Flag kKillAfterRow{
     kKillAfterFlag,
-    {.letter = 'k',
-     .help = "the time that COMMAND gets between SIGTERM and SIGKILL, as far as the lease lasts "
+    {.help = "the time that COMMAND gets between SIGTERM and SIGKILL, as far as the lease lasts "
              "(default: 2s, and no limit after a SIGTERM that conclave only forwards)"}};
 
 // Reads --ttl. Errors: invalid_argument.

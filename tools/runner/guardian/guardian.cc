@@ -87,13 +87,9 @@ class Guardian {
 
   void act() {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
-    if (decision.action != KillSchedule::Action::wait && !std::exchange(has_acted_, true) &&
-        schedule_->cause() == EndCause::leftovers) {
-      name_leftovers();
-    }
-    if (decision.action == KillSchedule::Action::terminate) signal_family(SIGTERM);
+    if (decision.action == KillSchedule::Action::terminate) end_family(SIGTERM);
     if (decision.action == KillSchedule::Action::kill) {
-      const Signalled killed = signal_family(SIGKILL);
+      const Signalled killed = end_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
         tell_in_passing("conclave: process " + std::to_string(*killed.out_of_reach) +
                         " runs as another user and cannot be terminated");
@@ -104,6 +100,13 @@ class Guardian {
     // Each attempt scans all of /proc, so the guardian retries only every 500 ms while it may not
     // signal any of the remaining processes.
     arm(in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at);
+  }
+
+  Signalled end_family(int signal) {
+    if (left_at_ && end_.leftovers.front() == '\0') leftovers_ = names_of(descendants());
+    const Signalled signalled = signal_family(signal);
+    if (signalled.reached) name_leftovers();
+    return signalled;
   }
 
   // Where /proc is missing, or hides processes, the command's process group is all that is known.
@@ -126,7 +129,7 @@ class Guardian {
   }
 
   void name_leftovers() {
-    const std::string names = names_of(descendants());
+    const std::string names = std::exchange(leftovers_, {});
     if (names.empty()) return;
     names.copy(end_.leftovers.data(), end_.leftovers.size() - 1);
     tell_in_passing("conclave: " + command_.front() +
@@ -149,7 +152,10 @@ class Guardian {
       const pid_t pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
       if (pid < 0 && errno == ECHILD) return true;
       if (pid <= 0) break;
-      if (pid != pid_) continue;
+      if (pid != pid_) {
+        if (cuts_off_leftover(status)) name_leftovers();
+        continue;
+      }
       if (WIFSTOPPED(status)) {
         stopped(WSTOPSIG(status));
       } else {
@@ -160,9 +166,19 @@ class Guardian {
     if (gives_up()) return true;
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
-    schedule_->end(EndCause::leftovers, BootClock::now(), linger());
+    left_at_ = BootClock::now();
+    leftovers_ = names_of(descendants());
+    pass_terminal(pid_, job_);  // a shell's background processes ignore ^C
+    schedule_->end(EndCause::leftovers, *left_at_, linger());
     act();
     return false;
+  }
+
+  // Whether somebody else, such as a shutdown, has killed a process that was left behind. An early
+  // death does not count, because a script may kill its own helpers as it exits.
+  bool cuts_off_leftover(int wait_status) const {
+    return left_at_ && BootClock::now() > *left_at_ + KillSchedule::kLinger &&
+           WIFSIGNALED(wait_status) && WTERMSIG(wait_status) != SIGPIPE;
   }
 
   Duration linger() const {
@@ -262,6 +278,7 @@ class Guardian {
         schedule_->end(EndCause::lost, BootClock::now());
         break;
       case ToGuardian::Kind::foreground:
+        if (command_ended_) break;
         pass_terminal(job_, pid_);
         ::kill(-pid_, SIGCONT);
         break;
@@ -354,9 +371,10 @@ class Guardian {
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;
-  bool has_acted_ = false;    // the schedule has demanded a signal
-  bool in_vain_ = false;      // all processes that are left run as another user
-  bool told_to_end_ = false;  // a signal arrived after the command's end
+  std::optional<Instant> left_at_;  // when the command left processes behind
+  std::string leftovers_;           // their names, until they are reported
+  bool in_vain_ = false;            // all processes that are left run as another user
+  bool told_to_end_ = false;        // a signal arrived after the command's end
   CommandEnd end_;
 };
 

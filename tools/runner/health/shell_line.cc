@@ -8,7 +8,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
@@ -92,7 +91,6 @@ std::string ShellLine::take_output() const {
   char bytes[4096];
   for (ssize_t size = 0; (size = ::read(output_.get(), bytes, sizeof(bytes))) > 0;) {
     output.append(bytes, static_cast<std::size_t>(size));
-    if (output.size() >= kParsedBytesMax) break;  // its writer may never stop
   }
   return output;
 }

@@ -146,6 +146,8 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
   HookSetting setting = request.hooks;
   setting.command = options.command;
   setting.guard = options.guard;
+  // This COMMAND is a server and no job, so its exit must lead to a failover at once.
+  setting.guard.linger_after_success = KillSchedule::kLinger;
   setting.hooks_leave_running = setting.hooks_leave_running || options.guard.leave_running;
   const std::chrono::milliseconds timeout = request.hook_timeout.value_or(kDefaultHookTimeout);
   setting.rules = {.ttl = options.ttl,
