@@ -29,10 +29,13 @@ struct JobRecord {
     return gap_ms;
   }
 
-  // The longest pause after the newest run that the job's schedule may explain.
+  // The longest pause after the newest run that the job's schedule may explain; 0 after a failure.
   std::int64_t allowed_pause_ms() const {
     constexpr std::int64_t kHourMs = 3'600'000;
     constexpr std::int64_t kWeekMs = 168 * kHourMs;
+    const auto ended = std::ranges::find_if(
+        runs, [](const JobRun& run) { return run.state != JobRun::State::running; });
+    if (ended == runs.end() || ended->state != JobRun::State::succeeded) return 0;
     // 1970 began on a Thursday, so in these hours of a week it is Friday in some time zone.
     const std::int64_t hour = runs.front().tick_ms % kWeekMs / kHourMs;
     const bool is_friday = hour >= 10 && hour < 60;

@@ -90,5 +90,13 @@ TEST(Schedule, Months) {
   });
 }
 
+TEST(Schedule, ExcusesNoFailure) {
+  JobRecord job;
+  ASSERT_EQ(start_everywhere(job, 30 * kCronHourMs, kCronHourMs), 1);  // on a Friday
+  EXPECT_FALSE(is_late_at(job, 60 * kCronHourMs));
+  job.runs.front().state = JobRun::State::failed;
+  EXPECT_TRUE(is_late_at(job, 60 * kCronHourMs));
+}
+
 }  // namespace
 }  // namespace conclave::once
