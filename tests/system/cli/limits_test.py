@@ -56,6 +56,7 @@ class Limits(Rig):
                 (HOSTS, "," * MIB, "line 1 is longer"),
                 (HOSTS, "a\n" * MIB, "more than 200000 lines"),
                 ("conclave txn < input", "a" * MIB, "malformed comparison"),
+                ("conclave txn < input", "\n" + "a" * MIB, "invalid operation: a"),
                 ("conclave txn < input", "\nput" + " a" * MIB, "too many words")):
             self.input.write_text(text)
             self.refuses(line, reason)

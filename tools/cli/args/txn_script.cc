@@ -182,6 +182,8 @@ Result<Compare> parse_compare(std::string_view line) {
 Result<RequestOp> parse_operation(std::string_view line) {
   auto words = split_words(line);
   if (!words) return words.error();
+  // The search for a similar command would take minutes for a huge word.
+  if (!words->empty() && words->front().size() > 100) return malformed("invalid operation", line);
   const auto arguments = parse_arguments(
       *words, kv_verbs(), [](const std::string&) { return std::optional<std::string>(); });
   if (!arguments) return malformed("invalid operation (" + arguments.error().message + ")", line);

@@ -166,6 +166,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
   std::size_t first_name_line = 0;
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
+    if (text.size() - rest.size() > kParsedBytesMax) break;  // this search is slow
     const std::string_view line = take_until(rest, '\n');
     std::string_view copy = line;
     const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
