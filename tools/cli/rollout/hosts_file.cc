@@ -10,6 +10,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
@@ -165,6 +166,7 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
   std::size_t first_name_line = 0;
   std::string_view rest = text;
   for (std::size_t number = 1; !rest.empty(); ++number) {
+    if (text.size() - rest.size() > kParsedBytesMax) break;  // this search is slow
     const std::string_view line = take_until(rest, '\n');
     std::string_view copy = line;
     const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
@@ -399,6 +401,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     return Error{Errc::invalid_argument, "this is a spreadsheet's own format; save it as CSV"};
   }
   const std::string whole = saved_text(bytes);
+  if (const Result<void> fits = check_line_limits(whole); !fits) return fits.error();
   std::string_view text = whole;
   HostsFile file;
   const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);

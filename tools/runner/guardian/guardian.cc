@@ -87,12 +87,9 @@ class Guardian {
 
   void act() {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
-    if (decision.action == KillSchedule::Action::terminate) {
-      if (schedule_->cause() == EndCause::leftovers) name_leftovers();
-      signal_family(SIGTERM);
-    }
+    if (decision.action == KillSchedule::Action::terminate) end_family(SIGTERM);
     if (decision.action == KillSchedule::Action::kill) {
-      const Signalled killed = signal_family(SIGKILL);
+      const Signalled killed = end_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
         tell_in_passing("conclave: process " + std::to_string(*killed.out_of_reach) +
                         " runs as another user and cannot be terminated");
@@ -103,6 +100,13 @@ class Guardian {
     // Each attempt scans all of /proc, so the guardian retries only every 500 ms while it may not
     // signal any of the remaining processes.
     arm(in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at);
+  }
+
+  Signalled end_family(int signal) {
+    if (left_at_ && end_.leftovers.front() == '\0') leftovers_ = names_of(descendants());
+    const Signalled signalled = signal_family(signal);
+    if (signalled.reached) name_leftovers();
+    return signalled;
   }
 
   // Where /proc is missing, or hides processes, the command's process group is all that is known.
@@ -120,11 +124,12 @@ class Guardian {
   // The guardian waits for processes that it cannot end only while the lock is held and no signal
   // has asked for an end.
   bool gives_up() const {
-    return in_vain_ && (schedule_->cause() != EndCause::leftovers || told_to_end_);
+    return in_vain_ && schedule_->cause() != EndCause::none &&
+           (schedule_->cause() != EndCause::leftovers || told_to_end_);
   }
 
   void name_leftovers() {
-    const std::string names = names_of(descendants());
+    const std::string names = std::exchange(leftovers_, {});
     if (names.empty()) return;
     names.copy(end_.leftovers.data(), end_.leftovers.size() - 1);
     tell_in_passing("conclave: " + command_.front() +
@@ -147,7 +152,10 @@ class Guardian {
       const pid_t pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
       if (pid < 0 && errno == ECHILD) return true;
       if (pid <= 0) break;
-      if (pid != pid_) continue;
+      if (pid != pid_) {
+        if (cuts_off_leftover(status)) name_leftovers();
+        continue;
+      }
       if (WIFSTOPPED(status)) {
         stopped(WSTOPSIG(status));
       } else {
@@ -158,9 +166,24 @@ class Guardian {
     if (gives_up()) return true;
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
-    schedule_->end(EndCause::leftovers, BootClock::now());
+    left_at_ = BootClock::now();
+    leftovers_ = names_of(descendants());
+    pass_terminal(pid_, job_);  // a shell's background processes ignore ^C
+    schedule_->end(EndCause::leftovers, *left_at_, linger());
     act();
     return false;
+  }
+
+  // Whether somebody else, such as a shutdown, has killed a process that was left behind. An early
+  // death does not count, because a script may kill its own helpers as it exits.
+  bool cuts_off_leftover(int wait_status) const {
+    return left_at_ && BootClock::now() > *left_at_ + KillSchedule::kLinger &&
+           WIFSIGNALED(wait_status) && WTERMSIG(wait_status) != SIGPIPE;
+  }
+
+  Duration linger() const {
+    if (end_.signal != 0 || !WIFEXITED(end_.wait_status)) return KillSchedule::kLinger;
+    return end_.wait_status == 0 ? options_.linger_after_success : options_.linger_after_failure;
   }
 
   // Continues a command that ^Z has suspended: it would do nothing while it keeps others from the
@@ -206,7 +229,11 @@ class Guardian {
   void pass_on(int signal) {
     if (command_ended_) {
       told_to_end_ = told_to_end_ || asks_for_end(signal);
+      if (told_to_end_) schedule_->end(EndCause::leftovers, BootClock::now());
       return;
+    }
+    if (signal == SIGTERM && options_.kill_after) {
+      schedule_->kill_by(BootClock::now() + *options_.kill_after);
     }
     if (asks_for_end(signal)) end_.signal = signal;
     // SIGUSR1 and SIGUSR2 mean something only to the command, and would kill its children.
@@ -224,7 +251,7 @@ class Guardian {
     if (!packet) return;
     if (packet->empty()) {
       if (!schedule_) ::_exit(0);
-      schedule_->end(EndCause::abandoned, BootClock::now());
+      obey({.kind = ToGuardian::Kind::orphan});
       // poll() would report the closed connection again and again.
       connection_.reset();
       return;
@@ -251,9 +278,14 @@ class Guardian {
         schedule_->end(EndCause::lost, BootClock::now());
         break;
       case ToGuardian::Kind::foreground:
+        if (command_ended_) break;
         pass_terminal(job_, pid_);
         ::kill(-pid_, SIGCONT);
         break;
+      case ToGuardian::Kind::orphan:
+        // A keeper that is restarted may take its turn back before the lease has expired.
+        schedule_->kill_by(BootClock::now() + KillSchedule::kGrace);
+        [[fallthrough]];
       case ToGuardian::Kind::terminate:
         schedule_->end(EndCause::abandoned, BootClock::now());
         break;
@@ -264,7 +296,8 @@ class Guardian {
     const Instant now = BootClock::now();
     const Duration most = options_.max_runtime;
     const bool limited = most > Duration(0) && most < Instant::max() - now;
-    KillSchedule schedule(message.ttl, message.valid_until, limited ? now + most : Instant::max());
+    KillSchedule schedule(message.ttl, message.valid_until, limited ? now + most : Instant::max(),
+                          options_.kill_after.value_or(KillSchedule::kGrace));
     if (schedule.decide(now).action != KillSchedule::Action::wait) {
       end_.cause = EndCause::deadline;
       report();
@@ -338,8 +371,10 @@ class Guardian {
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;
-  bool in_vain_ = false;      // all processes that are left run as another user
-  bool told_to_end_ = false;  // a signal arrived after the command's end
+  std::optional<Instant> left_at_;  // when the command left processes behind
+  std::string leftovers_;           // their names, until they are reported
+  bool in_vain_ = false;            // all processes that are left run as another user
+  bool told_to_end_ = false;        // a signal arrived after the command's end
   CommandEnd end_;
 };
 
