@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/session/key_part.h"
 
@@ -12,8 +13,6 @@ namespace {
 
 // Limits each list in a plan, because every host reads and evaluates the whole plan.
 constexpr std::size_t kLongestPlanList = 100;
-// Limits the services that must keep instances up, because the first waiting host watches them all.
-constexpr std::size_t kMostKeptServices = 10;
 // The host list is written in one transaction, and etcd limits a request to 1.5 MiB by default.
 constexpr std::size_t kLargestHostListBytes = 1'400'000;
 constexpr std::int64_t kLargestWave = 1'000'000'000;
@@ -59,8 +58,9 @@ Result<void> check_canaries(const RolloutPlan& plan) {
 }
 
 Result<void> check_keep_up(const RolloutPlan& plan) {
-  if (plan.keep_up.size() > kMostKeptServices) {
-    return bad_plan("a plan keeps up at most " + std::to_string(kMostKeptServices) + " services");
+  if (plan.keep_up.size() > rollout::kMostKeptServices) {
+    return bad_plan("a plan keeps up at most " + std::to_string(rollout::kMostKeptServices) +
+                    " services");
   }
   std::set<std::string_view> seen;
   for (const auto& [service, instances] : plan.keep_up) {

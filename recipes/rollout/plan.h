@@ -71,8 +71,8 @@ struct RolloutPlan {
   std::vector<std::string> blackouts{};
   // The minimum number of instances of each service that must stay up. Instances on the requesting
   // host and on upgrading hosts count as down. A host is not held back for a service of which it
-  // has no instance up, so that it can be repaired. Every request must set `drain_host`. Other
-  // rollouts are not taken into account, so two that run at once can leave fewer instances.
+  // has no instance up, so that it can be repaired. Every request must set `drain_host`. The
+  // permits of other rollouts count too, if the user may read the prefix "+rollout/".
   std::vector<KeepUp> keep_up{};
   // If true, each host of a wave must pass a second health check, once `soak` has passed, before
   // the next wave starts. A failed check is a failure of that wave. See RolloutRequest::rechecks.

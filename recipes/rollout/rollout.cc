@@ -18,6 +18,7 @@
 #include "conclave/rollout/permit/rollout_keeper.h"
 #include "conclave/rollout/plan/time_zones.h"
 #include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/change.h"
 #include "conclave/rollout/stored/drains.h"
@@ -170,6 +171,22 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
+// Reads the permits of all rollouts but `name`. Finds none if the user may not list the rollouts.
+Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string& name) {
+  rollout::GroupSurvey survey{.needs_all_guards = false};
+  const Result<std::vector<std::string>> names = Rollout::names(store);
+  if (!names && names.error().code == Errc::permission_denied) return survey;
+  if (!names) return names.error();
+  for (const std::string& other : *names) {
+    if (other == name) continue;
+    const Keys keys(other);
+    const Result<GetResult> read = session::read(store, {keys.shared, prefix_end(keys.shared)});
+    if (!read) return read.error();
+    rollout::add_other_plan(keys, read->kvs, "", survey);
+  }
+  return survey;
+}
+
 // Turns changes to a rollout's plan, permits and failures into the events of Rollout::watch().
 class EventReader {
  public:
@@ -289,7 +306,7 @@ class EventReader {
 
 Result<RolloutAdmission> rollout::request_permit(
     Store& store, const std::string& name, const RolloutRequest& request, bool waits,
-    RolloutWait wait, const std::function<Result<GroupSurvey>()>& survey) {
+    RolloutWait wait, const std::function<Result<GroupSurvey>(bool is_poll)>& survey) {
   Result<void> good = check_name(name);
   if (good) good = session::check_part("the id", request.id);
   if (good && !request.zone.empty()) good = session::check_part("the zone", request.zone);
@@ -303,11 +320,18 @@ Result<RolloutAdmission> rollout::request_permit(
     return Error{Errc::invalid_argument, "the ttl must be from a second to a year"};
   }
   if (!waits) wait = {.deadline = store.executor().now() + kTryTimeout};
-  const auto asker =
-      std::make_shared<AcquireMachine>(name, request, waits, random_seed(), survey != nullptr);
+  using Surveys = AcquireMachine::Surveys;
+  const auto asker = std::make_shared<AcquireMachine>(
+      name, request, waits, random_seed(), survey ? Surveys::always : Surveys::for_keep_up);
+  const auto make_survey = [&](bool is_poll) {
+    if (survey) return survey(is_poll);
+    const session::ScopedCallLimit limit(waits ? std::nullopt : wait.deadline, wait.stop);
+    return survey_other_plans(store, name);
+  };
   const auto on_fact = [&](const AcquireMachine::Fact& fact) {
-    if (std::holds_alternative<AcquireMachine::SurveyWanted>(fact)) {
-      store.executor().post([asker, found = survey()] { asker->on_survey(found); });
+    if (const auto* wanted = std::get_if<AcquireMachine::SurveyWanted>(&fact)) {
+      store.executor().post(
+          [asker, found = make_survey(wanted->is_poll)] { asker->on_survey(found); });
     }
     const auto* refusal = std::get_if<RolloutRefusal>(&fact);
     if (refusal != nullptr && wait.on_refusal) wait.on_refusal(*refusal);
@@ -386,6 +410,12 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
                              *services, store.executor().wall_clock_ms());
   };
   RolloutState state = evaluate();
+  if (state.shortage || (state.waiting > 0 && !services->readable.empty())) {
+    Result<GroupSurvey> others = survey_other_plans(store, name);
+    if (!others) return others.error();
+    services->other_permits = std::move(others->other_permits);
+    if (!services->other_permits.empty()) state = evaluate();
+  }
   // A host whose address matches no instance is flagged as misconfigured. So far only the services
   // named in the plan were read, and the host may run others. Read them all before flagging it.
   if (std::ranges::any_of(state.hosts, &RolloutHost::uncovered)) {

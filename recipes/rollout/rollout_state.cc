@@ -12,6 +12,7 @@
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/rules/needs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/change.h"
@@ -439,7 +440,8 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
   }
   std::optional<RolloutRefusal> first_lack;
   for (const KeptServices::Service& service : services.readable) {
-    const Capacity capacity({service.term}, snapshot.holders, service.keys, table.aliases);
+    const Capacity capacity({service.term}, snapshot.holders, service.keys, table.aliases,
+                            services.other_permits);
     const std::int64_t up = capacity.instances_up().front();
     state.instances_up_by_service[service.term.service] = up;
     if (sees_all) state.instances_up.push_back(up);
@@ -454,6 +456,15 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
     if (!lack || first_lack) continue;
     first_lack = std::move(lack);
     if (!snapshot.holders.empty()) continue;
+    const auto planned = std::ranges::find_if(services.other_permits, [&](const Holder& permit) {
+      const std::string key = Keys::of(Keys(permit.rollout).holders, permit.id);
+      return !permit.is_counted() &&
+             (capacity.counted_permits().contains(key) || is_on_machine_of(permit, service));
+    });
+    if (planned != services.other_permits.end()) {
+      first_lack->text += " while " + planned->id + " holds a permit of " + planned->rollout;
+      continue;
+    }
     state.shortage = shortage_of(service);
     first_lack->text += causes_text(*state.shortage);
   }
@@ -579,16 +590,17 @@ class AdmissibleHostFinder {
   const std::vector<std::string> canaries_ = canaries_due(snapshot_);
 };
 
+bool is_for_canaries_or_capacity(const RolloutRefusal& one) {
+  return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
+}
+
 // Whether only a lack of instances blocks the rollout. Waiting for canaries does not count as a
 // second cause, because they cannot succeed while instances are lacking.
 bool is_blocked_by_shortage(const RolloutState& state) {
-  const auto is_part_of_it = [](const RolloutRefusal& one) {
-    return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
-  };
   const bool has_work =
       state.waiting > 0 || (!state.plan.is_standing() && !state.also_admissible.empty());
   return has_work && state.admissible.empty() &&
-         std::ranges::all_of(state.obstacles, is_part_of_it);
+         std::ranges::all_of(state.obstacles, is_for_canaries_or_capacity);
 }
 
 }  // namespace
@@ -637,6 +649,11 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   explain_full_zones(state, full_zones);
   AdmissibleHostFinder(snapshot, table, full_zones, windows).fill_in(state);
   if (state.shortage) state.shortage->blocks = is_blocked_by_shortage(state);
+  if (!canaries_due(snapshot).empty() &&
+      std::ranges::all_of(state.obstacles, is_for_canaries_or_capacity) &&
+      Needs::read(keys, snapshot, {.results = {GetResult{.kvs = kvs}}}).are_canaries_stuck()) {
+    state.also_admissible = kNeededByCanaries;
+  }
   state.outcome = outcome_in(state, snapshot);
   if (state.outcome == RolloutState::Outcome::under_way && !state.paused && state.done > 0 &&
       state.plan.fleet > 0 && windows) {

@@ -19,6 +19,12 @@ std::string remedy(const char* when, const char* verb, const RolloutState& state
          shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
 }
 
+std::string remedy_for_stop(const RolloutState& state) {
+  if (state.plan.is_standing()) return remedy("to go on all the same", "forgive", state);
+  return remedy("if the version is good", "forgive", state) +
+         remedy("to start a better version", "start", state) + " --version VERSION";
+}
+
 // If any host matches, calls `report` with the first such host and with their number.
 void if_any_host(const RolloutState& state, const auto& matches, const auto& report) {
   const auto first = std::ranges::find_if(state.hosts, matches);
@@ -63,6 +69,10 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
                     remedy("if it is gone for good", "retire", state, host.id),
                 host.silent_since_ms);
   });
+  if (state.also_admissible == rollout::kNeededByCanaries) {
+    out.notice("canary_refused",
+               "cannot spare a canary, so any drained host that it needs may go next");
+  }
   const auto postpones = [](const RolloutHost& host) {
     return host.postponed_since_ms != 0 && host.state < RolloutHost::State::skipped;
   };
@@ -85,7 +95,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
   }
   for (const RolloutRefusal& obstacle : state.obstacles) {
     if (obstacle.reason == RolloutReason::stopped) {
-      out.problem("stopped", obstacle.text + remedy("to go on all the same", "forgive", state));
+      out.problem("stopped", obstacle.text + remedy_for_stop(state));
     }
     if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);

@@ -4,7 +4,7 @@ import shlex
 
 from .host import Unit
 
-# The hosts have no control groups. A variable in the environment tells to which unit a process belongs.
+# The units of 0.7 look at control groups, which the hosts lack. A variable in the environment tells to which unit a process belongs.
 PROCESSES_BY_CGROUP = "grep -ls /conclave-rollout@ /proc/[0-9]*/cgroup"
 PROCESSES_BY_VARIABLE = "grep -lsz ^UNIT=conclave-rollout@ /proc/[0-9]*/environ | sed s/environ/cgroup/"
 

@@ -7,6 +7,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/change.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
@@ -21,11 +22,15 @@ using machine::Clocks;
 constexpr Duration kHeadPollInterval = std::chrono::seconds(10);
 constexpr std::uint64_t kQueuePollIntervalSeconds = 600;
 constexpr Duration kRecheckPollInterval = std::chrono::minutes(1);
+constexpr Duration kLargeServicePollInterval = std::chrono::minutes(1);
+constexpr std::int64_t kLargeServiceInstances = 200;
 constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
 constexpr std::size_t kPlanWatchSlot = 0;
 constexpr std::size_t kBlockerWatchSlot = 1;  // Watches the key that keeps the host waiting.
 constexpr std::size_t kFirstServiceSlot = 2;
+constexpr std::size_t kMostWatchSlots = 32;
+constexpr std::size_t kMostCompares = 120;  // etcd takes 128 in a transaction by default.
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
 
@@ -37,7 +42,7 @@ const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const 
 }
 
 AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
-                               std::uint64_t seed, bool surveys)
+                               std::uint64_t seed, Surveys surveys)
     : keys_(rollout),
       request_(std::move(request)),
       waits_(waits),
@@ -121,7 +126,7 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Reading reading{*std::move(snapshot), gate_.place_in(answer.results.at(last))};
   if (!zone_.queue.empty()) reading.zone = zone_.place_in(answer.results.at(last - 1));
   reading.capacity = services_.take(reading.snapshot, answer, request_);
-  if (reading.capacity && surveys_) reading.answer = answer;
+  if (reading.capacity) reading.answer = answer;
   reading.needs = Needs::read(keys_, reading.snapshot, answer);
   canaries_due_ = canaries_due(reading.snapshot);
   reading.follows_note = sent == Request::read_after_note;
@@ -146,7 +151,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
     return refuse(clocks, reading, *std::move(refusal));
   }
   // `rollout run` may have lost the answer that admitted it, and has to give that permit back.
-  if (request_.rechecks_only && (snapshot.own() == nullptr || !surveys_)) {
+  if (request_.rechecks_only && (snapshot.own() == nullptr || surveys_ != Surveys::always)) {
     return end(clocks,
                RolloutAdmission{.refusal = {RolloutReason::done, request_.id + " owes no recheck"},
                                 .is_due = true});
@@ -192,8 +197,8 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   }
   // A host that is away may go first, so a host has to know that before it waits for others.
   // The survey may also show that instances which keep_up takes for the host's run elsewhere.
-  if (surveys_ && !request_.drain_host.empty() && (!plan.terms.is_standing() || !service.empty()) &&
-      plan.round != surveyed_round_ &&
+  if (surveys_ == Surveys::always && !request_.drain_host.empty() &&
+      (!plan.terms.is_standing() || !service.empty()) && plan.round != surveyed_round_ &&
       (reading.obstacles.empty() || reading.obstacles[0].reason >= RolloutReason::canaries_first)) {
     // The caller's time may run out during the survey.
     if (!refusal_ && !reading.obstacles.empty()) refusal_ = reading.obstacles.front();
@@ -260,7 +265,8 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
-  if (services_.needs(services, is_next || is_away_and_has_yielded() || goes_first(reading),
+  // A host that polls its groups reads the services only when those have let it go.
+  if (services_.needs(services, (is_next || goes_first(reading)) && !is_needed_by_group_,
                       is_read_stale_) &&
       !reading.capacity) {
     return false;
@@ -268,14 +274,11 @@ bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
 
   std::string zone = listed_zone(snapshot.list, request_.id).value_or("");
   if (zone.empty()) zone = own_zone_;
-  std::string rank = queue_rank(snapshot, !services.empty() && services_.own_instance().empty(),
-                                !services.empty() && phase_ == Phase::yielding);
-  // Even a canary may be waiting for the instances of a host that is away. So that host yields only
-  // for as long as keep_up refuses it.
-  const bool stays_behind = is_away_and_has_yielded() && reading.capacity &&
-                            reading.capacity->obstacle(request_.drain_host);
-  if (is_away_ && !stays_behind && (canaries_due_.empty() || goes_first(reading))) {
-    rank = snapshot.record.begun ? "2y" : "2x";
+  const bool is_exempt = !services.empty() && services_.own_instances().empty();
+  std::string rank =
+      queue_rank(snapshot, is_exempt, is_away_ && (canaries_due_.empty() || goes_first(reading)));
+  if (phase_ == Phase::yielding && !services.empty() && !is_exempt) {
+    rank = lane_rank(rank, services_.cost() + (has_other_permit_ ? request_.id : ""));
   }
   if (zone == request_.zone && rank == rank_) return true;
   drop_lease(clocks);
@@ -330,9 +333,8 @@ void AcquireMachine::queue_up(Clocks clocks, const Reading& reading) {
   }
   if (zone_full) return send(clocks, Request::update, {.success = {Delete{gate_.key}}});
   if (!reading.gate.ahead.empty()) return wait(clocks, reading, reading.gate.ahead, false);
-  // Move to the back of the queue if upgrading this host would leave too few instances up, and no
-  // running upgrade will bring any back. A host behind this one may be able to upgrade.
-  if (reading.find(RolloutReason::keep_up) != nullptr && snapshot.holders.empty() &&
+  // Any other obstacle also refuses the hosts behind this one.
+  if (reading.find(RolloutReason::keep_up) != nullptr && reading.obstacles.size() == 1 &&
       std::exchange(phase_, Phase::yielding) != Phase::yielding) {
     return read(clocks);
   }
@@ -403,11 +405,15 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   }
   const std::chrono::seconds interval(kQueuePollIntervalSeconds / 2 +
                                       random_.below(kQueuePollIntervalSeconds));
-  const bool may_move_to_front = (is_away_and_has_yielded() || goes_first(reading)) && lease_ != 0;
+  const bool may_move_to_front = goes_first(reading) && lease_ != 0;
   read_at_ = clocks.now + (is_first || may_move_to_front ? kHeadPollInterval : Duration(interval));
+  if (is_first && reading.capacity &&
+      std::ranges::max(reading.capacity->instances_up()) > kLargeServiceInstances) {
+    read_at_ = clocks.now + kLargeServicePollInterval;
+  }
   if (done_refusal_) read_at_ = clocks.now + kRecheckPollInterval;
   if (is_needed_by_group_) read_at_ = clocks.now + kGroupPollInterval;
-  // A survey reads the whole registry, so a host that will make one polls less often.
+  // A survey takes many requests, so a host that will make one polls less often.
   if (is_away_ && awaits_canary && lease_ != 0) {
     read_at_ = clocks.now + (surveyed_round_ == 0 ? kHeadPollInterval : kGroupPollInterval);
   }
@@ -419,13 +425,19 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
 void AcquireMachine::watch_instances(const Reading& reading) {
   const std::vector<RolloutPlan::KeepUp>& services = reading.snapshot.plan.value().terms.keep_up;
   std::size_t slot = kFirstServiceSlot;
+  const auto watch_all = [&](const std::set<std::string>& keys) {
+    for (const std::string& key : keys) {
+      if (slot < kMostWatchSlots) watch(slot++, key, services_.revision());
+    }
+  };
   if (reading.find(RolloutReason::keep_up) != nullptr && reading.gate.taken &&
       reading.gate.ahead.empty()) {
     for (const RolloutPlan::KeepUp& term : services) {
       watch(slot++, registry::service_prefix(term.service), reading.snapshot.revision);
     }
+    watch_all(reading.capacity.value().counted_permits());
   } else if (!services.empty() && lease_ != 0) {
-    watch(slot++, services_.own_instance(), services_.revision());
+    watch_all(services_.own_instances());
   }
   for (; watched_.contains(slot); ++slot) watch(slot, "", 0);
 }
@@ -470,11 +482,14 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
 }
 
 void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
-  if (!surveys_) return admit(clocks, reading, {});
+  const bool is_wanted =
+      surveys_ == Surveys::always || (surveys_ == Surveys::for_keep_up && reading.capacity);
+  if (!is_wanted) return admit(clocks, reading, {});
   pending_ = Request::survey;
   surveyed_ = reading;
   read_at_ = clocks.now + kSurveyPollInterval;
-  actions_.emplace_back(Fact(SurveyWanted{}));
+  const bool is_poll = reading.only_asks_if_away || is_needed_by_group_ || lacked_capacity_;
+  actions_.emplace_back(Fact(SurveyWanted{is_poll}));
 }
 
 // Adds the names that the survey has found for this machine to the request. Returns whether any of
@@ -507,18 +522,22 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   missing_from_ = survey->missing_from();
   const bool awaits_canary = went_first && !goes_first(reading);
   const bool has_new_names = learn_names(*survey);
+  const auto is_own = [this](const Holder& one) { return is_for_same_machine(one, request_); };
+  const bool had_other_permit =
+      std::exchange(has_other_permit_, std::ranges::any_of(survey->other_permits, is_own));
   if (reading.only_asks_if_away || (was_away && !is_away_) || awaits_canary) return read(clocks);
-  // Instances under a new name were counted as another machine's, so keep_up must be judged again.
+  // keep_up must be judged again, with the machine's new names and the other rollouts' permits.
   // That takes no request, because a host with a short timeout has no time left for one.
-  if (has_new_names && reading.capacity) {
-    reading.capacity = services_.take(reading.snapshot, reading.answer, request_);
+  const bool lacked_capacity = std::exchange(lacked_capacity_, false);
+  if (reading.capacity && !is_needed_by_group_ &&
+      (has_new_names || !survey->other_permits.empty())) {
+    reading.capacity =
+        services_.take(reading.snapshot, reading.answer, request_, survey->other_permits);
     if (auto lack = reading.capacity.value().obstacle(request_.drain_host,
                                                       &reading.short_group.emplace())) {
-      reading.obstacles = {*lack};
-      if (need_to_store(reading) && write_note(clocks, reading)) return;
-      if (!waits_) return end(clocks, RolloutAdmission{.refusal = *std::move(lack)});
-      report_waiting(clocks, reading);
-      return read(clocks);
+      reading.obstacles = {*std::move(lack)};
+      return wait_for_capacity(clocks, reading,
+                               has_new_names || had_other_permit != has_other_permit_);
     }
   }
   auto refusal = group_obstacle(keys_, reading.snapshot, *survey, clocks.wall_ms,
@@ -529,7 +548,7 @@ void AcquireMachine::apply_survey(Clocks clocks) {
     // cluster and the elections.
     const bool is_late =
         reading.window_changes_ms != 0 && clocks.wall_ms >= reading.window_changes_ms;
-    if (has_left_queue || is_late || had_outage_) return read(clocks);
+    if (has_left_queue || lacked_capacity || is_late || had_outage_) return read(clocks);
     return admit(clocks, reading, *survey);
   }
   reading.obstacles = {*refusal};
@@ -539,6 +558,16 @@ void AcquireMachine::apply_survey(Clocks clocks) {
   wait(clocks, reading, "", false);
 }
 
+// Set `has_news` if the survey may have changed the host's lane.
+void AcquireMachine::wait_for_capacity(Clocks clocks, const Reading& reading, bool has_news) {
+  lacked_capacity_ = true;
+  if (need_to_store(reading) && write_note(clocks, reading)) return;
+  if (!waits_) return end(clocks, RolloutAdmission{.refusal = reading.obstacles.front()});
+  report_waiting(clocks, reading);
+  if (std::exchange(phase_, Phase::yielding) != Phase::yielding || has_news) return read(clocks);
+  wait(clocks, reading, keys_.shared, true);
+}
+
 void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSurvey& survey) {
   const Snapshot& snapshot = reading.snapshot;
   CONCLAVE_CHECK(!attempt_.is_in_doubt, "two admissions of one host could both succeed");
@@ -546,14 +575,25 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   // Give each attempt its own token. An earlier attempt whose reply was lost may have created a
   // permit that was revoked since, and the two permits must not be confused.
   token_ = session::hex16(random_.next());
-  Holder permit = change.admit(request_, token_, survey.lines(), survey.own_services);
+  Holder permit =
+      change.admit(request_, token_, survey.lines(), survey.own_services, survey.reboot_mode);
   attempt_ = {{std::move(permit), snapshot.plan.value()}, snapshot.tally_revision};
   for (const std::string& key : {gate_.key, zone_.key}) {
     if (!key.empty()) change.erase(key);
   }
   if (goes_first(reading)) change.erase(Keys::of(keys_.needs, request_.id));
   Txn txn = change.txn();
-  txn.compares.insert(txn.compares.end(), survey.guards.begin(), survey.guards.end());
+  const bool costs_capacity = reading.capacity && !services_.own_instances().empty();
+  const auto& guards =
+      survey.needs_all_guards || costs_capacity ? survey.guards : survey.machine_guards;
+  txn.compares.insert(txn.compares.end(), guards.begin(), guards.end());
+  // An operator's retry would revive a run that this host has passed because it had failed.
+  for (const OtherRun& run : survey.own_runs) {
+    const Holder& other = run.permit;
+    if (other.rollout.empty() || txn.compares.size() >= kMostCompares) continue;
+    txn.compares.push_back(
+        modified_at(Keys::of(Keys(other.rollout).holders, other.id), other.mod_revision));
+  }
   if (reading.capacity) reading.capacity->guard(request_.drain_host, txn.compares);
   check_admission(reading, txn);
   send(clocks, Request::admission, std::move(txn));

@@ -38,7 +38,7 @@ namespace conclave::rollout {
 //
 //   behind another host                     that host's key
 //   first in a zone that is full            the permits of the zone
-//   first in the main queue                 all keys that an admission depends on
+//   first in the main queue, or in a lane   all keys that an admission depends on
 //   on hold, or maintenance window closed   nothing; the host is in no queue and has no lease
 //   needed by one of its groups             nothing; the host polls their state (groups.h)
 //   awaiting its second health check        Keys::soak_timer; the host is in no queue
@@ -48,8 +48,12 @@ namespace conclave::rollout {
 class AcquireMachine {
  public:
   using Value = RolloutAdmission;
+  // When the caller wants to be asked for a GroupSurvey.
+  enum class Surveys : std::uint8_t { none, for_keep_up, always };
   // Tells the caller to read a GroupSurvey (groups.h), and to pass it to on_survey().
-  struct SurveyWanted {};
+  struct SurveyWanted {
+    bool is_poll = false;  // No admission rests on this survey, so it may reuse an earlier scan.
+  };
   // Notifications for the caller. A RolloutRefusal is sent whenever the reason for waiting changes.
   using Fact = std::variant<RolloutRefusal, SurveyWanted, machine::Outage, machine::OutageOver,
                             machine::Ended<Value>>;
@@ -59,7 +63,7 @@ class AcquireMachine {
   // `seed` must be unique to this request. If `waits` is false, a host that cannot get a permit at
   // once is refused instead of queued.
   AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
-                 bool surveys = false);
+                 Surveys surveys = Surveys::none);
 
   void start(machine::Clocks clocks);
   void give_up(machine::Clocks clocks, bool cancelled);
@@ -79,12 +83,10 @@ class AcquireMachine {
  private:
   // The phase only advances in this order, and never goes back.
   enum class Phase : std::uint8_t {
-    direct,  // The host may skip the queue if no host is waiting and no rule forbids it.
-    queued,  // The host has lost a race for a permit, so it always queues.
-    // Upgrading this host would leave too few instances of a service up, and no other host is
-    // upgrading. The host moves to the back of the queue, so that it does not block the others.
-    yielding,
-    ended,  // The result is known, but a request to revoke the lease may still be in flight.
+    direct,    // The host may skip the queue if no host is waiting and no rule forbids it.
+    queued,    // The host has lost a race for a permit, so it always queues.
+    yielding,  // keep_up has refused the host, so it waits in a lane; see lane_rank().
+    ended,     // The result is known, but a request to revoke the lease may still be in flight.
   };
   enum class Request : std::uint8_t {
     none,
@@ -139,12 +141,12 @@ class AcquireMachine {
   bool write_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
-  bool is_away_and_has_yielded() const { return is_away_ && phase_ == Phase::yielding; }
   bool goes_first(const Reading& reading) const;
   std::optional<std::string> need_to_store(const Reading& reading) const;
   void survey_groups(machine::Clocks clocks, const Reading& reading);
   bool learn_names(const GroupSurvey& survey);
   void apply_survey(machine::Clocks clocks);
+  void wait_for_capacity(machine::Clocks clocks, const Reading& reading, bool has_news);
   void admit(machine::Clocks clocks, const Reading& reading, const GroupSurvey& survey);
   void check_admission(const Reading& reading, const Txn& txn) const;
   void wait(machine::Clocks clocks, const Reading& reading, const std::string& watched,
@@ -161,7 +163,7 @@ class AcquireMachine {
   Keys keys_;
   RolloutRequest request_;
   const bool waits_;
-  const bool surveys_;
+  const Surveys surveys_;
   Random random_;
   std::string token_;
   // The zone in the caller's request. It applies unless the plan assigns the host another zone.
@@ -191,6 +193,8 @@ class AcquireMachine {
   std::optional<Reading> surveyed_{};
   std::optional<Result<GroupSurvey>> survey_{};
   bool is_needed_by_group_ = false;
+  bool lacked_capacity_ = false;   // keep_up refused the host after the latest survey.
+  bool has_other_permit_ = false;  // At that survey, its machine held another rollout's permit.
   // The latest survey has found that a rollout has left this host drained.
   bool is_away_ = false;
   std::set<std::string> missing_from_{};  // see GroupSurvey
@@ -221,9 +225,9 @@ class AcquireMachine {
 
 // Implements Rollout::acquire(), or try_acquire() if `waits` is false. The optional `survey` reads
 // the health of the cluster and of the host's elections. It runs on this thread before each attempt
-// to take a permit, and may block.
-Result<RolloutAdmission> request_permit(Store& store, const std::string& name,
-                                        const RolloutRequest& request, bool waits, RolloutWait wait,
-                                        const std::function<Result<GroupSurvey>()>& survey = {});
+// to take a permit, and may block. Without it, only keep_up looks at other rollouts.
+Result<RolloutAdmission> request_permit(
+    Store& store, const std::string& name, const RolloutRequest& request, bool waits,
+    RolloutWait wait, const std::function<Result<GroupSurvey>(bool is_poll)>& survey = {});
 
 }  // namespace conclave::rollout

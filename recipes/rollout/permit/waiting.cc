@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
 #include "conclave/rollout/rules/obstacles.h"
 
 namespace conclave::rollout {
@@ -10,19 +11,27 @@ namespace conclave::rollout {
 // Canaries and retrying hosts go first, because other hosts might be waiting for them. A host with
 // no service instance up also goes early, because its upgrade might repair an instance. A key is
 // this prefix followed by digits, and higher keys go first. So a letter puts a host ahead of the
-// others with the same first digit, and "-" puts it behind them.
-std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields) {
+// others with the same first digit.
+std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away) {
   const bool canary = std::ranges::count(canaries_due(snapshot), snapshot.id) > 0;
-  if (is_exempt) return canary ? "2x" : (snapshot.record.begun ? "1y" : "1x");
-  if (yields) return canary ? "2-" : "0-";
-  return canary ? "2" : (snapshot.record.begun ? "1" : "0");
+  if (is_away) return snapshot.record.begun ? "2z" : "2x";
+  if (canary) return is_exempt ? "2x" : "2";
+  // A full wave refuses every host that has not begun, so none of those may be ahead of a retry.
+  if (snapshot.record.begun) return canaries_due(snapshot).empty() ? "2y" : "1y";
+  return is_exempt ? "1x" : "0";
+}
+
+// "-" sorts below the digits, so hosts of earlier releases do not wait behind a lane either.
+std::string lane_rank(const std::string& rank, const std::string& cost) {
+  return "-" + rank + "-" + hex(crc32c(cost)) + "-";
 }
 
 // Queues are ordered by descending key, so the host ahead of us has the next higher key. Before we
-// have joined, read from the prefix `rank`, which finds the host that we would queue behind.
+// have joined, read from the prefix `rank`, which finds the host that we would queue behind. The
+// "0" passes over the hosts of release 0.7 that keep_up has refused, whose ranks end in "-".
 Get QueueTicket::request(const std::string& rank) const {
-  return {.key = key.empty() ? queue + rank : key,
-          .range_end = prefix_end(queue),
+  return {.key = key.empty() ? queue + rank + "0" : key,
+          .range_end = prefix_end(rank.starts_with('-') ? queue + rank : queue),
           .limit = 2,
           .keys_only = true};
 }

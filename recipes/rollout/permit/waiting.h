@@ -11,9 +11,13 @@ namespace conclave::rollout {
 
 // Returns the host's priority as a prefix for its queue keys; higher prefixes go first. Set
 // `is_exempt` if the plan keeps a minimum of service instances up, but none of those instances is
-// up on this host. Set `yields` to let other hosts pass, because upgrading this host would leave
-// too few instances up even while no other host is upgrading.
-std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool yields);
+// up on this host. Set `is_away` if a rollout has left the host drained, and it need not wait
+// for a canary.
+std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away);
+// Returns the prefix for a host that keep_up has refused. Such a host moves to a *lane*, which it
+// shares only with hosts of the same `rank` and `cost`. So it blocks no host that could start, and
+// only the first host of each lane has to watch the services.
+std::string lane_rank(const std::string& rank, const std::string& cost);
 
 // A host's place in one queue. A host waits first in its zone's queue, and then in the main queue.
 struct QueueTicket {

@@ -7,6 +7,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/rollout/rules/service_groups.h"
 
 namespace conclave::rollout {
@@ -38,17 +39,21 @@ void Aliases::add(KnownMachine machine) {
   machines_.push_back(std::move(machine));
 }
 
-std::string Aliases::machine_of(const Location& instance) const {
+std::optional<std::size_t> Aliases::find(const Location& instance) const {
   const std::string& fingerprint = instance.origin.fingerprint;
   for (const std::string& key :
        {network_in(fingerprint), instance.host, installation_in(fingerprint)}) {
     for (auto [each, end] = indices_.equal_range(key); each != end; ++each) {
-      const KnownMachine& machine = machines_[each->second];
-      if (match(machine, instance) == Match::yes) return machine.hosts.front();
+      if (match(machines_[each->second], instance) == Match::yes) return each->second;
     }
   }
+  return std::nullopt;
+}
+
+std::string Aliases::machine_of(const Location& instance) const {
+  if (const auto index = find(instance)) return machines_[*index].hosts.front();
   // The instance is on another machine that has the same address as a known one.
-  if (indices_.contains(instance.host)) return instance.host + " " + fingerprint;
+  if (indices_.contains(instance.host)) return instance.host + " " + instance.origin.fingerprint;
   return instance.host;
 }
 
@@ -60,11 +65,12 @@ void Capacity::request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn) 
 }
 
 Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
-                   const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases) {
+                   const std::vector<Holder>& holders, const TxnResult& answer, Aliases aliases,
+                   const std::vector<Holder>& others) {
   for (const Holder& holder : holders) aliases.add(KnownMachine::of_permit(holder));
   for (const RolloutPlan::KeepUp& term : terms) services_.push_back({term});
   for (const OpResult& result : answer.results) {
-    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases);
+    if (const auto* got = std::get_if<GetResult>(&result)) take(got->kvs, aliases, others);
   }
   for (const Holder& holder : holders) {
     const std::string name = machine_named(holder.drain_host);
@@ -76,10 +82,22 @@ Capacity::Capacity(const std::vector<RolloutPlan::KeepUp>& terms,
       found->second.has_permit = true;
     }
   }
+  for (Service& service : services_) {
+    for (const auto& [name, machine] : service.machines) {
+      if (machine.has_other_permit) service.leaving += machine.staying();
+    }
+  }
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.
-void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
+void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
+                    const std::vector<Holder>& others) {
+  Aliases leaving;
+  for (const Holder& permit : others) {
+    KnownMachine machine = machine_guessed_from(permit);
+    if (machine.hosts.empty()) machine.hosts = {permit.id};
+    leaving.add(std::move(machine));
+  }
   for (auto kv = kvs.begin(); kv != kvs.end(); ++kv) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv->key);
     if (!name) continue;
@@ -91,7 +109,8 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
         services_, [&name](const Service& one) { return one.term.service == name->service; });
     const Result<Instance> instance = registry::decode_instance(*name, *kv);
     if (service == services_.end() || !instance) continue;
-    const std::string machine = aliases.machine_of(Location::of_instance(*name, *kv));
+    const Location location = Location::of_instance(*name, *kv);
+    const std::string machine = aliases.machine_of(location);
     known_machines_.insert(machine);
     UpInstance up{name->id, kv->mod_revision};
     std::optional<InstanceOverride> decided;
@@ -104,6 +123,10 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases) {
     service->machines[machine].instances.push_back(std::move(up));
     ++service->up;
     ++service->staying;
+    if (const auto index = leaving.find(location)) {
+      service->machines[machine].has_other_permit = true;
+      counted_permits_.insert(Keys::of(Keys(others[*index].rollout).holders, others[*index].id));
+    }
   }
 }
 
@@ -121,7 +144,8 @@ std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
     return RolloutRefusal{RolloutReason::keep_up,
                           rule + unknown_holder_ + " is at work, and has named no --drain-host"};
   }
-  const std::int64_t left = service.staying - machine.staying();
+  const std::int64_t left =
+      service.staying - machine.staying() - (machine.has_other_permit ? 0 : service.leaving);
   if (left >= service.term.instances) return std::nullopt;
   return RolloutRefusal{RolloutReason::keep_up, rule + "only " + std::to_string(left) +
                                                     (left == 1 ? " instance" : " instances") +
@@ -146,7 +170,7 @@ std::optional<RolloutRefusal> Capacity::obstacle_for_all() const {
   for (const Service& service : services_) {
     const Machine* smallest = nullptr;
     for (const auto& [name, machine] : service.machines) {
-      if (machine.has_permit) continue;
+      if (machine.has_permit || machine.has_other_permit) continue;
       if (smallest == nullptr || machine.staying() < smallest->staying()) smallest = &machine;
     }
     if (smallest == nullptr) continue;
@@ -159,24 +183,31 @@ bool Capacity::knows(const std::string& drain_host) const {
   return known_machines_.contains(machine_named(drain_host));
 }
 
-std::string Capacity::instance_on(const std::string& drain_host) const {
+std::map<std::string, std::vector<std::string>> Capacity::instances_on(
+    const std::string& drain_host) const {
+  std::map<std::string, std::vector<std::string>> prefixes;
   const std::string name = machine_named(drain_host);
   for (const Service& service : services_) {
     const auto own = service.machines.find(name);
     if (own == service.machines.end()) continue;
-    return registry::instance_prefix(service.term.service, own->second.instances.front().id);
+    for (const UpInstance& up : own->second.instances) {
+      prefixes[service.term.service].push_back(
+          registry::instance_prefix(service.term.service, up.id));
+    }
   }
-  return "";
+  return prefixes;
 }
 
 // Compares each instance separately. One range compare over the service would miss a deleted
 // instance. It would also fail whenever any instance changes, which is constant in a large fleet.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
   const std::string own = machine_named(drain_host);
-  for (const auto& [term, machines, all_up, staying] : services_) {
+  for (const auto& [term, machines, all_up, staying, leaving] : services_) {
     std::int64_t needed = machines.contains(own) ? term.instances : 0;
+    const bool counts_others = needed > 0 && !machines.at(own).has_other_permit;
     for (const auto& [name, machine] : machines) {
-      if (name == own || machine.has_permit) continue;
+      if (name == own || machine.has_permit || (counts_others && machine.has_other_permit))
+        continue;
       for (const UpInstance& up : machine.instances) {
         if (needed-- <= 0 || compares.size() >= kMostInstanceCompares) break;
         compares.push_back(modified_at(registry::instance_key(term.service, up.id), up.revision));
@@ -188,16 +219,22 @@ void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compar
 }
 
 std::optional<Capacity> CapacityReader::take(const Snapshot& snapshot, const TxnResult& answer,
-                                             const RolloutRequest& request) {
+                                             const RolloutRequest& request,
+                                             const std::vector<Holder>& others) {
   if (!snapshot.plan || requested_.empty() || requested_ != snapshot.plan->terms.keep_up) {
     return std::nullopt;
   }
   Aliases aliases;
   aliases.add(KnownMachine::of(request.drain_host, request.drain_aliases, request.fingerprint,
                                request.drain_names));
-  Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases));
+  Capacity capacity(requested_, snapshot.holders, answer, std::move(aliases), others);
   known_ = requested_;
-  own_instance_ = capacity.instance_on(request.drain_host);
+  own_instances_.clear();
+  cost_.clear();
+  for (const auto& [service, prefixes] : capacity.instances_on(request.drain_host)) {
+    own_instances_.insert(prefixes.begin(), prefixes.end());
+    cost_ += service + "=" + std::to_string(prefixes.size()) + "\n";
+  }
   revision_ = answer.revision;
   return capacity;
 }

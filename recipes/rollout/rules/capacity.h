@@ -20,6 +20,8 @@ class Aliases {
   bool has(const std::string& host) const { return with_aliases_.contains(host); }
   // An instance on a machine that was not added goes by the host in its address.
   std::string machine_of(const Location& instance) const;
+  // Returns the position of the instance's machine among those that were added with a host.
+  std::optional<std::size_t> find(const Location& instance) const;
 
  private:
   std::vector<KnownMachine> machines_;
@@ -37,8 +39,10 @@ class Capacity {
   static void request(const std::vector<RolloutPlan::KeepUp>& terms, Txn& txn);
 
   // `answer` is the reply to request(). Machines that hold a permit (`holders`) count as down.
+  // So do those that hold a permit of another rollout (`others`), but not in each other's eyes:
+  // they are away already, and could otherwise wait for each other for ever.
   Capacity(const std::vector<RolloutPlan::KeepUp>& terms, const std::vector<Holder>& holders,
-           const TxnResult& answer, Aliases aliases = {});
+           const TxnResult& answer, Aliases aliases = {}, const std::vector<Holder>& others = {});
 
   // Counts the instances of each service that are up, including those on machines with a permit.
   std::vector<std::int64_t> instances_up() const;
@@ -52,9 +56,11 @@ class Capacity {
   // Whether one of the services has an instance on this machine, whatever the instance's status. A
   // stopped instance also counts, if its mark as out of service is still in the store.
   bool knows(const std::string& drain_host) const;
-  // Returns the key prefix of one instance that is up on this machine. Returns "" if there is none,
-  // in which case upgrading the machine cannot cause a shortage.
-  std::string instance_on(const std::string& drain_host) const;
+  // Returns the key prefixes of the instances that are up on this machine, for each service that
+  // has any. If there is none, upgrading the machine cannot cause a shortage.
+  std::map<std::string, std::vector<std::string>> instances_on(const std::string& drain_host) const;
+  // The keys of those `others` whose machines have an instance up.
+  const std::set<std::string>& counted_permits() const { return counted_permits_; }
   // Adds compares that fail the transaction if an instance that must stay up has changed since the
   // read. Only about 50 instances fit into a transaction, and the rest are not compared.
   void guard(const std::string& drain_host, std::vector<Compare>& compares) const;
@@ -68,6 +74,7 @@ class Capacity {
   struct Machine {
     std::vector<UpInstance> instances{};
     bool has_permit = false;
+    bool has_other_permit = false;
 
     std::int64_t staying() const { return has_permit ? 0 : std::ssize(instances); }
   };
@@ -76,27 +83,31 @@ class Capacity {
     std::map<std::string, Machine> machines{};  // Only machines with an instance that is up.
     std::int64_t up = 0;
     std::int64_t staying = 0;  // The number of instances that are up on machines without a permit.
+    std::int64_t leaving = 0;  // How many of those are on machines with another rollout's permit.
   };
 
-  void take(const std::vector<KeyValue>& kvs, const Aliases& aliases);
+  void take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
+            const std::vector<Holder>& others);
   std::optional<RolloutRefusal> obstacle(const Service& service, const Machine& machine) const;
 
   std::vector<Service> services_;
   std::set<std::string> known_machines_;
+  std::set<std::string> counted_permits_;
   // The id of a host that holds a permit but gave no drain_host, so its machine is unknown.
   std::string unknown_holder_;
 };
 
 // Limits how often a waiting host reads the services that must keep a minimum of instances up. The
 // first host in the queue reads the services every time. Every other host reads them once, and then
-// watches one of its own instances, because the minimum does not block a host with no instance up.
+// watches its own instances, because they decide whether the minimum blocks it.
 class CapacityReader {
  public:
   void request(Txn& txn) { Capacity::request(requested_ = wanted_, txn); }
   // Parses the reply to request(). Returns nullopt if the request read no services, or if the plan
   // has since changed which services must keep how many instances up.
   std::optional<Capacity> take(const Snapshot& snapshot, const TxnResult& answer,
-                               const RolloutRequest& request);
+                               const RolloutRequest& request,
+                               const std::vector<Holder>& others = {});
   // Whether the host must read the instances of `services` before it can decide. If so, the next
   // request() reads them. `is_next` is true if the host is first in the queue, or may move there.
   // `is_stale` is true if a watch has fired since the last request(), in which case a planned read
@@ -104,15 +115,18 @@ class CapacityReader {
   bool needs(const std::vector<RolloutPlan::KeepUp>& services, bool is_next, bool is_stale);
   void on_instance_changed() { wanted_ = known_; }
 
-  // The key prefix of an instance that was up on this host at revision(), or "" if none was.
-  const std::string& own_instance() const { return own_instance_; }
+  // The key prefixes of the instances that were up on this host at revision().
+  const std::set<std::string>& own_instances() const { return own_instances_; }
+  // Says how many they are in each service. Of hosts with the same cost, all can be spared or none.
+  const std::string& cost() const { return cost_; }
   std::int64_t revision() const { return revision_; }
 
  private:
   std::vector<RolloutPlan::KeepUp> wanted_{};
   std::vector<RolloutPlan::KeepUp> requested_{};
   std::vector<RolloutPlan::KeepUp> known_{};
-  std::string own_instance_{};
+  std::set<std::string> own_instances_{};
+  std::string cost_{};
   std::int64_t revision_ = 0;
 };
 

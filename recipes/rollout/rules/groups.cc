@@ -5,6 +5,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/rules/other_plans.h"
 
 namespace conclave::rollout {
 namespace {
@@ -182,7 +183,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                              std::string* short_group) {
   const RolloutPlan& plan = snapshot.plan.value().terms;
   // A reboot could leave a half-upgraded machine unable to start, and would repair nothing.
-  if (plan.is_standing() && survey.reboots) {
+  if (plan.is_standing() && survey.reboots()) {
     for (const Drain& drain : survey.left_drains()) {
       if (std::ranges::count(survey.other_plans, drain.rollout) == 0) continue;
       return RolloutRefusal{RolloutReason::group_busy,
@@ -190,6 +191,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
                                 drain.rollout + "; repair it there first"};
     }
   }
+  if (auto busy = machine_obstacle(snapshot, survey, now_ms)) return busy;
   if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
   permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());

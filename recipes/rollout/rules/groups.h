@@ -9,6 +9,7 @@
 #include "conclave/rollout/location/location.h"
 #include "conclave/rollout/rules/service_groups.h"
 #include "conclave/rollout/stored/entries.h"
+#include "conclave/rollout/stored/host_reports.h"
 
 // Decides whether the cluster, the elections and the services stay available if a host upgrades.
 // Does no I/O.
@@ -45,6 +46,13 @@ struct Group {
   bool cannot_spare_host() const;
 };
 
+// A permit that the host's machine holds in another rollout.
+struct OtherRun {
+  Holder permit{};
+  HostReport phase{};  // Empty if the run has reported none.
+  std::int64_t phase_revision = 0;
+};
+
 // The state of the cluster and of the elections that a host belongs to. The caller must read this
 // rollout first, then the permits of other rollouts, and the members' health last. If health came
 // first, a machine could fail and lose its permit between the reads, and still count as healthy.
@@ -52,6 +60,13 @@ struct GroupSurvey {
   std::vector<Group> groups{};
   std::vector<Holder> other_permits{};
   std::vector<Compare> guards{};  // These compares fail once another rollout admits a host.
+  // A busy rollout would make `guards` fail again and again. So a host that can surely be spared
+  // uses only the compares that fail once another rollout may have admitted its own machine.
+  std::vector<Compare> machine_guards{};
+  bool needs_all_guards = true;
+  std::vector<OtherRun> own_runs{};
+  std::string reboot_mode{};               // See Holder::reboot_mode.
+  std::vector<std::string> other_plans{};  // The names of the other rollouts that exist.
   // When the host's upgrade script last postponed the upgrade after the host had been drained.
   std::int64_t not_now_ms = 0;
   std::vector<std::string> warnings{};  // To be shown if the host is admitted.
@@ -66,9 +81,8 @@ struct GroupSurvey {
   KnownMachine machine{};  // The host's machine, including those names.
   // What keeps its instances and candidates out of service, in rollouts that the user may read.
   std::vector<Drain> own_drains{};
-  std::vector<std::string> other_plans{};  // The names of the other rollouts that exist.
-  bool reboots = false;                    // The host's run may reboot the machine.
 
+  bool reboots() const { return !reboot_mode.empty() && reboot_mode != kNeverReboots; }
   // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:
   // it counts as if it still held a permit, in every plan, and upgrading it costs no capacity.
   std::vector<Drain> left_drains() const;
@@ -85,9 +99,10 @@ std::vector<std::string> elections_in(const std::vector<std::string>& lines);
 KnownMachine machine_guessed_from(const Holder& permit);
 bool is_permit_at(const Holder& permit, const std::vector<std::string>& hosts);
 
-// Returns why the host must wait, if the cluster, an election or a service cannot do without it
-// now. Returns nullopt otherwise. The snapshot must have a plan. If the repair of another
-// host could end the wait, `short_group` gets the id of the group.
+// Returns why the host must wait, if its machine is busy under another plan, or if the cluster,
+// an election or a service cannot do without it now. Returns nullopt otherwise. The snapshot
+// must have a plan. If the repair of another host could end the wait, `short_group` gets the id
+// of the group.
 std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& snapshot,
                                              const GroupSurvey& survey, std::int64_t now_ms,
                                              std::string* short_group = nullptr);

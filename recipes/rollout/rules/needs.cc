@@ -10,7 +10,7 @@ namespace conclave::rollout {
 namespace {
 
 constexpr const char* kUnknownGroup = "*";
-// The queue_rank() of a canary that keep_up has refused.
+// The rank of a canary of release 0.7 that keep_up has refused.
 constexpr const char* kRefusedCanaryRank = "2-";
 
 bool is_refusal_by_group(const std::string& kind) {

@@ -133,7 +133,7 @@ std::optional<RolloutRefusal> service_obstacle(const std::vector<ServiceGroup>& 
     for (const Drain& drain : service.drains) {
       if (drain.id == id) continue;
       text += drain.id + " is left drained by the rollout " + drain.rollout +
-              "; repair that host, or use conclave override --host " + drain.host + " --clear";
+              "; bring that host back, or retire it if it is gone for good";
       if (short_group != nullptr) *short_group = group_id(service.name);
       return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
     }

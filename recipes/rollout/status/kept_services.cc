@@ -10,6 +10,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/stored/drains.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::rollout {
@@ -72,6 +73,15 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
     }
   }
   return std::optional(std::move(machines));
+}
+
+bool is_on_machine_of(const Holder& permit, const KeptServices::Service& service) {
+  const auto is_drained_by_it = [&permit](const KeyValue& kv) {
+    return kv.key.ends_with("/override") &&
+           std::ranges::count(drains_in(kv), permit.id, &Drain::id) > 0;
+  };
+  return std::ranges::count(permit.services, service.term.service) > 0 ||
+         std::ranges::any_of(std::get<GetResult>(service.keys.results.at(0)).kvs, is_drained_by_it);
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.

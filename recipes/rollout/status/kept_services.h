@@ -8,6 +8,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/rollout/rollout_state.h"
+#include "conclave/rollout/stored/entries.h"
 #include "conclave/store/store.h"
 
 // Reads the services that must keep a minimum of instances up, to explain a shortage in the status.
@@ -23,6 +24,7 @@ struct KeptServices {
   // The machines that run an instance of any service. The caller fills this in from
   // read_machines(). It is nullopt if the user lacks permission to read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
+  std::vector<Holder> other_permits{};  // Those of other rollouts. The caller fills this in too.
 };
 
 // Reads the services in `terms`, omitting those that the user has no permission to read. Blocks.
@@ -30,6 +32,9 @@ Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms);
 // Returns the machines that run any service, or nullopt if read permission is missing. Blocks.
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
+
+// Whether the permit or its drains show that its machine has had an instance of the service.
+bool is_on_machine_of(const Holder& permit, const KeptServices::Service& service);
 
 // Explains why the service has too few instances, naming those that receive no traffic.
 RolloutShortage shortage_of(const KeptServices::Service& service);

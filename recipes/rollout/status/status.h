@@ -10,6 +10,9 @@
 
 namespace conclave::rollout {
 
+// A value of RolloutState::also_admissible; see rules/needs.h.
+inline constexpr const char* kNeededByCanaries = "any drained host that a refused canary needs";
+
 // A rollout's timers are keys that expire with a lease. etcd restarts all lease TTLs when its Raft
 // leader changes, so a reader remembers the timers it has seen, and also times them itself.
 struct SeenTimers {

@@ -125,7 +125,8 @@ void Change::count_begun(Holder& holder) {
 }
 
 Holder Change::admit(const RolloutRequest& request, const std::string& token,
-                     std::vector<std::string> groups, std::vector<std::string> services) {
+                     std::vector<std::string> groups, std::vector<std::string> services,
+                     std::string reboot_mode) {
   const RolloutPlan& plan = snapshot_.plan.value().terms;
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   // A host that has already upgraded gets a new permit only if its machine was reinstalled. The
@@ -158,7 +159,8 @@ Holder Change::admit(const RolloutRequest& request, const std::string& token,
                 .fingerprint = request.fingerprint,
                 .drain_names = request.drain_names,
                 .services = std::move(services),
-                .former_machines = std::move(record.former_machines)};
+                .former_machines = std::move(record.former_machines),
+                .reboot_mode = std::move(reboot_mode)};
   if (!holder.machine.empty()) holder.serial = std::max(snapshot_.latest_serial + 1, now_ms_);
   start_deadline(holder, plan.deadline);
   admits_ = true;

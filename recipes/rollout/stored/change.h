@@ -20,7 +20,8 @@ class Change {
 
   // Grants a permit and returns it. The caller must have checked that the plan allows the upgrade.
   Holder admit(const RolloutRequest& request, const std::string& token,
-               std::vector<std::string> groups = {}, std::vector<std::string> services = {});
+               std::vector<std::string> groups = {}, std::vector<std::string> services = {},
+               std::string reboot_mode = {});
   // Makes every transaction fail that is still in flight and would grant a permit.
   void cancel_admissions() { rewrites_tally_ = true; }
   void finish(const Holder& holder, const RolloutResult& result);

@@ -249,6 +249,7 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("address", address);
   codec.if_set("groups", groups);
   codec.if_set("services", services);
+  codec.if_set("reboot_mode", reboot_mode);
   codec.if_set("timer", timer);
   codec.if_set("timer_ms", timer_ms);
   codec.if_set("former_machines", former_machines);

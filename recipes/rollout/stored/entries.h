@@ -151,6 +151,11 @@ struct Failures {
   friend bool operator==(const Failures&, const Failures&) = default;
 };
 
+// The values of Holder::reboot_mode.
+inline constexpr const char* kNeverReboots = "never";
+inline constexpr const char* kRebootsIfNeeded = "if_needed";
+inline constexpr const char* kAlwaysReboots = "always";
+
 // The stored form of a host's permit, below Keys::holders.
 struct Holder {
   std::string id{};
@@ -185,6 +190,8 @@ struct Holder {
   std::vector<std::string> services{};     // Those that had an instance on the host's machine.
   // A copy of Record::former_machines, for whoever ends this permit without reading that record.
   std::vector<std::string> former_machines{};
+  std::string reboot_mode{};  // Whether the run reboots the machine. Empty if that is unknown.
+  std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
 
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,

@@ -10,9 +10,12 @@
 
 namespace conclave::rollout {
 
+inline constexpr const char* kWorkingActivity = "working";
 inline constexpr const char* kRebootingActivity = "rebooting";
+inline constexpr const char* kCheckingActivity = "checking";
+inline constexpr const char* kReturningActivity = "returning";
 
-// A host's report of what it is doing. It is only displayed, except as rules/needs.h says.
+// A host's report of what it is doing. Only rules/needs.h and rules/other_plans.h decide by it.
 struct HostReport {
   std::string kind{};  // One of the values of RolloutHost::activity, such as "draining".
   std::string text{};

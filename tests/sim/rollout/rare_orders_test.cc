@@ -13,6 +13,7 @@
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/permit/acquire_machine.h"
 #include "conclave/rollout/rules/obstacles.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/change.h"
 
@@ -72,6 +73,34 @@ class RareRolloutOrders : public testing::Test {
     end.finish(*at_work.own(), result);
     return commit(end.txn());
   }
+  void announce(const std::string& service, const std::string& host) {
+    EXPECT_TRUE(commit(
+        {.success = {Put{registry::instance_key(service, host), "address=" + host + ":80\n"}}}));
+  }
+  // Writes what an admission under the standing plan for reboots writes.
+  void admit_reboot(const Holder& permit) {
+    EXPECT_TRUE(commit({.success = {Put{reboots_.tally, ""},
+                                    Put{Keys::of(reboots_.holders, permit.id), permit.encode()}}}));
+  }
+  // Asks once for the host "a", and calls `meanwhile` between its survey and its admission.
+  bool is_admitted_beside_reboots(const std::function<void()>& meanwhile = [] {}) {
+    const RolloutRequest request{.id = "a", .drain_host = "a"};
+    const TxnResult keys =
+        *store_.txn({.success = {Put{reboots_.plan, StoredPlan{.round = 1}.encode()},
+                                 Get{reboots_.shared, prefix_end(reboots_.shared)}}});
+    GroupSurvey survey{.needs_all_guards = false};
+    add_other_plan(reboots_, std::get<GetResult>(keys.results.at(1)).kvs, request.id, survey);
+    for (const Holder& permit : survey.other_permits) {
+      if (is_for_same_machine(permit, request)) survey.own_runs.push_back({permit});
+    }
+    AcquireMachine asker("r", request, false, ++seed_, AcquireMachine::Surveys::always);
+    asker.start({Instant(), kNowMs});
+    serve(asker, {Instant(), kNowMs});
+    asker.on_survey(survey);
+    meanwhile();
+    serve(asker, {Instant(std::chrono::seconds(1)), kNowMs});
+    return snapshot("a").own() != nullptr;
+  }
   // What `rollout wait` goes by.
   RolloutState::Outcome outcome() {
     const TxnResult all =
@@ -93,6 +122,7 @@ class RareRolloutOrders : public testing::Test {
 
   std::uint64_t seed_ = 100;
   const Keys keys_{"r"};
+  const Keys reboots_{"reboots"};
   std::function<void(const Txn&)> before_txn_;  // called for each transaction that serve() answers
   sim::ModelStore store_;
 };
@@ -313,7 +343,8 @@ TEST_F(RareRolloutOrders, AHostThatIsAwayGoesFirstOnlyWhileItCanBeSpared) {
   RolloutPlan plan{.version = "1", .canaries = {"b", "c"}};
   plan.keep_up = {{"web", 1}};
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
-  AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1, true);
+  AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1,
+                      AcquireMachine::Surveys::always);
   machine::Clocks clocks{Instant(), kNowMs};
   const auto let_it_wait = [&] {
     for (int second = 0; second < 15; ++second) {
@@ -333,6 +364,75 @@ TEST_F(RareRolloutOrders, AHostThatIsAwayGoesFirstOnlyWhileItCanBeSpared) {
   ASSERT_TRUE(report("b", "up"));
   let_it_wait();
   EXPECT_NE(snapshot("away").own(), nullptr);
+}
+
+TEST_F(RareRolloutOrders, AnUpgradeDoesNotPassARebootThatComesMeanwhile) {
+  expect_broken_only_by(planted::rollout::other_plans_not_compared, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+    return !is_admitted_beside_reboots([this] { admit_reboot({.id = "a.lan"}); });
+  });
+}
+
+TEST_F(RareRolloutOrders, AnUpgradeRepairsAFailedRebootUnlessThatIsRetried) {
+  expect_broken_only_by(planted::rollout::repair_waits, [this] {
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));
+    const Holder failed{.id = "a", .failure = "unhealthy"};
+    admit_reboot(failed);
+    EXPECT_FALSE(is_admitted_beside_reboots([this] {
+      commit({.success = {Put{Keys::of(reboots_.holders, "a"), Holder{}.encode()}}});
+    }));
+    admit_reboot(failed);
+    return is_admitted_beside_reboots();
+  });
+}
+
+TEST_F(RareRolloutOrders, KeepUpCountsARebootThatHasNotDrainedYet) {
+  expect_broken_only_by(planted::rollout::keep_up_ignores_other_plans, [this] {
+    for (const char* host : {"a", "b"}) announce("web", host);
+    EXPECT_TRUE(
+        commit(made({.kind = Kind::start, .plan = {.version = "1", .keep_up = {{"web", 1}}}})));
+    admit_reboot({.id = "b"});
+    return !is_admitted_beside_reboots();
+  });
+}
+
+TEST_F(RareRolloutOrders, HostsThatKeepUpRefusesHoldNobodyUp) {
+  const sim::ModelStore empty = store_;
+  for (bool* bug :
+       {&planted::rollout::refused_host_stays_ahead, &planted::rollout::one_lane_for_all}) {
+    store_ = empty;
+    expect_broken_only_by(*bug, [this] {
+      const RolloutPlan plan{.version = "1", .limit = {9}, .keep_up = {{"api", 1}, {"web", 1}}};
+      EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+      EXPECT_TRUE(commit(admission({.id = "slow", .drain_host = "slow"})));
+      announce("api", "a");
+      announce("web", "b");
+      AcquireMachine first("r", {.id = "a", .zone = "z", .drain_host = "a"}, true, 1);
+      AcquireMachine second("r", {.id = "b", .zone = "z", .drain_host = "b"}, true, 2);
+      for (AcquireMachine* host : {&first, &second}) {
+        host->start({Instant(), kNowMs});
+        serve(*host, {Instant(), kNowMs});
+      }
+      announce("web", "c");
+      const bool newcomer_runs = runs({.id = "c", .zone = "z", .drain_host = "c"});
+      serve(second, {Instant(std::chrono::seconds(10)), kNowMs});
+      return newcomer_runs && snapshot("b").own() != nullptr;
+    });
+  }
+}
+
+TEST_F(RareRolloutOrders, ARetryPassesAnExemptHostThatWaitsForTheNextWave) {
+  expect_broken_only_by(planted::rollout::retry_behind_next_wave, [this] {
+    for (const char* host : {"a", "b"}) announce("web", host);
+    const RolloutPlan plan{.version = "1", .waves = {{1}, {2}}, .keep_up = {{"web", 1}}};
+    EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+    for (const char* host : {"a", "b"}) EXPECT_TRUE(runs({.id = host, .drain_host = host}));
+    EXPECT_TRUE(commit(made({.kind = Kind::retry, .host = "b"})));
+    AcquireMachine exempt("r", {.id = "c", .drain_host = "c"}, true, 1);
+    exempt.start({Instant(), kNowMs});
+    serve(exempt, {Instant(), kNowMs});
+    return runs({.id = "b", .drain_host = "b"});
+  });
 }
 
 TEST_F(RareRolloutOrders, AnInstanceThatDiesJustBeforeAnAdmissionCounts) {

@@ -301,6 +301,7 @@ void RolloutChecker::check_admission(const rollout::Holder& holder) {
   for (const RolloutPlan::KeepUp& term : plan.keep_up) check_capacity(holder, term);
   check_majority(holder);
   check_pair(holder);
+  check_machine(holder);
   forbid(known_.round.stopped, "under a failure stop");
   forbid(known_.held.contains(holder.id), "under a hold");
   forbid(known_.holders.contains(holder.id), "while it had a permit");
@@ -376,6 +377,19 @@ void RolloutChecker::take_pair_override(const std::string& id, const KeyValue& k
   pair_changes_[id] = simulation_.world.now();
   for (const rollout::Drain& drain : rollout::drains_in(kv)) {
     if (machine_of(drain.id) != id) fail(drain.id + " has drained the instance of another machine");
+  }
+}
+
+// An upgrade may repair a reboot that has failed or is overdue.
+void RolloutChecker::check_machine(const rollout::Holder& holder) {
+  if (other_rollout_ == nullptr || overlooks_own_runs(holder.id)) return;
+  for (const auto& [id, permit] : other_rollout_->known().holders) {
+    if (machine_of(id) != machine_of(holder.id)) continue;
+    const bool is_late =
+        !permit.timer.empty() && simulation_.server.store().find(permit.timer) == nullptr;
+    if (permit.version.empty() && (permit.is_counted() || is_late))
+      return simulation_.count("repairs a reboot");
+    fail(holder.id + " was admitted while its machine works under the other plan");
   }
 }
 
@@ -467,7 +481,16 @@ void RolloutChecker::check_capacity(const rollout::Holder& holder,
   // A host whose instance has only just come up was exempt when it read the service.
   if (!is_up(holder.id) || simulation_.world.now() < instance_changes_[holder.id] + kLatestArrival)
     return;
+  const auto reboots = [this](const std::string& id) {
+    return other_rollout_ != nullptr && other_rollout_->known().holders.contains(id + kDomain);
+  };
+  // A machine that held the other plan's permit at its survey was away already.
+  const bool was_away =
+      reboots(holder.id) ||
+      (other_rollout_ != nullptr && other_rollout_->permit_changes_.contains(holder.id) &&
+       simulation_.world.now() < other_rollout_->permit_changes_.at(holder.id) + kLatestArrival);
   const auto staying = std::ranges::count_if(instance_changes_, [&](const auto& other) {
+    if (!was_away && reboots(other.first)) return false;
     return other.first != holder.id && !known_.holders.contains(other.first) && is_up(other.first);
   });
   simulation_.count("capacity checked");

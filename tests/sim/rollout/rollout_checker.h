@@ -33,6 +33,11 @@ inline std::string machine_of(const std::string& id) {
   return id.substr(0, id.find(kDomain));
 }
 
+// As under release 0.7, both rollouts may work on these machines at once.
+inline bool overlooks_own_runs(const std::string& id) {
+  return machine_of(id) == "host-1" || machine_of(id) == "host-4";
+}
+
 // Holds each revision against the promises of rollout.h. It uses the recipe's decoders, but none of
 // its rules, and counts hosts and failures itself.
 class RolloutChecker {
@@ -119,6 +124,7 @@ class RolloutChecker {
   void check_stop();
   void check_drains();
   void check_pair(const rollout::Holder& holder);
+  void check_machine(const rollout::Holder& holder);
   void take_pair_override(const std::string& id, const KeyValue& kv);
 
   Simulation& simulation_;

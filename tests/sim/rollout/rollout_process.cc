@@ -9,6 +9,7 @@
 
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/drains.h"
 
 namespace conclave::sim {
@@ -146,11 +147,17 @@ rollout::GroupSurvey RolloutProcess::survey() const {
   survey.services = group_of(kPairService);
   const RolloutChecker* other = checker_.other_rollout();
   if (other == nullptr) return survey;
-  for (const auto& [id, permit] : other->known().holders) survey.other_permits.push_back(permit);
-  const KeyValue* tally = store.find(other->keys().tally);
-  survey.guards = {modified_at(other->keys().tally, tally == nullptr ? 0 : tally->mod_revision)};
-  if (other->known().plan) survey.other_plans = {other->keys().name};
-  survey.reboots = computer_.options.reboots || computer_.options.reboots_if_needed;
+  std::vector<KeyValue> shared;
+  for (const auto& [key, kv] : store.keys()) {
+    if (key.starts_with(other->keys().shared)) shared.push_back(kv);
+  }
+  rollout::add_other_plan(other->keys(), shared, request.id, survey);
+  survey.reboot_mode = computer_.options.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
+  if (computer_.options.reboots_if_needed) survey.reboot_mode = rollout::kRebootsIfNeeded;
+  for (const rollout::Holder& permit : survey.other_permits) {
+    if (!overlooks_own_runs(request.id) && rollout::is_for_same_machine(permit, request))
+      survey.own_runs.push_back({permit});
+  }
   return survey;
 }
 
@@ -158,8 +165,9 @@ void RolloutProcess::acquire() {
   using rollout::AcquireMachine;
   const bool waits = setting_.calm || world_.chance(3, 4);
   const auto signal = std::make_shared<int>(0);
-  const auto asker = std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
-                                                      world_.random().next(), /*surveys=*/true);
+  const auto asker =
+      std::make_shared<AcquireMachine>(checker_.keys().name, host().request(), waits,
+                                       world_.random().next(), AcquireMachine::Surveys::always);
   const auto driver = std::make_shared<machine::OperationDriver<AcquireMachine>>(
       client_, asker,
       [this, signal, asked_at = world_.now()](const Result<RolloutAdmission>& answer) {

@@ -20,6 +20,7 @@ SeedRun rollout_on(RolloutDay day) {
 std::vector<PlantedBug> bugs_of_two_plans() {
   return {{PLANTED_BUG(rollout, service_is_no_group), "the last instance"},
           {PLANTED_BUG(rollout, other_rollouts_ignored), "the last instance"},
+          {PLANTED_BUG(rollout, reboot_amid_upgrade), "under the other plan"},
           {PLANTED_BUG(rollout, forwarded_instance_missed), "its own instance"},
           {PLANTED_BUG(rollout, shared_address_counts), "another machine"}};
 }
@@ -147,7 +148,7 @@ TEST(RolloutSimulation, FindsEachPlantedBug) {
       {PLANTED_BUG(rollout, waiter_goes_first)},
       {PLANTED_BUG(rollout, other_cluster_ignored), "another cluster"},
       {PLANTED_BUG(rollout, going_back_ignored), "gone back"}};
-  constexpr std::size_t kInRareOrdersTest = 5;
+  constexpr std::size_t kInRareOrdersTest = 11;
   constexpr std::size_t kInLocationSimTest = 3;
   ASSERT_EQ(bugs.size() + on_calm_days.size() + after_restores.size() + bugs_of_two_plans().size() +
                 bugs_after_a_bad_version().size() + kInRareOrdersTest + kInLocationSimTest,

@@ -47,6 +47,8 @@ conclave_python_test(rollout_groups_etcd long rollout_groups_test.ElectionsOnEtc
   rollout_groups_test.ServicesOnEtcd rollout_groups_test.LargeRegistry)
 # LargeRegistry counts calls. A host reads the registry again when its machine's containers change, as other tests' namespaces do.
 set_tests_properties(rollout_groups_etcd PROPERTIES RUN_SERIAL ON)
+conclave_python_test(rollout_two_plans processes rollout_two_plans_test.OnConclaved)
+conclave_python_test(rollout_two_plans_etcd long rollout_two_plans_test.OnEtcd)
 conclave_python_test(rollout_machine long rollout_machine_test)
 conclave_python_test(rollout_outcome processes rollout_outcome_test.Outcomes rollout_outcome_test.Reports)
 conclave_python_test(rollout_status processes rollout_status_test)

@@ -258,6 +258,29 @@ class LargeRegistry(Groups):
         self.register(range(1000, 10000))
         self.assertIn(self.calls_of_admission("10000"), range(1, few + 1))
 
+    def test_a_refused_host_does_not_read_the_registry_again(self) -> None:
+        def sent_bytes() -> float:
+            metrics = get(int(self.endpoints.split(":")[1]), "/metrics")[1]
+            return float(re.findall(r"^etcd_network_client_grpc_sent_bytes_total (.*)$", metrics, re.MULTILINE)[0])
+
+        def await_calls(count: int) -> None:
+            end = self.calls() + count
+            self.until("its polls", lambda: self.calls() >= end)
+
+        self.register(range(6000))
+        for number in 1, 2:
+            self.do("put", f"+svc/api/{number}/instance", f"address=127.0.0.{number}:80")
+        self.order("start", "--limit", 2, "--keep-up", "web=1", "--failure-budget", 9)
+        self.ends(self.upgrade(2, "false"), 1)
+        host = self.upgrade(1, NOTE, "--reboot")
+        self.until("its wait", lambda: "api cannot spare this host" in self.recent())
+        await_calls(20)
+        before = sent_bytes()
+        await_calls(30)
+        self.assertLess(sent_bytes() - before, 100_000)
+        self.order("retire", "h2")
+        self.ends(host)
+
     def test_the_last_instance_of_a_large_service_waits(self) -> None:
         self.register(range(2125))
         self.put_all({f"api/{n}": f"127.0.0.2:{n}" for n in range(1, 251)})

@@ -63,13 +63,6 @@ class OnConclaved(Fleet):
         self.order("set", "--keep-up", "none")
         self.ends(self.host("a"))
 
-    def test_start_warns_of_another_rollout_that_keeps_the_service_up(self) -> None:
-        self.do("rollout", "start", "kernel", "--version", "v1", "--keep-up", "web=1")
-        self.assertIn("the rollout kernel also keeps web up", self.order("start", "--keep-up", "web=1"))
-        self.assertNotIn("also keeps", self.order("set", "--keep-up", "api=1"))
-        self.do("rollout", "abort", "kernel")
-        self.assertNotIn("also keeps", self.order("set", "--keep-up", "web=1"))
-
     def test_a_wrong_drain_host_is_a_problem_and_each_obstacle_is_named_once(self) -> None:
         def overview() -> str:
             return subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status"], capture_output=True,

@@ -3,4 +3,4 @@ conclave_test(rollout_test
   LINKS conclave_rollout conclave_client conclave_test_model
   LABELS quick
   APART RolloutTest.ASoakThatAnOlderRelease*)
-conclave_test(rollout_location_test SOURCES location_test.cc name_finder_test.cc LINKS conclave_rollout LABELS quick)
+conclave_test(rollout_location_test SOURCES location_test.cc name_finder_test.cc other_plans_test.cc LINKS conclave_rollout LABELS quick)

@@ -260,6 +260,19 @@ TEST_F(RolloutTest, KeepUpCountsMachinesThatAreDownOrAtWork) {
   EXPECT_TRUE(ask("d").permit);
 }
 
+TEST_F(RolloutTest, KeepUpWaitsForThePermitOfAnotherRollout) {
+  for (const char* host : {"a", "b"}) announce(host, host);
+  start({.version = "1", .keep_up = {{"web", 1}}});
+  const Rollout reboots(store, "reboots");
+  reboots.order({.kind = Order::start}).value();
+  ASSERT_TRUE(reboots.try_acquire({.id = "b"}).value().permit);
+  EXPECT_EQ(ask("a").refusal.reason, Reason::keep_up);
+  const WaitingHost a(rollout, {.id = "a", .drain_host = "a"});
+  EXPECT_FALSE(rollout.status().value().shortage);
+  ASSERT_TRUE(reboots.release("b").value());
+  WaitingHost::await(rollout, "a", RolloutHost::State::running);
+}
+
 TEST_F(RolloutTest, ABrokenHostPassesThoseWhoWaitForCapacity) {
   for (const char* host : {"a", "b", "c"}) announce(host, host);
   start({.version = "1", .limit = {3}, .keep_up = {{"web", 3}}});

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/cli/rollout/member_survey.h"
 #include "conclave/console/reading/store_reading.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/runner/permit/election_group.h"
 #include "conclave/runner/permit/own_address.h"
 #include "conclave/session/store_calls.h"
@@ -22,8 +24,6 @@ namespace {
 using rollout::Group;
 using rollout::KnownMachine;
 
-// etcd takes 128 compares in a transaction by default.
-constexpr std::size_t kMostGuardedRollouts = 96;
 constexpr std::int64_t kElectionPageKeys = 2000;
 
 bool has_item(const std::vector<std::string>& list, const std::string& item) {
@@ -39,40 +39,38 @@ class GroupSurveyor {
     whole_machine_.host_name = host.host_name;
   }
 
-  Result<rollout::GroupSurvey> run(RegistrySurveyor& registry) {
-    Result<void> read;
-    if (!drains()) {
-      read = registry.survey(client_, host_, survey_);
-      if (read) read = read_groups(/*with_health=*/false);
-      // Most hosts have no group, and need nothing more.
-      if (read && survey_.groups.empty()) return survey_;
-      survey_.warnings.clear();
+  Result<rollout::GroupSurvey> run(RegistrySurveyor& registry, bool is_poll) {
+    survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
+    if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
+    Result<void> read = read_other_permits();
+    if (read) read = read_own_runs();
+    if (read) read = registry.survey(client_, host_, is_poll, survey_);
+    if (read && !drains()) {
+      read = read_groups(/*with_health=*/false);
+      if (!survey_.groups.empty()) survey_.warnings.clear();
     }
-    if (read) read = read_other_permits();
-    if (read && drains()) read = registry.survey(client_, host_, survey_);
-    if (read) read = read_groups(/*with_health=*/true);
+    // Most hosts that do not drain have no group, and need nothing more.
+    if (read && (drains() || !survey_.groups.empty())) read = read_groups(/*with_health=*/true);
     if (!read) return read.error();
-    survey_.reboots = host_.reboots || host_.reboots_if_needed;
     // Without the right to read a rollout, its drain may as well be that of a running upgrade.
-    const auto is_unread = [this](const rollout::Drain& drain) {
-      return !has_item(read_rollouts_, drain.rollout);
+    std::set<std::string> unread;
+    const auto is_unread = [&](const rollout::Drain& drain) {
+      if (!has_item(read_rollouts_, drain.rollout)) unread.insert(drain.rollout);
+      return unread.contains(drain.rollout);
     };
     std::erase_if(survey_.own_drains, is_unread);
-    // A busy rollout would make the admission fail again and again, so guard only what needs it.
-    if (survey_.groups.empty() && survey_.own_drains.empty() &&
-        std::ranges::all_of(survey_.services, &rollout::ServiceGroup::is_ample)) {
-      survey_.guards.clear();
-    }
+    survey_.needs_all_guards =
+        survey_.reboots() || !survey_.groups.empty() || !survey_.own_drains.empty() ||
+        !std::ranges::all_of(survey_.services, &rollout::ServiceGroup::is_ample);
     for (rollout::ServiceGroup& service : survey_.services) {
       if (service.serving.empty()) warn_of_outage("the service " + service.name);
-      const auto unread = std::ranges::find_if(service.drains, is_unread);
-      if (service.serving.empty() && unread != service.drains.end()) name_missing_right(*unread);
       std::erase_if(service.drains, is_unread);
       if (read = drop_abandoned(service.drains); !read) return read.error();
     }
     for (const Group& group : survey_.groups) {
       if (group.cannot_spare_host()) warn_of_outage(group.text());
     }
+    for (const std::string& name : unread) name_missing_right(name);
     return survey_;
   }
 
@@ -130,19 +128,24 @@ class GroupSurveyor {
       const rollout::Keys keys(name);
       const auto read = session::read(client_, {keys.shared, prefix_end(keys.shared)});
       if (!read && read.error().code != Errc::permission_denied) return read.error();
-      if (read) read_rollouts_.push_back(name);
+      if (!read) continue;
+      read_rollouts_.push_back(name);
+      rollout::add_other_plan(keys, read->kvs, host_.request.id, survey_);
+    }
+    return {};
+  }
+
+  Result<void> read_own_runs() {
+    for (const rollout::Holder& permit : survey_.other_permits) {
+      if (!rollout::is_for_same_machine(permit, host_.request)) continue;
+      rollout::OtherRun& run = survey_.own_runs.emplace_back(rollout::OtherRun{permit});
+      const auto read = session::read(
+          client_, {.key = rollout::Keys::of(rollout::Keys(permit.rollout).reports, permit.id)});
+      if (!read && read.error().code != Errc::permission_denied) return read.error();
       if (!read || read->kvs.empty()) continue;
-      std::int64_t tally_revision = 0;
-      for (const KeyValue& kv : read->kvs) {
-        if (kv.key == keys.plan) survey_.other_plans.push_back(name);
-        if (kv.key == keys.tally) tally_revision = kv.mod_revision;
-        if (!kv.key.starts_with(keys.holders)) continue;
-        survey_.other_permits.push_back(
-            rollout::Holder::decode(rollout::Keys::id_in(keys.holders, kv.key), kv.value, 0));
-      }
-      if (survey_.guards.size() < kMostGuardedRollouts) {
-        survey_.guards.push_back(modified_at(keys.tally, tally_revision));
-      }
+      const KeyValue& kv = read->kvs.front();
+      const auto phase = session::decode_record<rollout::HostReport>(session::Fields::of(kv.value));
+      if (phase.token == permit.token) run = {permit, phase, kv.mod_revision};
     }
     return {};
   }
@@ -215,10 +218,10 @@ class GroupSurveyor {
   }
 
   // A drain shows that another rollout exists, even if the user may not read that rollout.
-  void name_missing_right(const rollout::Drain& unread) {
-    survey_.warnings.back() += "; to wait for the permits of the rollout " + unread.rollout +
+  void name_missing_right(const std::string& name) {
+    survey_.warnings.push_back("to wait for the permits of the rollout " + name +
                                ", the user needs: conclave role grant-permission ROLE read " +
-                               shell_word(rollout::Keys(unread.rollout).root) + " --prefix";
+                               shell_word(rollout::Keys(name).root) + " --prefix");
   }
 
   Client& client_;
@@ -236,10 +239,10 @@ class GroupSurveyor {
 }  // namespace
 
 Result<rollout::GroupSurvey> survey_groups(Client& client, const runner::RolloutHostOptions& host,
-                                           RegistrySurveyor& registry,
+                                           RegistrySurveyor& registry, bool is_poll,
                                            const std::stop_token& stop) {
   const session::ScopedCallLimit limit(std::nullopt, stop);
-  return GroupSurveyor(client, host, stop).run(registry);
+  return GroupSurveyor(client, host, stop).run(registry, is_poll);
 }
 
 }  // namespace conclave::cli

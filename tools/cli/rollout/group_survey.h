@@ -12,6 +12,7 @@ namespace conclave::cli {
 // Reads the groups of this machine, as far as the user may. Blocks. Once `registry` has made its
 // scan, the number of requests does not depend on the size of the fleet. Errors: those of a read.
 Result<rollout::GroupSurvey> survey_groups(Client& client, const runner::RolloutHostOptions& host,
-                                           RegistrySurveyor& registry, const std::stop_token& stop);
+                                           RegistrySurveyor& registry, bool is_poll,
+                                           const std::stop_token& stop);
 
 }  // namespace conclave::cli

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::int64_t kRegistryPageKeys = 2000;
 constexpr std::int64_t kServicePageKeys = 200;
+constexpr std::size_t kComparesPerRequest = 100;
 // A host without a name server must not block the hosts behind it for ever.
 constexpr int kMostFailedLookups = 2;
 
@@ -30,6 +31,25 @@ rollout::LocalFacts local_facts_of(const runner::RolloutHostOptions& host) {
     facts.bridges = runner::default_bridge_addresses();
   }
   return facts;
+}
+
+// `kvs` are the machine's instances and all overrides, sorted. An override written together
+// with one of the machine's `drains` is taken for the machine's, since its instance may be gone.
+std::vector<Compare> compares_of_machine(const std::vector<KeyValue>& kvs,
+                                         const std::vector<rollout::Drain>& drains) {
+  std::vector<Compare> compares;
+  for (const KeyValue& kv : kvs) {
+    const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
+    if (name && name->kind == registry::EntryName::Kind::instance) {
+      compares.push_back(modified_at(kv.key, kv.mod_revision));
+      compares.push_back(modified_at(registry::override_key(name->service, name->id), 0));
+    } else if (!compares.empty() && compares.back().key == kv.key) {
+      compares.back().number = kv.mod_revision;
+    } else if (std::ranges::count(drains, kv.mod_revision, &rollout::Drain::mod_revision) > 0) {
+      compares.push_back(modified_at(kv.key, kv.mod_revision));
+    }
+  }
+  return compares;
 }
 
 }  // namespace
@@ -83,6 +103,7 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
   std::ranges::copy(next.names.instances, std::back_inserter(kvs));
   std::ranges::sort(kvs, {}, &KeyValue::key);
   rollout::service_groups(kvs, next.names.machine, &next.own_drains);
+  next.unchanged = compares_of_machine(kvs, next.own_drains);
   if (const std::optional<Error> error = std::exchange(lookup_error_, std::nullopt)) {
     if (drains && ++failed_lookups_ <= kMostFailedLookups) return *error;
     next.names.warnings.push_back(error->message);
@@ -114,10 +135,27 @@ Result<void> RegistrySurveyor::read_service(Client& client, const std::string& n
   return read;
 }
 
+// A small registry costs no more to read again.
+bool RegistrySurveyor::is_scan_enough_for_poll(Client& client) const {
+  if (!scan_ || (scan_->whole && std::ssize(*scan_->whole) <= kServicePageKeys)) return false;
+  const std::vector<Compare>& all = scan_->unchanged;
+  Txn txn;
+  for (const Compare& compare : all) {
+    txn.compares.push_back(compare);
+    if (txn.compares.size() < kComparesPerRequest && &compare != &all.back()) continue;
+    const Result<TxnResult> answer = session::commit(client, std::exchange(txn, {}));
+    if (!answer || !answer->succeeded) return false;
+  }
+  return true;
+}
+
 Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostOptions& host,
-                                      rollout::GroupSurvey& survey) {
+                                      bool is_poll, rollout::GroupSurvey& survey) {
   // A reboot may wait for days, in which another plan may leave the machine drained.
-  if (scan_ && (scan_->whole || !scan_->own_drains.empty() || host.reboots)) scan_.reset();
+  const bool keeps_scan =
+      is_poll ? is_scan_enough_for_poll(client)
+              : scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
+  if (!keeps_scan) scan_.reset();
   const bool drains = !host.request.drain_host.empty();
   if (Result<void> read = scan(client, host); !read) return drains ? read : Result<void>();
   const Scan& scanned = scan_.value();
@@ -133,7 +171,7 @@ Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostO
   survey.aliases = scanned.names.aliases;
   survey.shared_names = survey.machine.shared_names;
   std::ranges::copy(scanned.names.warnings, std::back_inserter(survey.warnings));
-  if (scanned.whole) {
+  if (scanned.whole && !keeps_scan) {
     survey.services = rollout::service_groups(*scanned.whole, survey.machine);
     return {};
   }

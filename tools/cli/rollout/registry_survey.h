@@ -26,6 +26,7 @@ Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64
 // scans that once, while it waits, and at its admission reads only the beginning of its own
 // services. It scans again if its machine's listening ports or containers change. A registry that
 // fits into one page is read whole at each admission. So is any, under --reboot or a left drain.
+// A host that is refused polls, and scans again only if one of its machine's keys has changed.
 class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
@@ -33,7 +34,7 @@ class RegistrySurveyor {
   Result<void> scan(Client& client, const runner::RolloutHostOptions& host);
   // Fills in the names and the services of `survey`, and adds warnings about the names. If the user
   // may not read the registry, it finds nothing. Errors: as for scan().
-  Result<void> survey(Client& client, const runner::RolloutHostOptions& host,
+  Result<void> survey(Client& client, const runner::RolloutHostOptions& host, bool is_poll,
                       rollout::GroupSurvey& survey);
 
  private:
@@ -43,8 +44,10 @@ class RegistrySurveyor {
     std::vector<std::string> containers{};
     std::vector<rollout::Drain> own_drains{};
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
+    std::vector<Compare> unchanged{};  // These hold while the machine's keys are as scanned.
   };
 
+  bool is_scan_enough_for_poll(Client& client) const;
   std::vector<std::string> look_up(const std::string& host);
   Result<void> read_service(Client& client, const std::string& name, rollout::GroupSurvey& survey);
 

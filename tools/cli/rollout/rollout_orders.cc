@@ -8,9 +8,11 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/cli/rollout/plan_flags.h"
+#include "conclave/cli/rollout/registry_survey.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
@@ -98,27 +100,28 @@ void warn_of_few_instances(const RolloutState& state) {
   }
 }
 
-// An admission counts only the permits of its own rollout. Rollouts that this user may not read
-// are passed over.
-void warn_of_shared_services(Store& store, const RolloutState& state) {
-  if (state.plan.keep_up.empty()) return;
-  const Result<std::vector<std::string>> names = Rollout::names(store);
-  if (!names) return;
-  for (const std::string& name : *names) {
-    if (name == state.name) continue;
-    const Result<RolloutState> other = Rollout(store, name).status();
-    if (!other || other->outcome == RolloutState::Outcome::succeeded ||
-        other->outcome == RolloutState::Outcome::aborted) {
-      continue;
-    }
-    for (const RolloutPlan::KeepUp& kept : state.plan.keep_up) {
-      if (std::ranges::count(other->plan.keep_up, kept.service, &RolloutPlan::KeepUp::service) == 0)
-        continue;
-      warn_operator("the rollout " + name + " also keeps " + kept.service +
-                    " up; both can admit a host at the same moment and leave too few instances, "
-                    "so pause one until the other has ended");
-    }
+// Rollouts that this user may not list are passed over.
+void advise_keep_up(Client& client, const RolloutState& state) {
+  constexpr std::int64_t kPageKeys = 2000;
+  rollout::KeepUpAdvice advice;
+  const std::string root(roots::kServices);
+  const Result<void> read = read_in_pages(client, root, kPageKeys, [&advice](GetResult& page) {
+    for (const KeyValue& kv : page.kvs) advice.add_registry_key(kv);
+    return true;
+  });
+  if (!read && read.error().code == Errc::permission_denied) {
+    say("whether this plan lacks a --keep-up is unknown, because this user may not read '" + root +
+        "'");
   }
+  const Result<std::vector<std::string>> names = Rollout::names(client);
+  for (const std::string& name : names ? *names : std::vector<std::string>()) {
+    const Result<GetResult> stored = session::read(client, {.key = rollout::Keys(name).plan});
+    if (!stored || stored->kvs.empty()) continue;
+    const auto other = rollout::StoredPlan::decode(stored->kvs.front().value);
+    if (other && !other->aborted) advice.add_other_plan(other->terms);
+  }
+  if (const std::string text = advice.text(state.name, state.plan); !text.empty())
+    warn_operator(text);
 }
 
 // The limit may also come from the stored plan.
@@ -155,10 +158,8 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (order.kind <= OrderKind::set) {
-    warn_of_few_instances(*state);
-    warn_of_shared_services(*client, *state);
-  }
+  if (order.kind <= OrderKind::set) warn_of_few_instances(*state);
+  if (order.kind == OrderKind::start) advise_keep_up(*client, *state);
   if (order.kind == OrderKind::hold || order.kind == OrderKind::skip ||
       order.kind == OrderKind::retire)
     warn_unless_listed(state->plan, order.host);
@@ -237,8 +238,9 @@ constexpr std::string_view kRolloutStartDetails =
     "--until check again after the soak. Otherwise that host has failed.\n"
     "\n"
     "With --keep-up, every host must run with --drain or --drain-host. A host is admitted only if "
-    "enough instances are up on other hosts that hold no permit. The rule does not apply to a host "
-    "whose own instances of SERVICE are all down, so an upgrade can repair that host.\n"
+    "enough instances are up on other hosts that hold no permit of any plan. The rule does not "
+    "apply to a host whose own instances of SERVICE are all down, so an upgrade can repair that "
+    "host.\n"
     "\n"
     "The file of --hosts has one host on each line, with an optional zone after it. It may "
     "also be a CSV file whose header has the columns host and zone. If you give zones, and the "

@@ -75,8 +75,9 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
     if (options.every.count() <= 0) return usage_error("--every must be longer than 0");
   }
   const auto surveyor = std::make_shared<RegistrySurveyor>();
-  options.survey = [surveyor](Client& client, const auto& host, const std::stop_token& stop) {
-    return survey_groups(client, host, *surveyor, stop);
+  options.survey = [surveyor](Client& client, const auto& host, bool is_poll,
+                              const std::stop_token& stop) {
+    return survey_groups(client, host, *surveyor, is_poll, stop);
   };
   // If this fails, the survey tries again and reports the error.
   options.prepare_survey = [surveyor](Client& client, const auto& host) {
@@ -161,7 +162,8 @@ constexpr std::string_view kRolloutRunDetails =
     "when the others can do without it. A host does not drain the last instance of a service while "
     "another machine of that service holds a permit or is left drained. A host that is left "
     "drained upgrades ahead of the canaries only if they cannot start without it, and a standing "
-    "plan does not reboot it.\n"
+    "plan does not reboot it. A machine's runs under two plans take turns if one of them may "
+    "reboot it.\n"
     "\n"
     "--only-if is asked before the host queues, and again before it is drained. Only the second "
     "time does it get the version.\n"

@@ -30,26 +30,40 @@ std::string successor_of(const KeyCache& keys, const StoreState& state, const st
   return "";
 }
 
-// Says how an operator can make the rollout end its drain. The text leads up to the other way,
-// which is to clear the override.
+// Says how an operator can make the rollout end its drain.
 std::string how_the_rollout_ends(const KeyCache& keys, const StoreState& state,
-                                 const rollout::Drain& drain) {
-  const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
-  if (!plan) return "that rollout is deleted, so ";
+                                 const rollout::Drain& drain, const rollout::StoredPlan& plan) {
   const std::string later = successor_of(keys, state, drain.rollout, drain.id);
   if (!later.empty()) {
-    if (plan->aborted) return "let the host pass --until in the later rollout " + later + ", or ";
-    return "let the host succeed there, or with the same script or check in a later rollout, or ";
+    if (plan.aborted) return "let the host pass --until in the later rollout " + later;
+    return "let the host succeed there, or with the same script or check in a later rollout";
   }
-  if (plan->aborted) return "start that rollout again, or ";
+  if (plan.aborted) return "start that rollout again";
   const std::string& result =
       keys.entry(rollout::Keys::of(rollout::Keys(drain.rollout).records, drain.id)).value;
   const bool is_due = keys.entry(drain.permit_key()).value.empty() &&
-                      (result.empty() || rollout::Record::decode(result, plan->round).state ==
+                      (result.empty() || rollout::Record::decode(result, plan.round).state ==
                                              RolloutHost::State::due);
-  if (is_due) return "let the host run again, or ";
-  return "repair the host and use conclave rollout retry " + shell_word(drain.rollout) + " " +
-         shell_word(drain.id) + ", or ";
+  if (is_due) return "let the host run again";
+  return std::string(plan.terms.is_standing() ? "" : "start a better version, or ") +
+         "repair the host and use conclave rollout retry " + shell_word(drain.rollout) + " " +
+         shell_word(drain.id);
+}
+
+// Clearing the override would send requests to the version that has failed. So that is not offered
+// where the version itself is in doubt: it has stopped the rollout, or the host is a canary.
+std::string how_to_end(const KeyCache& keys, const StoreState& state, const rollout::Drain& drain) {
+  const std::string clear = "use conclave override --host " + drain.host + " --clear";
+  const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
+  if (!plan) return "that rollout is deleted, so " + clear;
+  std::string cure = how_the_rollout_ends(keys, state, drain, *plan);
+  const auto* const record = state.find<RolloutRecord>(Section::rollouts, drain.rollout);
+  const bool is_stopped =
+      record != nullptr && record->state.outcome == RolloutState::Outcome::stopped;
+  if ((is_stopped && !plan->terms.is_standing()) ||
+      std::ranges::count(plan->terms.canaries, drain.id) > 0)
+    return cure;
+  return "it must be repaired before it serves: " + cure + ", or " + clear;
 }
 
 // The drains of one service or election whose permits are gone, or cannot be seen.
@@ -75,8 +89,7 @@ class UnattendedDrains {
       const std::string text = left_text +
                                summary::first_and_more(left_.subject, left_.count, "was", "were") +
                                " left drained by the rollout " + left_.drain.rollout + "; " +
-                               how_the_rollout_ends(keys_, state_, left_.drain) +
-                               "use conclave override --host " + left_.drain.host + " --clear";
+                               how_to_end(keys_, state_, left_.drain);
       found.push_back({{true, "left_drained", text}, section, name});
     }
     if (unknown_.count > 0) {

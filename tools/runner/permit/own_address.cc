@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <sstream>
+#include <string_view>
 
 #include <arpa/inet.h>
 #include <net/if.h>
@@ -41,12 +42,17 @@ ino_t network_of_process(const std::string& pid) {
   return ::stat(("/proc/" + pid + "/net/dev").c_str(), &file) == 0 ? file.st_ino : 0;
 }
 
+// Returns "" if the process cannot be seen.
+std::string parent_of_process(const std::string& pid) {
+  std::string line, state, parent;
+  std::getline(std::ifstream("/proc/" + pid + "/stat"), line, '\0');
+  std::istringstream(line.substr(line.rfind(')') + 1)) >> state >> parent;
+  return parent;
+}
+
 bool has_ancestor_in(ino_t network, std::string pid) {
-  for (std::string line, state; network_of_process(pid) != network;) {
-    if (!std::getline(std::ifstream("/proc/" + pid + "/stat"), line, '\0')) return false;
-    if (!(std::istringstream(line.substr(line.rfind(')') + 1)) >> state >> pid)) return false;
-  }
-  return true;
+  while (!pid.empty() && network_of_process(pid) != network) pid = parent_of_process(pid);
+  return !pid.empty();
 }
 
 void add_addresses_of_process(const std::string& pid, std::vector<std::string>& addresses) {
@@ -121,6 +127,18 @@ std::vector<std::string> own_containers() {
   }
   for (const auto& [network, fingerprint] : fingerprints) names.push_back(fingerprint);
   std::erase_if(names, registry::is_loopback_host);
+  return names;
+}
+
+std::set<std::string> enclosing_rollouts() {
+  constexpr std::string_view kPrefix = "CONCLAVE_ROLLOUT_NAME=";
+  std::set<std::string> names;
+  for (std::string pid = "self"; !pid.empty(); pid = parent_of_process(pid)) {
+    std::ifstream file("/proc/" + pid + "/environ");
+    for (std::string variable; std::getline(file, variable, '\0');) {
+      if (variable.starts_with(kPrefix)) names.insert(variable.substr(kPrefix.size()));
+    }
+  }
   return names;
 }
 

@@ -507,6 +507,13 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   } else if (is_held && run_.result.kind == RolloutResult::Kind::broken) {
     host_.warn(what_ + " stays held until an operator retries, skips or releases this host");
   }
+  // An error has said so already.
+  if (run_.result.kind >= RolloutResult::Kind::failure && run_.is_drained &&
+      (!outcome_ || *outcome_)) {
+    host_.warn(options_.request.id +
+               " has failed, and stays drained until it succeeds after a retry" +
+               (run_.version.empty() ? "" : " or with a better version"));
+  }
   run_.recorded();
   save_or_warn();
   files_.close_request();

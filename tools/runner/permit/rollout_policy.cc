@@ -4,6 +4,7 @@
 #include <chrono>
 #include <csignal>
 #include <memory>
+#include <set>
 #include <stop_token>
 #include <thread>
 #include <utility>
@@ -65,11 +66,6 @@ if ! test -e /run/reboot-required && ! is_outdated; then
 fi
 systemctl is-active apt-daily-upgrade dnf-automatic dnf-automatic-install dnf5-automatic \
   2>/dev/null | grep -q ^activ && exit 75
-for file in $(grep -ls /conclave-rollout@ /proc/[0-9]*/cgroup); do
-  test "$(cat "$file" 2>/dev/null)" = "$(cat /proc/self/cgroup)" && continue
-  unit=$(grep -som 1 'conclave-rollout@[^/]*' "$file") && systemctl is-active --quiet "$unit" &&
-    grep -qsz ^CONCLAVE_ROLLOUT_HOST= "${file%cgroup}environ" && exit 75
-done
 busctl get-property org.freedesktop.login1 /org/freedesktop/login1 \
   org.freedesktop.login1.Manager BlockInhibited 2>/dev/null | grep -q shutdown && exit 75
 if command -v systemctl >/dev/null; then systemctl reboot; else reboot; fi || exit 1
@@ -104,6 +100,37 @@ int status_of_line(std::optional<GuardedCommand>& line, const Variables& environ
   const CommandEnd end = run_once(*line, environment, stop, deadline);
   const bool has_ended = end.started && !stop.stop_requested() && BootClock::now() < deadline;
   return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
+}
+
+// Corrects the survey by what only this machine knows. A run never waits for the run whose command
+// has started it. And the state directory shows the running commands of plans that this user may
+// not read, although that cannot keep two runs apart that are admitted at the same moment.
+void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
+  std::set<std::string> known = enclosing_rollouts();
+  std::erase_if(survey.own_runs, [&known](const rollout::OtherRun& run) {
+    return known.contains(run.permit.rollout);
+  });
+  known.insert(survey.other_plans.begin(), survey.other_plans.end());
+  known.insert(options.host.rollout);
+  Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
+  if (!directory) return;
+  const Result<std::vector<std::string>> names = directory->list();
+  for (const std::string& name : names ? *names : std::vector<std::string>()) {
+    if (!name.starts_with(RolloutRun::kFilePrefix) || !name.ends_with(".run")) continue;
+    const PermitFiles files(*directory, name.substr(0, name.rfind('.')));
+    const Result<std::optional<RolloutRun>> loaded = files.load<RolloutRun>();
+    const std::optional<RolloutRun> run = loaded ? *loaded : std::nullopt;
+    if (!run || run->phase != RolloutRun::Phase::working) continue;
+    rollout::Holder permit = rollout::SavedPermit::decode(run->permit).value().holder;
+    const auto is_its = [&](const std::string& plan) {
+      return RolloutRun::files(*directory, plan, permit.id).run_name() == name;
+    };
+    if (permit.machine != options.host.request.machine || std::ranges::any_of(known, is_its))
+      continue;
+    const Result<bool> is_idle = directory->try_lock(files.stem());
+    permit.timer_running = true;
+    if (is_idle && !*is_idle) survey.own_runs.push_back({std::move(permit)});
+  }
 }
 
 class RolloutPolicy {
@@ -169,7 +196,7 @@ class RolloutPolicy {
         report("draining", "it is being drained");
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
-        report("working", "its command runs");
+        report(rollout::kWorkingActivity, "its command runs");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
@@ -177,15 +204,16 @@ class RolloutPolicy {
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
       case Step::settle: {
-        if (!options_.until.empty()) report("checking", "it waits for its check to succeed");
-        if (options_.settle.count() != 0) report("checking", "it settles");
+        if (!options_.until.empty())
+          report(rollout::kCheckingActivity, "it waits for its check to succeed");
+        if (options_.settle.count() != 0) report(rollout::kCheckingActivity, "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
-        report("returning", "it waits for its instances to be up");
+        report(rollout::kReturningActivity, "it waits for its instances to be up");
         return change_drain(DrainGoal::put_back);
       case Step::undo_drain:
         return change_drain(DrainGoal::undo);
@@ -227,9 +255,10 @@ class RolloutPolicy {
     };
     Result<RolloutAdmission> answer = RolloutAdmission{};
     std::vector<std::string> warnings;
-    const auto survey = [&] {
-      auto found = options_.survey(supervisor_.client(), host, wait.stop);
+    const auto survey = [&](bool is_poll) {
+      auto found = options_.survey(supervisor_.client(), host, is_poll, wait.stop);
       if (!found) return found;
+      add_local_runs(options_, *found);
       found->not_now_ms = machine_.run().not_now_ms;
       warnings = found->warnings;
       return found;

@@ -17,7 +17,7 @@ struct RolloutRunOptions : PermitRunOptions {
   std::string boot_id_file{};
   std::string only_if{};  // a shell line; empty: there is none
   // Finds the host's groups. It may block. Errors: those of a read.
-  std::function<Result<rollout::GroupSurvey>(Client&, const RolloutHostOptions&,
+  std::function<Result<rollout::GroupSurvey>(Client&, const RolloutHostOptions&, bool is_poll,
                                              const std::stop_token&)>
       survey{};
   std::chrono::milliseconds every{};  // how often the host promises to run; 0: it promises nothing

@@ -1,0 +1,54 @@
+#include "conclave/rollout/orders/keep_up_advice.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "conclave/base/text/display.h"
+#include "conclave/registry/host_match.h"
+#include "conclave/rollout/location/location.h"
+
+namespace conclave::rollout {
+
+void KeepUpAdvice::add_registry_key(const KeyValue& kv) {
+  const auto name = registry::parse_key(kv.key);
+  if (!name || registry::is_election_entry(*name, kv)) return;
+  const std::string host = Location::of_instance(*name, kv).host;
+  if (!host.empty()) services_[name->service].machines.insert(host);
+}
+
+void KeepUpAdvice::add_other_plan(const RolloutPlan& plan) {
+  for (const auto& [service, instances] : plan.keep_up) {
+    services_[service].kept = std::max(services_[service].kept, instances);
+  }
+}
+
+std::string KeepUpAdvice::text(const std::string& name, const RolloutPlan& plan) const {
+  // The minimums of other plans come first, and then the services with the fewest machines.
+  std::set<std::tuple<bool, std::size_t, std::string>> lacking;
+  for (const auto& [service, known] : services_) {
+    // A service's only machine would wait for ever.
+    if (known.machines.size() < (known.kept > 0 ? 1U : 2U)) continue;
+    if (std::ranges::count(plan.keep_up, service, &RolloutPlan::KeepUp::service) > 0) continue;
+    lacking.emplace(known.kept == 0, known.machines.size(), service);
+  }
+  if (lacking.empty() || plan.keep_up.size() >= kMostKeptServices) return "";
+  std::string text = "this plan has no minimum for " + std::get<2>(*lacking.begin());
+  if (lacking.size() > 1) text += " and " + std::to_string(lacking.size() - 1) + " more";
+  text += ", so a host may start while other instances are down; ";
+  // `rollout set` replaces the whole list.
+  auto terms = plan.keep_up;
+  for (const auto& [is_new, machines, service] : lacking) {
+    terms.push_back({service, is_new ? 1 : services_.at(service).kept});
+  }
+  if (terms.size() > kMostKeptServices) {
+    terms.resize(kMostKeptServices);
+    text += "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
+  }
+  text += "if all its hosts drain, run conclave rollout set " + shell_word(name);
+  for (const auto& [service, instances] : terms) {
+    text += " --keep-up " + shell_word(service) + "=" + std::to_string(instances);
+  }
+  return text;
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,106 @@
+#include "conclave/rollout/rules/other_plans.h"
+
+#include <set>
+#include <utility>
+
+#include "conclave/registry/host_match.h"
+
+namespace conclave::rollout {
+namespace {
+
+// etcd takes 128 compares in a transaction by default.
+constexpr std::size_t kMostGuardedRollouts = 96;
+constexpr std::int64_t kLongCheckMs = 600'000;
+
+// FleetLock and releases up to 0.7 do not say whether they reboot. Their standing plans mostly do.
+bool may_reboot(const Holder& permit) {
+  return permit.reboot_mode.empty() ? permit.version.empty() : permit.reboot_mode != kNeverReboots;
+}
+
+// A check that fails is normal for a while after a boot. But if an operator has given the waiting
+// plan a command since the check began, that may be the answer to the failure.
+bool needs_repair(const OtherRun& run, const Snapshot& snapshot, std::int64_t now_ms) {
+  if (run.permit.is_counted() || run.permit.is_late(now_ms)) return true;
+  if (run.phase.kind != kCheckingActivity && run.phase.kind != kReturningActivity) return false;
+  return snapshot.plan_revision > run.phase_revision || now_ms - run.phase.since_ms >= kLongCheckMs;
+}
+
+bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
+                   std::int64_t now_ms) {
+  const Holder& permit = run.permit;
+  if (!reboots && !may_reboot(permit)) return false;
+  const bool is_upgrade = !permit.version.empty() || !may_reboot(permit);
+  if (reboots && is_upgrade) {
+    // A routine reboot repairs nothing, but an upgrade's command may have left the reboot to it.
+    if (snapshot.plan.value().terms.is_standing()) {
+      return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
+    }
+    // The command of an overdue upgrade may still be installing.
+    if (run.phase.kind == kWorkingActivity && permit.failure.empty()) return true;
+  }
+  return !needs_repair(run, snapshot, now_ms);
+}
+
+}  // namespace
+
+void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs, const std::string& id,
+                    GroupSurvey& survey) {
+  if (kvs.empty()) return;
+  Compare no_admission = modified_at(keys.tally, 0);
+  Compare no_own_admission = modified_at(Keys::of(keys.holders, id), 0);
+  bool is_standing = false;
+  std::set<std::string> timers;
+  for (const KeyValue& kv : kvs) {
+    if (kv.key.starts_with(keys.timers)) timers.insert(kv.key);
+  }
+  for (const KeyValue& kv : kvs) {
+    if (kv.key == no_admission.key) no_admission.number = kv.mod_revision;
+    if (kv.key == no_own_admission.key) no_own_admission.number = kv.mod_revision;
+    if (kv.key == keys.plan) {
+      survey.other_plans.push_back(keys.name);
+      is_standing = StoredPlan::decode(kv.value).value_or(StoredPlan{}).terms.is_standing();
+    } else if (kv.key.starts_with(keys.holders)) {
+      Holder& permit = survey.other_permits.emplace_back(
+          Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
+      permit.rollout = keys.name;
+      permit.timer_running = timers.contains(permit.timer);
+    }
+  }
+  if (survey.guards.size() >= kMostGuardedRollouts) return;
+  survey.guards.push_back(no_admission);
+  // The timer for reboots may know the machine under another id.
+  survey.machine_guards.push_back(is_standing ? no_admission : no_own_admission);
+}
+
+// A fingerprint alone is not enough, because one machine may run the commands of many hosts.
+bool is_for_same_machine(const Holder& permit, const RolloutRequest& request) {
+  const KnownMachine own = KnownMachine::of(request.drain_host, request.drain_aliases,
+                                            request.fingerprint, request.drain_names);
+  if (permit.machine.empty()) return permit.id == request.id || is_permit_at(permit, own.hosts);
+  const bool has_same_system = is_same_machine(permit.machine, request.machine) ||
+                               (!own.fingerprint.empty() &&
+                                permit.fingerprint.starts_with(installation_in(own.fingerprint)));
+  if (permit.id == request.id && has_same_system) return true;
+  const bool has_same_directory = permit.machine == request.machine;
+  if (permit.drain_host.empty() || request.drain_host.empty()) return has_same_directory;
+  return is_of_machine(own, registry::canonical_host(permit.drain_host), permit.fingerprint,
+                       has_same_directory);
+}
+
+std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
+                                               std::int64_t now_ms) {
+  for (const OtherRun& run : survey.own_runs) {
+    if (!must_wait_for(run, snapshot, survey.reboots(), now_ms)) continue;
+    std::string text = "this machine holds a permit of ";
+    text += run.permit.rollout.empty()
+                ? "a rollout that this user may not read; to be safe, the user needs: conclave "
+                  "role grant-permission ROLE read " +
+                      std::string(roots::kRollouts) + " --prefix"
+                : "the rollout " + run.permit.rollout;
+    if (run.permit.is_counted()) text += "; repair it there first";
+    return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
+  }
+  return std::nullopt;
+}
+
+}  // namespace conclave::rollout

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/rollout/rules/groups.h"
+
+// Keeps a machine's reboot under one plan apart from its work under another. Does no I/O.
+//
+// A host that waits for another plan has no permit of its own plan, so two plans cannot wait for
+// each other. The exception is a run that another run's command has started. The caller leaves the
+// outer run out of GroupSurvey::own_runs.
+namespace conclave::rollout {
+
+// Adds another rollout to the survey of host `id`. `kvs` are its keys below Keys::shared.
+void add_other_plan(const Keys& keys, const std::vector<KeyValue>& kvs, const std::string& id,
+                    GroupSurvey& survey);
+
+// Whether a permit of another rollout is for the machine that makes `request`.
+bool is_for_same_machine(const Holder& permit, const RolloutRequest& request);
+
+// Returns why the host must wait for its machine's run under another plan, or nullopt. The snapshot
+// must have a plan.
+std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
+                                               std::int64_t now_ms);
+
+}  // namespace conclave::rollout

@@ -1,0 +1,113 @@
+"""A plan for upgrades, which is called `up`, and a standing plan for reboots on the same four hosts."""
+import re
+import shlex
+
+from rig import PEERS, Process
+from rollout_groups_test import Groups
+from rollout_test import BLOCK, CONCLAVE, NOTE
+
+
+def drain(number: int) -> tuple[str, ...]:
+    return "--drain-host", f"127.0.0.{number}", "--drain-time", "0"
+
+
+class OnConclaved(Groups):
+    def setUp(self) -> None:
+        super().setUp()
+        for number in range(1, 5):
+            self.do("put", f"+svc/web/{number}/instance", f"address=127.0.0.{number}:80")
+            self.boot(f"h{number}")
+        self.do("rollout", "start", "reboots", "--limit", 2)
+        self.order("start", "--version", "v1", "--fleet", 4, "--limit", 2)
+
+    def reboot_words(self, number: int, *flags: str) -> list[str]:
+        return ["rollout", "run", "reboots", "--id", f"h{number}", "--state-dir", f"h{number}", "--boot-id-file", f"h{number}.boot",
+                "--reboot", "--until", "test ! -e sick", *flags, "--", "sh", "-c", f"echo h{number} reboots >> ran"]
+
+    def reboot(self, number: int, *flags: str) -> Process:
+        return self.conclave(*self.reboot_words(number, *flags))
+
+    def overview(self, status: int) -> str:
+        answer = self.ask("status")
+        self.assertEqual(answer.returncode, status, answer.stdout)
+        return " ".join(answer.stdout.split())
+
+    def test_a_reboot_and_an_upgrade_take_turns_without_a_drain(self) -> None:
+        upgrade = self.host("h1", BLOCK)
+        self.until("its start", self.lines)
+        reboot = self.reboot(1)
+        self.until("the reason", lambda: "holds a permit of the rollout up" in " ".join(self.output("rollout", "status", "reboots").split()))
+        self.ends(self.reboot(2))
+        self.is_refused(2, "this machine holds a permit of the rollout reboots")
+        (self.folder / "go").touch()
+        self.ends(upgrade)
+        self.ends(reboot)
+        self.assertEqual(self.lines(), ["h1 v1", "h2 reboots", "h1 reboots"])
+
+    def test_an_upgrade_may_run_the_plan_for_reboots(self) -> None:
+        inner = shlex.join([str(CONCLAVE), "--endpoints", self.endpoints, *self.reboot_words(1, "--timeout", "0")])
+        self.ends(self.host("h1", f"env -u CONCLAVE_ROLLOUT_NAME {inner} && true"))
+        self.assertEqual(self.lines(), ["h1 reboots"])
+
+    def test_a_new_version_repairs_a_host_that_is_unhealthy_after_its_reboot(self) -> None:
+        self.ends(self.reboot(1, *drain(1)))
+        self.boot("h1")
+        (self.folder / "sick").touch()
+        reboot = self.reboot(1, *drain(1))
+        self.until("its check", lambda: "kind=checking" in self.output("get", "+rollout/reboots/p/h1"))
+        self.is_refused(1, "this machine holds a permit of the rollout reboots")
+        self.order("start", "--version", "v2")
+        self.ends(self.upgrade(1, "rm sick"))
+        self.ends(reboot)
+        self.assertEqual(self.drains(), [])
+
+    def test_a_user_who_may_not_read_the_upgrade_waits_for_its_command(self) -> None:
+        for line in ("role add host", "user add host:secret", "user grant-role host host", "user add root:secret", "role add root",
+                     "user grant-role root root", "role grant-permission host readwrite +rollout/reboots/ --prefix", "auth enable"):
+            self.do(*line.split())
+        upgrade = self.host("h1", BLOCK, "--user", "root:secret")
+        self.until("its start", self.lines)
+        reboot = self.reboot(1, "--user", "host:secret")
+        self.until("the right", lambda: "grant-permission ROLE read +rollout/ --prefix" in "".join(self.lines("log")))
+        self.assertEqual(self.lines(), ["h1 v1"])
+        (self.folder / "go").touch()
+        self.ends(upgrade)
+        self.ends(reboot)
+
+    def test_keep_up_waits_for_a_reboot_without_an_alarm(self) -> None:
+        self.order("set", "--keep-up", "web=3")
+        self.ends(self.reboot(1, *drain(1)))
+        self.overview(0)
+        # Only the permit now tells that the machine is going down.
+        self.do("del", "+svc/web/1/override")
+        self.is_refused(3, "only 2 instances would stay up")
+        upgrade = self.upgrade(2, NOTE)
+        self.until("the reason", lambda: "would stay up while h1 holds a permit of reboots" in " ".join(self.order("status").split()))
+        self.overview(0)
+        self.boot("h1")
+        self.ends(self.reboot(1, *drain(1)))
+        self.ends(upgrade)
+
+    def test_start_advises_the_minimum_of_the_other_plan(self) -> None:
+        self.order("set", "--keep-up", "web=3")
+        [advice] = re.findall("run conclave (.*)", self.ask("rollout", "start", "kernels").stderr)
+        self.assertEqual(advice, "rollout set kernels --keep-up web=3")
+        self.do(*advice.split())
+        self.assertEqual(self.ask("rollout", "start", "kernels", "--keep-up", "web=3").stderr, "")
+
+    def test_the_advice_after_a_bad_version(self) -> None:
+        self.order("start", "--version", "bad", "--canary", "h1", "--keep-up", "web=3")
+        self.ends(self.upgrade(1, "false"), 1)
+        self.assertIn("h1 has failed, and stays drained", "".join(self.lines("log")))
+        self.assertIn("to start a better version, run conclave rollout start up --version", self.overview(2))
+        self.assertNotIn("--clear", self.overview(2))
+        self.order("start", "--version", "good", "--canary", "h2")
+        self.assertNotIn("may go next", self.overview(2))
+        self.is_refused(2, "only 2 instances would stay up")
+        self.assertIn("any drained host that it needs may go next", self.overview(2))
+        self.ends(self.upgrade(1, NOTE))
+        self.assertNotIn("may go next", self.overview(0))
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"

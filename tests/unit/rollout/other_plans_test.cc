@@ -1,0 +1,133 @@
+#include "conclave/rollout/rules/other_plans.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <gtest/gtest.h>
+
+#include "conclave/rollout/orders/keep_up_advice.h"
+#include "conclave/rollout/rules/capacity.h"
+
+namespace conclave::rollout {
+namespace {
+
+// The waiting plan had its last command at revision 5.
+bool waits_for(OtherRun run, const std::string& version, const char* mode, int minute = 0) {
+  const Snapshot snapshot{.plan = StoredPlan{.terms = {.version = version}}, .plan_revision = 5};
+  const GroupSurvey survey{.own_runs = {std::move(run)}, .reboot_mode = mode};
+  return machine_obstacle(snapshot, survey, minute * 60'000LL).has_value();
+}
+
+OtherRun other_run(const std::string& version, const char* mode, const char* phase) {
+  return {{.version = version, .reboot_mode = mode}, {.kind = phase}, 9};
+}
+
+KeyValue instance_at(const std::string& service, const std::string& host) {
+  return {.key = registry::instance_key(service, host), .value = "address=" + host + ":80\n"};
+}
+
+TEST(OtherPlans, TwoRunsTakeTurnsOnlyIfOneMayReboot) {
+  for (const char* phase : {"", "draining", "working", "checking", "returning"}) {
+    SCOPED_TRACE(phase);
+    EXPECT_FALSE(waits_for(other_run("1", kNeverReboots, phase), "2", kNeverReboots));
+    EXPECT_FALSE(waits_for(other_run("", kNeverReboots, phase), "2", kNeverReboots));
+    for (const char* mode : {kAlwaysReboots, kRebootsIfNeeded}) {
+      for (const char* version : {"", "2"}) {
+        EXPECT_TRUE(waits_for(other_run("1", kNeverReboots, phase), version, mode));
+        EXPECT_TRUE(waits_for(other_run(version, mode, phase), "1", kNeverReboots));
+      }
+    }
+  }
+}
+
+TEST(OtherPlans, OnlyAStandingPermitOfAnEarlierReleaseIsTakenForAReboot) {
+  EXPECT_TRUE(waits_for(other_run("", "", "working"), "2", kNeverReboots));
+  EXPECT_FALSE(waits_for(other_run("1", "", "working"), "2", kNeverReboots));
+  EXPECT_TRUE(waits_for(other_run("1", "", "working"), "", kAlwaysReboots));
+}
+
+TEST(OtherPlans, AnUpgradeRepairsARebootWhoseCheckFails) {
+  OtherRun reboot = other_run("", kAlwaysReboots, "checking");
+  EXPECT_TRUE(waits_for(reboot, "2", kRebootsIfNeeded, 9));
+  EXPECT_FALSE(waits_for(reboot, "2", kRebootsIfNeeded, 10));
+  reboot.phase_revision = 4;
+  EXPECT_FALSE(waits_for(reboot, "2", kRebootsIfNeeded));
+  reboot.phase.kind = "working";
+  EXPECT_TRUE(waits_for(reboot, "2", kRebootsIfNeeded, 10));
+  reboot.permit.timer = "expired";
+  EXPECT_FALSE(waits_for(reboot, "2", kRebootsIfNeeded));
+}
+
+TEST(OtherPlans, OnlyAVersionRebootsAFailedUpgradeAndOnlyAfterItsCommand) {
+  OtherRun upgrade = other_run("1", kNeverReboots, "working");
+  upgrade.permit.overdue = true;
+  EXPECT_TRUE(waits_for(upgrade, "2", kAlwaysReboots));
+  upgrade.permit.failure = "killed";
+  EXPECT_FALSE(waits_for(upgrade, "2", kAlwaysReboots));
+  EXPECT_TRUE(waits_for(upgrade, "", kAlwaysReboots));
+}
+
+TEST(OtherPlans, AnUpgradeMayLeaveItsRebootToAStandingPlan) {
+  EXPECT_FALSE(waits_for(other_run("1", kAlwaysReboots, "rebooting"), "", kAlwaysReboots));
+  EXPECT_TRUE(waits_for(other_run("1", kRebootsIfNeeded, "rebooting"), "", kAlwaysReboots));
+}
+
+TEST(OtherPlans, AMachineIsKnownByItsIdItsDirectoryOrItsAddress) {
+  const std::string own = "a-11111111-000000000000000a";
+  const std::string other_directory = "a-11111111-000000000000000b";
+  const RolloutRequest request{.id = "a", .machine = own, .drain_host = "10.0.0.7"};
+  const auto is_own = [&](const Holder& permit) { return is_for_same_machine(permit, request); };
+  EXPECT_TRUE(is_own({.id = "a", .machine = other_directory}));
+  EXPECT_TRUE(is_own({.id = "b", .machine = own}));
+  EXPECT_TRUE(is_own({.id = "b", .machine = other_directory, .drain_host = "10.0.0.7"}));
+  EXPECT_TRUE(is_own({.id = "hash", .address = "10.0.0.7"}));
+  EXPECT_FALSE(is_own({.id = "a", .machine = "a-22222222-000000000000000c"}));
+  EXPECT_FALSE(is_own({.id = "b", .machine = other_directory}));
+  EXPECT_FALSE(is_own({.id = "b", .machine = own, .drain_host = "10.0.0.8"}));
+}
+
+TEST(OtherPlans, KeepUpCountsEachMachineOfTheServiceOnce) {
+  const TxnResult answer{
+      .results = {GetResult{
+          .kvs = {instance_at("web", "a"), instance_at("web", "b"), instance_at("web", "c")}}}};
+  const auto spares_a = [&](int kept, const std::vector<Holder>& own,
+                            const std::vector<Holder>& others) {
+    return !Capacity({{"web", kept}}, own, answer, {}, others).obstacle("a");
+  };
+  const Holder b{.id = "second", .drain_host = "b"};
+  EXPECT_FALSE(spares_a(2, {}, {b}));
+  EXPECT_FALSE(spares_a(2, {}, {{.id = "b"}}));
+  EXPECT_TRUE(spares_a(2, {}, {{.id = "database"}}));
+  EXPECT_TRUE(spares_a(1, {b}, {b, b}));
+  EXPECT_TRUE(spares_a(2, {}, {{.id = "a"}, b})) << "a and b would wait for each other";
+}
+
+TEST(KeepUpAdviceTest, KeepsThePlansFlagsAndTakesOtherPlansMinimums) {
+  KeepUpAdvice advice;
+  advice.add_registry_key(instance_at("single", "a"));
+  EXPECT_EQ(advice.text("r", {}), "");
+  for (const char* service : {"api", "own", "web"}) {
+    for (const char* host : {"a", "b", "c"}) advice.add_registry_key(instance_at(service, host));
+  }
+  advice.add_other_plan({.keep_up = {{"web", 2}, {"misspelled", 1}}});
+  const std::string text = advice.text("r", {.keep_up = {{"own", 2}}});
+  EXPECT_TRUE(text.ends_with("set r --keep-up own=2 --keep-up web=2 --keep-up api=1")) << text;
+  EXPECT_EQ(advice.text("r", {.keep_up = {{"own", 2}, {"web", 2}, {"api", 1}}}), "");
+}
+
+TEST(KeepUpAdviceTest, FitsIntoAPlanWithAThousandServices) {
+  KeepUpAdvice advice;
+  for (int i = 0; i < 1000; ++i) {
+    for (const char* host : {"a", "b"})
+      advice.add_registry_key(instance_at(std::to_string(i), host));
+  }
+  const std::string text = advice.text("r", {});
+  EXPECT_EQ(std::ranges::count(text, '='), 10);
+  EXPECT_NE(text.find("and 999 more"), std::string::npos);
+  EXPECT_LT(text.size(), 400U);
+}
+
+}  // namespace
+}  // namespace conclave::rollout
