@@ -171,18 +171,20 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
   }
 }
 
-// Reads the permits of all rollouts but `name`. Finds none if the user may not list the rollouts.
-Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string& name) {
+// Reads the permits of all rollouts but `name`. If the user may not list the rollouts, this tries
+// those in `names`.
+Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string& name,
+                                                std::set<std::string> names = {}) {
   rollout::GroupSurvey survey{.needs_all_guards = false};
-  const Result<std::vector<std::string>> names = Rollout::names(store);
-  if (!names && names.error().code == Errc::permission_denied) return survey;
-  if (!names) return names.error();
-  for (const std::string& other : *names) {
+  const Result<std::vector<std::string>> all = Rollout::names(store);
+  if (!all && all.error().code != Errc::permission_denied) return all.error();
+  if (all) names.insert(all->begin(), all->end());
+  for (const std::string& other : names) {
     if (other == name) continue;
     const Keys keys(other);
     const Result<GetResult> read = session::read(store, {keys.shared, prefix_end(keys.shared)});
-    if (!read) return read.error();
-    rollout::add_other_plan(keys, read->kvs, "", survey);
+    if (!read && read.error().code != Errc::permission_denied) return read.error();
+    if (read) rollout::add_other_plan(keys, read->kvs, "", survey);
   }
   return survey;
 }
@@ -411,7 +413,11 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
   };
   RolloutState state = evaluate();
   if (state.shortage || (state.waiting > 0 && !services->readable.empty())) {
-    Result<GroupSurvey> others = survey_other_plans(store, name);
+    std::set<std::string> draining;
+    for (const KeptServices::Service& service : services->readable) {
+      for (const Drain& drain : drains_of(service)) draining.insert(drain.rollout);
+    }
+    Result<GroupSurvey> others = survey_other_plans(store, name, std::move(draining));
     if (!others) return others.error();
     services->other_permits = std::move(others->other_permits);
     if (!services->other_permits.empty()) state = evaluate();

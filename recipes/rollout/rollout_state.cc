@@ -453,13 +453,16 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
       if (own) table.spared.erase(id);
       if (!lack) lack = std::move(own);
     }
-    if (!lack || first_lack) continue;
+    if (!lack || state.shortage || (first_lack && !snapshot.holders.empty())) continue;
     first_lack = std::move(lack);
     if (!snapshot.holders.empty()) continue;
+    const std::vector<Drain> drains = drains_of(service);
     const auto planned = std::ranges::find_if(services.other_permits, [&](const Holder& permit) {
       const std::string key = Keys::of(Keys(permit.rollout).holders, permit.id);
       return !permit.is_counted() &&
-             (capacity.counted_permits().contains(key) || is_on_machine_of(permit, service));
+             (capacity.counted_permits().contains(key) ||
+              std::ranges::count(permit.services, service.term.service) > 0 ||
+              std::ranges::count(drains, permit.id, &Drain::id) > 0);
     });
     if (planned != services.other_permits.end()) {
       first_lack->text += " while " + planned->id + " holds a permit of " + planned->rollout;
@@ -594,6 +597,15 @@ bool is_for_canaries_or_capacity(const RolloutRefusal& one) {
   return one.reason == RolloutReason::keep_up || one.reason == RolloutReason::canaries_first;
 }
 
+// Whether only canaries are awaited, and no crash or planned absence explains a lack of instances.
+bool may_lack_drained_host(const RolloutState& state, const KeptServices& services) {
+  const std::vector<RolloutRefusal>& all = state.obstacles;
+  if (all.empty() || all.front().reason != RolloutReason::canaries_first) return false;
+  const auto has_drains = [](const auto& service) { return !drains_of(service).empty(); };
+  return all.size() == 1 ||
+         (all.size() == 2 && state.shortage && std::ranges::any_of(services.readable, has_drains));
+}
+
 // Whether only a lack of instances blocks the rollout. Waiting for canaries does not count as a
 // second cause, because they cannot succeed while instances are lacking.
 bool is_blocked_by_shortage(const RolloutState& state) {
@@ -649,9 +661,8 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   explain_full_zones(state, full_zones);
   AdmissibleHostFinder(snapshot, table, full_zones, windows).fill_in(state);
   if (state.shortage) state.shortage->blocks = is_blocked_by_shortage(state);
-  if (!canaries_due(snapshot).empty() &&
-      std::ranges::all_of(state.obstacles, is_for_canaries_or_capacity) &&
-      Needs::read(keys, snapshot, {.results = {GetResult{.kvs = kvs}}}).are_canaries_stuck()) {
+  if (may_lack_drained_host(state, services) &&
+      Needs::read(keys, snapshot, {.results = {GetResult{.kvs = kvs}}}).call_for_anybody()) {
     state.also_admissible = kNeededByCanaries;
   }
   state.outcome = outcome_in(state, snapshot);

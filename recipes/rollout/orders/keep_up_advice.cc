@@ -2,12 +2,31 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
+#include <vector>
 
 #include "conclave/base/text/display.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/location/location.h"
 
 namespace conclave::rollout {
+namespace {
+
+// `rollout set` replaces the whole list, so `terms` must begin with those that the plan has.
+std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp> terms) {
+  std::string text;
+  if (terms.size() > kMostKeptServices) {
+    terms.resize(kMostKeptServices);
+    text = "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
+  }
+  text += "if all its hosts drain, run conclave rollout set " + shell_word(name);
+  for (const auto& [service, instances] : terms) {
+    text += " --keep-up " + shell_word(service) + "=" + std::to_string(instances);
+  }
+  return text;
+}
+
+}  // namespace
 
 void KeepUpAdvice::add_registry_key(const KeyValue& kv) {
   const auto name = registry::parse_key(kv.key);
@@ -35,20 +54,27 @@ std::string KeepUpAdvice::text(const std::string& name, const RolloutPlan& plan)
   std::string text = "this plan has no minimum for " + std::get<2>(*lacking.begin());
   if (lacking.size() > 1) text += " and " + std::to_string(lacking.size() - 1) + " more";
   text += ", so a host may start while other instances are down; ";
-  // `rollout set` replaces the whole list.
   auto terms = plan.keep_up;
   for (const auto& [is_new, machines, service] : lacking) {
     terms.push_back({service, is_new ? 1 : services_.at(service).kept});
   }
-  if (terms.size() > kMostKeptServices) {
-    terms.resize(kMostKeptServices);
-    text += "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
+  return text + how_to_set(name, std::move(terms));
+}
+
+std::string advice_for_standing_plan(const std::string& name, RolloutPlan other,
+                                     const RolloutPlan& plan) {
+  const auto before = other.keep_up;
+  for (const RolloutPlan::KeepUp& term : plan.keep_up) {
+    const auto same = std::ranges::find(other.keep_up, term.service, &RolloutPlan::KeepUp::service);
+    if (same != other.keep_up.end()) {
+      same->instances = std::max(same->instances, term.instances);
+    } else if (other.keep_up.size() < kMostKeptServices) {
+      other.keep_up.push_back(term);
+    }
   }
-  text += "if all its hosts drain, run conclave rollout set " + shell_word(name);
-  for (const auto& [service, instances] : terms) {
-    text += " --keep-up " + shell_word(service) + "=" + std::to_string(instances);
-  }
-  return text;
+  if (!other.is_standing() || other.keep_up == before) return "";
+  return "the standing plan " + name + " does not obey this plan's minimum; " +
+         how_to_set(name, std::move(other.keep_up));
 }
 
 }  // namespace conclave::rollout

@@ -30,4 +30,9 @@ class KeepUpAdvice {
   std::map<std::string, Service> services_;
 };
 
+// A standing plan is started only once, so later plans have to speak for it. Returns a line like
+// KeepUpAdvice::text() if the plan `other`, which is called `name`, undercuts a minimum of `plan`.
+std::string advice_for_standing_plan(const std::string& name, RolloutPlan other,
+                                     const RolloutPlan& plan);
+
 }  // namespace conclave::rollout

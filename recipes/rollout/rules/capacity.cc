@@ -125,7 +125,10 @@ void Capacity::take(const std::vector<KeyValue>& kvs, const Aliases& aliases,
     ++service->staying;
     if (const auto index = leaving.find(location)) {
       service->machines[machine].has_other_permit = true;
-      counted_permits_.insert(Keys::of(Keys(others[*index].rollout).holders, others[*index].id));
+      const Holder& permit = others[*index];
+      counted_permits_.insert(Keys::of(Keys(permit.rollout).holders, permit.id));
+      if (permit.is_counted())
+        service->stuck = "; repair or release " + permit.id + " in the rollout " + permit.rollout;
     }
   }
 }
@@ -149,7 +152,7 @@ std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
   if (left >= service.term.instances) return std::nullopt;
   return RolloutRefusal{RolloutReason::keep_up, rule + "only " + std::to_string(left) +
                                                     (left == 1 ? " instance" : " instances") +
-                                                    " would stay up"};
+                                                    " would stay up" + service.stuck};
 }
 
 std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host,
@@ -202,7 +205,7 @@ std::map<std::string, std::vector<std::string>> Capacity::instances_on(
 // instance. It would also fail whenever any instance changes, which is constant in a large fleet.
 void Capacity::guard(const std::string& drain_host, std::vector<Compare>& compares) const {
   const std::string own = machine_named(drain_host);
-  for (const auto& [term, machines, all_up, staying, leaving] : services_) {
+  for (const auto& [term, machines, all_up, staying, leaving, stuck] : services_) {
     std::int64_t needed = machines.contains(own) ? term.instances : 0;
     const bool counts_others = needed > 0 && !machines.at(own).has_other_permit;
     for (const auto& [name, machine] : machines) {

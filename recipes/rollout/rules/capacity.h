@@ -84,6 +84,7 @@ class Capacity {
     std::int64_t up = 0;
     std::int64_t staying = 0;  // The number of instances that are up on machines without a permit.
     std::int64_t leaving = 0;  // How many of those are on machines with another rollout's permit.
+    std::string stuck{};       // Names such a permit that will not end by itself.
   };
 
   void take(const std::vector<KeyValue>& kvs, const Aliases& aliases,

@@ -67,6 +67,11 @@ Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& a
   return needs;
 }
 
+bool Needs::call_for_anybody() const {
+  const auto is_current = [this](const auto& entry) { return entry.second.after == after_; };
+  return are_canaries_stuck_ && std::ranges::any_of(by_host_, is_current);
+}
+
 bool Needs::call_for(const std::set<std::string>& groups) const {
   return are_canaries_stuck_ && std::ranges::any_of(by_host_, [&](const auto& entry) {
            const Need& need = entry.second;

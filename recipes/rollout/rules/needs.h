@@ -26,6 +26,8 @@ class Needs {
 
   // Whether every canary that is due has been refused, and no upgrade is under way that could help.
   bool are_canaries_stuck() const { return are_canaries_stuck_; }
+  // Whether they are stuck, and no command or result has come since a refusal.
+  bool call_for_anybody() const;
   // Whether they are stuck for lack of a host that is missing from `groups`.
   bool call_for(const std::set<std::string>& groups) const;
   // Returns the value which says that `group` cannot spare the snapshot's host, or nullopt if the

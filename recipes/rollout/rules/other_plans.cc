@@ -29,15 +29,14 @@ bool must_wait_for(const OtherRun& run, const Snapshot& snapshot, bool reboots,
                    std::int64_t now_ms) {
   const Holder& permit = run.permit;
   if (!reboots && !may_reboot(permit)) return false;
-  const bool is_upgrade = !permit.version.empty() || !may_reboot(permit);
-  if (reboots && is_upgrade) {
-    // A routine reboot repairs nothing, but an upgrade's command may have left the reboot to it.
-    if (snapshot.plan.value().terms.is_standing()) {
-      return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
-    }
-    // The command of an overdue upgrade may still be installing.
-    if (run.phase.kind == kWorkingActivity && permit.failure.empty()) return true;
+  const bool is_upgrade =
+      !permit.version.empty() || !may_reboot(permit) || permit.reboot_mode == kRebootsIfNeeded;
+  // A routine reboot repairs nothing, but an upgrade's command may have left the reboot to it.
+  if (reboots && is_upgrade && snapshot.plan.value().terms.is_standing()) {
+    return permit.reboot_mode == kRebootsIfNeeded || run.phase.kind != kRebootingActivity;
   }
+  // The command of an overdue upgrade may still be installing.
+  if (is_upgrade && run.phase.kind == kWorkingActivity && permit.failure.empty()) return true;
   return !needs_repair(run, snapshot, now_ms);
 }
 
@@ -82,7 +81,11 @@ bool is_for_same_machine(const Holder& permit, const RolloutRequest& request) {
                                 permit.fingerprint.starts_with(installation_in(own.fingerprint)));
   if (permit.id == request.id && has_same_system) return true;
   const bool has_same_directory = permit.machine == request.machine;
-  if (permit.drain_host.empty() || request.drain_host.empty()) return has_same_directory;
+  if (permit.drain_host.empty() || request.drain_host.empty()) {
+    // With --drain, a run stands for everything on its system.
+    return has_same_directory || (permit.drain_host != request.drain_host &&
+                                  is_same_network(permit.fingerprint, request.fingerprint));
+  }
   return is_of_machine(own, registry::canonical_host(permit.drain_host), permit.fingerprint,
                        has_same_directory);
 }
@@ -98,6 +101,8 @@ std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const G
                       std::string(roots::kRollouts) + " --prefix"
                 : "the rollout " + run.permit.rollout;
     if (run.permit.is_counted()) text += "; repair it there first";
+    if (!may_reboot(run.permit) && run.phase.kind == kCheckingActivity)
+      text += "; if its check needs a reboot, give that run --reboot-if-needed";
     return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
   }
   return std::nullopt;

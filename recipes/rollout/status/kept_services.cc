@@ -1,6 +1,7 @@
 #include "conclave/rollout/status/kept_services.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
@@ -75,13 +76,12 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
   return std::optional(std::move(machines));
 }
 
-bool is_on_machine_of(const Holder& permit, const KeptServices::Service& service) {
-  const auto is_drained_by_it = [&permit](const KeyValue& kv) {
-    return kv.key.ends_with("/override") &&
-           std::ranges::count(drains_in(kv), permit.id, &Drain::id) > 0;
-  };
-  return std::ranges::count(permit.services, service.term.service) > 0 ||
-         std::ranges::any_of(std::get<GetResult>(service.keys.results.at(0)).kvs, is_drained_by_it);
+std::vector<Drain> drains_of(const KeptServices::Service& service) {
+  std::vector<Drain> drains;
+  for (const KeyValue& kv : std::get<GetResult>(service.keys.results.at(0)).kvs) {
+    if (kv.key.ends_with("/override")) std::ranges::move(drains_in(kv), std::back_inserter(drains));
+  }
+  return drains;
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.

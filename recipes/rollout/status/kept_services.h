@@ -8,6 +8,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/rollout/rollout_state.h"
+#include "conclave/rollout/stored/drains.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/store/store.h"
 
@@ -33,8 +34,7 @@ Result<KeptServices> read_kept_services(Store& store,
 // Returns the machines that run any service, or nullopt if read permission is missing. Blocks.
 Result<std::optional<std::set<std::string>>> read_machines(Store& store);
 
-// Whether the permit or its drains show that its machine has had an instance of the service.
-bool is_on_machine_of(const Holder& permit, const KeptServices::Service& service);
+std::vector<Drain> drains_of(const KeptServices::Service& service);
 
 // Explains why the service has too few instances, naming those that receive no traffic.
 RolloutShortage shortage_of(const KeptServices::Service& service);

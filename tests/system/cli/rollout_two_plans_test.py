@@ -61,6 +61,19 @@ class OnConclaved(Groups):
         self.ends(reboot)
         self.assertEqual(self.drains(), [])
 
+    def test_a_retried_reboot_waits_for_the_repair(self) -> None:
+        self.ends(self.conclave(*self.reboot_words(1)[:-1], "false"), 1)
+        upgrade = self.host("h1", BLOCK)
+        self.until("its start", self.lines)
+        self.do("rollout", "retry", "reboots", "h1")
+        reboot = self.reboot(1)
+        self.until("its wait", lambda: "the command of another rollout runs" in "".join(self.lines("log")))
+        self.assertEqual(self.lines(), ["h1 v1"])
+        (self.folder / "go").touch()
+        self.ends(upgrade)
+        self.ends(reboot)
+        self.assertEqual(self.lines(), ["h1 v1", "h1 reboots"])
+
     def test_a_user_who_may_not_read_the_upgrade_waits_for_its_command(self) -> None:
         for line in ("role add host", "user add host:secret", "user grant-role host host", "user add root:secret", "role add root",
                      "user grant-role root root", "role grant-permission host readwrite +rollout/reboots/ --prefix", "auth enable"):
@@ -93,6 +106,9 @@ class OnConclaved(Groups):
         [advice] = re.findall("run conclave (.*)", self.ask("rollout", "start", "kernels").stderr)
         self.assertEqual(advice, "rollout set kernels --keep-up web=3")
         self.do(*advice.split())
+        [advice] = re.findall("run conclave (.*)", self.order("start", "--version", "v2", "--keep-up", "web=3"))
+        self.assertEqual(advice, "rollout set reboots --keep-up web=3")
+        self.do(*advice.split())
         self.assertEqual(self.ask("rollout", "start", "kernels", "--keep-up", "web=3").stderr, "")
 
     def test_the_advice_after_a_bad_version(self) -> None:
@@ -102,7 +118,7 @@ class OnConclaved(Groups):
         self.assertIn("to start a better version, run conclave rollout start up --version", self.overview(2))
         self.assertNotIn("--clear", self.overview(2))
         self.order("start", "--version", "good", "--canary", "h2")
-        self.assertNotIn("may go next", self.overview(2))
+        self.assertNotRegex(self.overview(2), "may go next|--clear")
         self.is_refused(2, "only 2 instances would stay up")
         self.assertIn("any drained host that it needs may go next", self.overview(2))
         self.ends(self.upgrade(1, NOTE))

@@ -69,6 +69,21 @@ TEST(OtherPlans, OnlyAVersionRebootsAFailedUpgradeAndOnlyAfterItsCommand) {
   EXPECT_TRUE(waits_for(upgrade, "", kAlwaysReboots));
 }
 
+TEST(OtherPlans, AnOverdueStandingUpgradeIsNotDisturbed) {
+  OtherRun nightly = other_run("", kRebootsIfNeeded, "working");
+  nightly.permit.overdue = true;
+  EXPECT_TRUE(waits_for(nightly, "", kAlwaysReboots));
+  EXPECT_TRUE(waits_for(nightly, "2", kNeverReboots));
+}
+
+TEST(OtherPlans, ARunThatDrainsTheWholeMachineGoesByItsFingerprint) {
+  const Holder permit{.id = "b", .machine = "other", .fingerprint = "a/1"};
+  RolloutRequest request{.id = "a", .machine = "own", .fingerprint = "a/1"};
+  EXPECT_FALSE(is_for_same_machine(permit, request));
+  request.drain_host = "10.0.0.7";
+  EXPECT_TRUE(is_for_same_machine(permit, request));
+}
+
 TEST(OtherPlans, AnUpgradeMayLeaveItsRebootToAStandingPlan) {
   EXPECT_FALSE(waits_for(other_run("1", kAlwaysReboots, "rebooting"), "", kAlwaysReboots));
   EXPECT_TRUE(waits_for(other_run("1", kRebootsIfNeeded, "rebooting"), "", kAlwaysReboots));

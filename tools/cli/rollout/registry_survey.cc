@@ -1,6 +1,7 @@
 #include "conclave/cli/rollout/registry_survey.h"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <utility>
 
@@ -15,6 +16,7 @@ namespace {
 constexpr std::int64_t kRegistryPageKeys = 2000;
 constexpr std::int64_t kServicePageKeys = 200;
 constexpr std::size_t kComparesPerRequest = 100;
+constexpr std::chrono::seconds kRecentScan(10);
 // A host without a name server must not block the hosts behind it for ever.
 constexpr int kMostFailedLookups = 2;
 
@@ -108,6 +110,7 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
     if (drains && ++failed_lookups_ <= kMostFailedLookups) return *error;
     next.names.warnings.push_back(error->message);
   }
+  next.ended_at = BootClock::now();
   scan_ = std::move(next);
   return {};
 }
@@ -152,9 +155,11 @@ bool RegistrySurveyor::is_scan_enough_for_poll(Client& client) const {
 Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostOptions& host,
                                       bool is_poll, rollout::GroupSurvey& survey) {
   // A reboot may wait for days, in which another plan may leave the machine drained.
+  const bool lasts = scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
+  // A host that loses races against a busy plan must not scan at each attempt.
+  const bool is_recent = scan_ && !scan_->whole && BootClock::now() < scan_->ended_at + kRecentScan;
   const bool keeps_scan =
-      is_poll ? is_scan_enough_for_poll(client)
-              : scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
+      (lasts && !is_poll) || ((is_poll || is_recent) && is_scan_enough_for_poll(client));
   if (!keeps_scan) scan_.reset();
   const bool drains = !host.request.drain_host.empty();
   if (Result<void> read = scan(client, host); !read) return drains ? read : Result<void>();

@@ -44,6 +44,7 @@ class RegistrySurveyor {
     std::vector<std::string> containers{};
     std::vector<rollout::Drain> own_drains{};
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
+    Instant ended_at{};
     std::vector<Compare> unchanged{};  // These hold while the machine's keys are as scanned.
   };
 

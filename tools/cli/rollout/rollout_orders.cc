@@ -114,14 +114,19 @@ void advise_keep_up(Client& client, const RolloutState& state) {
         "'");
   }
   const Result<std::vector<std::string>> names = Rollout::names(client);
+  std::string for_standing;  // Only the first such plan is named.
   for (const std::string& name : names ? *names : std::vector<std::string>()) {
     const Result<GetResult> stored = session::read(client, {.key = rollout::Keys(name).plan});
     if (!stored || stored->kvs.empty()) continue;
     const auto other = rollout::StoredPlan::decode(stored->kvs.front().value);
-    if (other && !other->aborted) advice.add_other_plan(other->terms);
+    if (!other || other->aborted) continue;
+    advice.add_other_plan(other->terms);
+    if (for_standing.empty())
+      for_standing = rollout::advice_for_standing_plan(name, other->terms, state.plan);
   }
-  if (const std::string text = advice.text(state.name, state.plan); !text.empty())
-    warn_operator(text);
+  for (const std::string& text : {advice.text(state.name, state.plan), for_standing}) {
+    if (!text.empty()) warn_operator(text);
+  }
 }
 
 // The limit may also come from the stored plan.

@@ -51,7 +51,7 @@ std::string how_the_rollout_ends(const KeyCache& keys, const StoreState& state,
 }
 
 // Clearing the override would send requests to the version that has failed. So that is not offered
-// where the version itself is in doubt: it has stopped the rollout, or the host is a canary.
+// where the version itself is in doubt: it has stopped the rollout, or is tried in waves.
 std::string how_to_end(const KeyCache& keys, const StoreState& state, const rollout::Drain& drain) {
   const std::string clear = "use conclave override --host " + drain.host + " --clear";
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
@@ -60,10 +60,8 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   const auto* const record = state.find<RolloutRecord>(Section::rollouts, drain.rollout);
   const bool is_stopped =
       record != nullptr && record->state.outcome == RolloutState::Outcome::stopped;
-  if ((is_stopped && !plan->terms.is_standing()) ||
-      std::ranges::count(plan->terms.canaries, drain.id) > 0)
-    return cure;
-  return "it must be repaired before it serves: " + cure + ", or " + clear;
+  if ((is_stopped && !plan->terms.is_standing()) || !plan->terms.wave_sizes().empty()) return cure;
+  return "clear the drain only if you have repaired the host by hand:  " + cure + ", or " + clear;
 }
 
 // The drains of one service or election whose permits are gone, or cannot be seen.

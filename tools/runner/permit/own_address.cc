@@ -130,13 +130,21 @@ std::vector<std::string> own_containers() {
   return names;
 }
 
+// A daemon that a past upgrade has left behind has the variable too, but no `conclave` above it.
 std::set<std::string> enclosing_rollouts() {
   constexpr std::string_view kPrefix = "CONCLAVE_ROLLOUT_NAME=";
   std::set<std::string> names;
+  std::set<std::string> inherited;
+  const auto program_of = [](const std::string& pid) {
+    std::string name;
+    std::getline(std::ifstream("/proc/" + pid + "/comm"), name);
+    return name;
+  };
   for (std::string pid = "self"; !pid.empty(); pid = parent_of_process(pid)) {
+    if (program_of(pid) == program_of("self")) names.merge(inherited);
     std::ifstream file("/proc/" + pid + "/environ");
     for (std::string variable; std::getline(file, variable, '\0');) {
-      if (variable.starts_with(kPrefix)) names.insert(variable.substr(kPrefix.size()));
+      if (variable.starts_with(kPrefix)) inherited.insert(variable.substr(kPrefix.size()));
     }
   }
   return names;

@@ -102,25 +102,23 @@ int status_of_line(std::optional<GuardedCommand>& line, const Variables& environ
   return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
 }
 
-// Corrects the survey by what only this machine knows. A run never waits for the run whose command
-// has started it. And the state directory shows the running commands of plans that this user may
-// not read, although that cannot keep two runs apart that are admitted at the same moment.
-void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
+// Returns the permits under which other plans' commands are running, by the state directory. It
+// leaves out `known_plans`, and those whose commands have started this process.
+std::vector<rollout::Holder> running_commands(const RolloutRunOptions& options,
+                                              const std::vector<std::string>& known_plans = {}) {
+  std::vector<rollout::Holder> permits;
   std::set<std::string> known = enclosing_rollouts();
-  std::erase_if(survey.own_runs, [&known](const rollout::OtherRun& run) {
-    return known.contains(run.permit.rollout);
-  });
-  known.insert(survey.other_plans.begin(), survey.other_plans.end());
+  known.insert(known_plans.begin(), known_plans.end());
   known.insert(options.host.rollout);
   Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
-  if (!directory) return;
+  if (!directory) return permits;
   const Result<std::vector<std::string>> names = directory->list();
   for (const std::string& name : names ? *names : std::vector<std::string>()) {
     if (!name.starts_with(RolloutRun::kFilePrefix) || !name.ends_with(".run")) continue;
     const PermitFiles files(*directory, name.substr(0, name.rfind('.')));
     const Result<std::optional<RolloutRun>> loaded = files.load<RolloutRun>();
     const std::optional<RolloutRun> run = loaded ? *loaded : std::nullopt;
-    if (!run || run->phase != RolloutRun::Phase::working) continue;
+    if (!run || run->phase != RolloutRun::Phase::working || run->starts == 0) continue;
     rollout::Holder permit = rollout::SavedPermit::decode(run->permit).value().holder;
     const auto is_its = [&](const std::string& plan) {
       return RolloutRun::files(*directory, plan, permit.id).run_name() == name;
@@ -128,8 +126,19 @@ void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& surv
     if (permit.machine != options.host.request.machine || std::ranges::any_of(known, is_its))
       continue;
     const Result<bool> is_idle = directory->try_lock(files.stem());
-    permit.timer_running = true;
-    if (is_idle && !*is_idle) survey.own_runs.push_back({std::move(permit)});
+    if (is_idle && !*is_idle) permits.push_back(std::move(permit));
+  }
+  return permits;
+}
+
+// Corrects the survey by what only this machine knows: which run has started this one, and what
+// runs under plans that this user may not read.
+void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
+  for (const std::string& outer : enclosing_rollouts()) {
+    std::erase_if(survey.own_runs, [&](const auto& run) { return run.permit.rollout == outer; });
+  }
+  for (rollout::Holder& permit : running_commands(options, survey.other_plans)) {
+    survey.own_runs.push_back({std::move(permit), {rollout::kWorkingActivity}});
   }
 }
 
@@ -324,6 +333,15 @@ class RolloutPolicy {
     return machine_.on_condition(status == 0 ? "" : failure, signal);
   }
 
+  // A run that was overdue or had failed goes on without a new admission, although another plan may
+  // have begun a repair meanwhile.
+  void await_other_commands(const std::stop_token& stop) const {
+    for (bool is_first = true; !running_commands(options_).empty(); is_first = false) {
+      if (is_first) tell("waiting: the command of another rollout runs on this machine");
+      if (!sleep_for(std::chrono::seconds(1), stop)) return;
+    }
+  }
+
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
     if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
@@ -334,6 +352,8 @@ class RolloutPolicy {
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
+        await_other_commands(stop);
+        if (stop.stop_requested()) break;
         status = status_of_line(lines_.reboot, variables, stop);
         if (status != kNotNowStatus) break;
         report(rollout::kRebootingActivity,
@@ -360,9 +380,11 @@ class RolloutPolicy {
   }
 
   Step reach(Goal goal) {
-    const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
     Result<void> ended;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      if (goal == Goal::confirm && options_.host.reboots && machine_.run().starts == 0)
+        await_other_commands(stop);
+      const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
     });
