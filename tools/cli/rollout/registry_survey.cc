@@ -37,9 +37,9 @@ rollout::LocalFacts local_facts_of(const runner::RolloutHostOptions& host) {
 
 // `kvs` are the machine's instances and all overrides, sorted. An override written together
 // with one of the machine's `drains` is taken for the machine's, since its instance may be gone.
-std::vector<Compare> compares_of_machine(const std::vector<KeyValue>& kvs,
-                                         const std::vector<rollout::Drain>& drains) {
-  std::vector<Compare> compares;
+std::vector<conclave::Compare> compares_of_machine(const std::vector<KeyValue>& kvs,
+                                                   const std::vector<rollout::Drain>& drains) {
+  std::vector<conclave::Compare> compares;
   for (const KeyValue& kv : kvs) {
     const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
     if (name && name->kind == registry::EntryName::Kind::instance) {
@@ -141,9 +141,9 @@ Result<void> RegistrySurveyor::read_service(Client& client, const std::string& n
 // A small registry costs no more to read again.
 bool RegistrySurveyor::is_scan_enough_for_poll(Client& client) const {
   if (!scan_ || (scan_->whole && std::ssize(*scan_->whole) <= kServicePageKeys)) return false;
-  const std::vector<Compare>& all = scan_->unchanged;
+  const std::vector<conclave::Compare>& all = scan_->unchanged;
   Txn txn;
-  for (const Compare& compare : all) {
+  for (const conclave::Compare& compare : all) {
     txn.compares.push_back(compare);
     if (txn.compares.size() < kComparesPerRequest && &compare != &all.back()) continue;
     const Result<TxnResult> answer = session::commit(client, std::exchange(txn, {}));

@@ -45,7 +45,8 @@ class RegistrySurveyor {
     std::vector<rollout::Drain> own_drains{};
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
     Instant ended_at{};
-    std::vector<Compare> unchanged{};  // These hold while the machine's keys are as scanned.
+    std::vector<conclave::Compare>
+        unchanged{};  // These hold while the machine's keys are as scanned.
   };
 
   bool is_scan_enough_for_poll(Client& client) const;
