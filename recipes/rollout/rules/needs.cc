@@ -10,7 +10,7 @@ namespace conclave::rollout {
 namespace {
 
 constexpr const char* kUnknownGroup = "*";
-// The queue_rank() of a canary that keep_up has refused.
+// The rank of a canary of release 0.7 that keep_up has refused.
 constexpr const char* kRefusedCanaryRank = "2-";
 
 bool is_refusal_by_group(const std::string& kind) {
@@ -65,6 +65,11 @@ Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& a
       needs.are_canaries_stuck_ = false;
   }
   return needs;
+}
+
+bool Needs::call_for_anybody() const {
+  const auto is_current = [this](const auto& entry) { return entry.second.after == after_; };
+  return are_canaries_stuck_ && std::ranges::any_of(by_host_, is_current);
 }
 
 bool Needs::call_for(const std::set<std::string>& groups) const {

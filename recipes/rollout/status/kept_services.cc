@@ -1,6 +1,7 @@
 #include "conclave/rollout/status/kept_services.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <utility>
@@ -10,6 +11,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rules/capacity.h"
+#include "conclave/rollout/stored/drains.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::rollout {
@@ -72,6 +74,14 @@ Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
     }
   }
   return std::optional(std::move(machines));
+}
+
+std::vector<Drain> drains_of(const KeptServices::Service& service) {
+  std::vector<Drain> drains;
+  for (const KeyValue& kv : std::get<GetResult>(service.keys.results.at(0)).kvs) {
+    if (kv.key.ends_with("/override")) std::ranges::move(drains_in(kv), std::back_inserter(drains));
+  }
+  return drains;
 }
 
 // The keys are sorted, so an instance's override key comes directly after the instance's own key.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <csignal>
 #include <memory>
+#include <set>
 #include <stop_token>
 #include <thread>
 #include <utility>
@@ -65,11 +66,6 @@ if ! test -e /run/reboot-required && ! is_outdated; then
 fi
 systemctl is-active apt-daily-upgrade dnf-automatic dnf-automatic-install dnf5-automatic \
   2>/dev/null | grep -q ^activ && exit 75
-for file in $(grep -ls /conclave-rollout@ /proc/[0-9]*/cgroup); do
-  test "$(cat "$file" 2>/dev/null)" = "$(cat /proc/self/cgroup)" && continue
-  unit=$(grep -som 1 'conclave-rollout@[^/]*' "$file") && systemctl is-active --quiet "$unit" &&
-    grep -qsz ^CONCLAVE_ROLLOUT_HOST= "${file%cgroup}environ" && exit 75
-done
 busctl get-property org.freedesktop.login1 /org/freedesktop/login1 \
   org.freedesktop.login1.Manager BlockInhibited 2>/dev/null | grep -q shutdown && exit 75
 if command -v systemctl >/dev/null; then systemctl reboot; else reboot; fi || exit 1
@@ -104,6 +100,46 @@ int status_of_line(std::optional<GuardedCommand>& line, const Variables& environ
   const CommandEnd end = run_once(*line, environment, stop, deadline);
   const bool has_ended = end.started && !stop.stop_requested() && BootClock::now() < deadline;
   return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
+}
+
+// Returns the permits under which other plans' commands are running, by the state directory. It
+// leaves out `known_plans`, and those whose commands have started this process.
+std::vector<rollout::Holder> running_commands(const RolloutRunOptions& options,
+                                              const std::vector<std::string>& known_plans = {}) {
+  std::vector<rollout::Holder> permits;
+  std::set<std::string> known = enclosing_rollouts();
+  known.insert(known_plans.begin(), known_plans.end());
+  known.insert(options.host.rollout);
+  Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
+  if (!directory) return permits;
+  const Result<std::vector<std::string>> names = directory->list();
+  for (const std::string& name : names ? *names : std::vector<std::string>()) {
+    if (!name.starts_with(RolloutRun::kFilePrefix) || !name.ends_with(".run")) continue;
+    const PermitFiles files(*directory, name.substr(0, name.rfind('.')));
+    const Result<std::optional<RolloutRun>> loaded = files.load<RolloutRun>();
+    const std::optional<RolloutRun> run = loaded ? *loaded : std::nullopt;
+    if (!run || run->phase != RolloutRun::Phase::working || run->starts == 0) continue;
+    rollout::Holder permit = rollout::SavedPermit::decode(run->permit).value().holder;
+    const auto is_its = [&](const std::string& plan) {
+      return RolloutRun::files(*directory, plan, permit.id).run_name() == name;
+    };
+    if (permit.machine != options.host.request.machine || std::ranges::any_of(known, is_its))
+      continue;
+    const Result<bool> is_idle = directory->try_lock(files.stem());
+    if (is_idle && !*is_idle) permits.push_back(std::move(permit));
+  }
+  return permits;
+}
+
+// Corrects the survey by what only this machine knows: which run has started this one, and what
+// runs under plans that this user may not read.
+void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
+  for (const std::string& outer : enclosing_rollouts()) {
+    std::erase_if(survey.own_runs, [&](const auto& run) { return run.permit.rollout == outer; });
+  }
+  for (rollout::Holder& permit : running_commands(options, survey.other_plans)) {
+    survey.own_runs.push_back({std::move(permit), {rollout::kWorkingActivity}});
+  }
 }
 
 class RolloutPolicy {
@@ -169,7 +205,7 @@ class RolloutPolicy {
         report("draining", "it is being drained");
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
-        report("working", "its command runs");
+        report(rollout::kWorkingActivity, "its command runs");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
@@ -177,15 +213,16 @@ class RolloutPolicy {
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
       case Step::settle: {
-        if (!options_.until.empty()) report("checking", "it waits for its check to succeed");
-        if (options_.settle.count() != 0) report("checking", "it settles");
+        if (!options_.until.empty())
+          report(rollout::kCheckingActivity, "it waits for its check to succeed");
+        if (options_.settle.count() != 0) report(rollout::kCheckingActivity, "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
-        report("returning", "it waits for its instances to be up");
+        report(rollout::kReturningActivity, "it waits for its instances to be up");
         return change_drain(DrainGoal::put_back);
       case Step::undo_drain:
         return change_drain(DrainGoal::undo);
@@ -227,9 +264,10 @@ class RolloutPolicy {
     };
     Result<RolloutAdmission> answer = RolloutAdmission{};
     std::vector<std::string> warnings;
-    const auto survey = [&] {
-      auto found = options_.survey(supervisor_.client(), host, wait.stop);
+    const auto survey = [&](bool is_poll) {
+      auto found = options_.survey(supervisor_.client(), host, is_poll, wait.stop);
       if (!found) return found;
+      add_local_runs(options_, *found);
       found->not_now_ms = machine_.run().not_now_ms;
       warnings = found->warnings;
       return found;
@@ -295,6 +333,15 @@ class RolloutPolicy {
     return machine_.on_condition(status == 0 ? "" : failure, signal);
   }
 
+  // A run that was overdue or had failed goes on without a new admission, although another plan may
+  // have begun a repair meanwhile.
+  void await_other_commands(const std::stop_token& stop) const {
+    for (bool is_first = true; !running_commands(options_).empty(); is_first = false) {
+      if (is_first) tell("waiting: the command of another rollout runs on this machine");
+      if (!sleep_for(std::chrono::seconds(1), stop)) return;
+    }
+  }
+
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
     if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
@@ -305,6 +352,8 @@ class RolloutPolicy {
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
+        await_other_commands(stop);
+        if (stop.stop_requested()) break;
         status = status_of_line(lines_.reboot, variables, stop);
         if (status != kNotNowStatus) break;
         report(rollout::kRebootingActivity,
@@ -331,9 +380,11 @@ class RolloutPolicy {
   }
 
   Step reach(Goal goal) {
-    const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
     Result<void> ended;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      if (goal == Goal::confirm && options_.host.reboots && machine_.run().starts == 0)
+        await_other_commands(stop);
+      const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
     });
