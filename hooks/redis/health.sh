@@ -20,9 +20,20 @@ has_own_address() {
   [[ $is_own == yes ]]
 }
 
+# Like read_theirs, for this server's own address. A busy machine is silent too, so silence counts only if redis-cli and Redis are quick
+# otherwise, and a longer attempt fails as well. If they are slow, the result is the status $1.
+probe_own_address() {
+  local began_us problem
+  read_theirs 1 cluster && return 0
+  [[ -z ${answer// /} ]] || return 1
+  began_us=${EPOCHREALTIME//[!0-9]/}
+  "${cli[0]}" --version > /dev/null && ask info cluster && ((${EPOCHREALTIME//[!0-9]/} - began_us < 200000)) || { answer= && return "$1"; }
+  read_theirs 2 cluster
+}
+
 examine_address() {
   problem="does not answer at $CONCLAVE_VALUE; check bind, protected-mode and the firewall"
-  ! has_own_address || read_theirs 1 cluster || ! is_out_of_reach
+  ! has_own_address || probe_own_address "$1" || ! is_out_of_reach
 }
 
 # Prints the master of each line `replicaof` in the file $1 and in those that it includes, in the order in which Redis reads them.
@@ -80,7 +91,7 @@ examine_leader() {
   [[ ${ours[role]} == master ]] || return 1
   problem="has restarted as a master; add 'replicaof 127.0.0.1 0' to its configuration"
   is_promoted || return 1
-  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address; then
+  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address 0; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
   fi
@@ -143,6 +154,6 @@ examine() {
     leader) examine_leader ;;
     follower) examine_follower "$@" ;;
     # A master that was out of reach has the most data, and would be elected again at once.
-    *) [[ ! -e $notes.unreachable ]] || { examine_address && remove_note unreachable; } ;;
+    *) [[ ! -e $notes.unreachable ]] || { examine_address 1 && remove_note unreachable; } ;;
   esac
 }
