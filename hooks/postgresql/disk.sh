@@ -47,7 +47,7 @@ probe_disks() {
   local directory said disks
   list_disks
   for directory in "${disks[@]}"; do
-    said=$(stat -fc '%a * %S / 1024' "$directory/" 2> /dev/null) || continue
+    said=$(exec stat -fc '%a * %S / 1024' "$directory/" 2> /dev/null) || continue
     if ((said < DISK_RESERVE_KB)); then
       echo "full ${directory%.conclave}"
       return
@@ -79,12 +79,10 @@ judge_disks() {
   fi
 }
 
-# For the monitor, which never waits for a disk. Sets `disk_report` as `judge_disks` prints it, `now` and `is_at_rest`.
+# For the monitor, which never waits for a disk. $1 is the uptime. Sets `disk_report` as `judge_disks` prints it, and `is_at_rest`.
 prober='' probed_at=-$DISK_INTERVAL_S whole_probe_at=0 probed=ok still_at='' still_since=0
 watch_disks() {
-  local said waited_s=0
-  # Unlike SECONDS, this does not jump when the clock is set.
-  IFS=. read -r now _ < /proc/uptime
+  local now=$1 said waited_s=0
   if [[ ${position:-} != "$still_at" ]]; then still_at=$position still_since=$now; fi
   is_at_rest=$((now - still_since >= REST_AFTER_S))
   if [[ -n $prober ]] && read -r -t 0 -u "$prober"; then

@@ -39,14 +39,14 @@ note_if_left_out() {
 }
 
 # Logs in at the server $1 as its replica would, and takes that server for the leader from now on. Sets `peer_archive_mode` and
-# `peer_names`, its synchronous_standby_names, or else fails and sets `problem`.
+# `peer_names`, its synchronous_standby_names, or else fails and sets `problem`. A caller that has just logged in gives both as $2.
 # shellcheck disable=SC2034  # The callers use the variables.
 try_replication() {
-  local said password=${PGPASSFILE:-${HOME:-}/.pgpass}
+  local said=${2:-} password=${PGPASSFILE:-${HOME:-}/.pgpass}
   problem="cannot replicate from ${1@Q}; give that candidate the VALUE HOST:PORT"
   parse_value "$1" || return 1
   leader_host=$value_host leader_port=$value_port
-  if ! said=$(on_leader psql -XAtqw -d "$connection_options replication=true" -c '\echo :' -c 'SHOW archive_mode' \
+  if [[ -z $said ]] && ! said=$(on_leader psql -XAtqw -d "$connection_options replication=true" -c '\echo :' -c 'SHOW archive_mode' \
     -c 'SHOW synchronous_standby_names' 2>&1); then
     said=${said%%$'\n'*}
     if [[ -n ${PGPASSWORD:-} ]]; then password=PGPASSWORD; fi

@@ -49,10 +49,10 @@ test_slot_copies() {
   done
 }
 
-# $1 is the other server, and $2 this server's role.
+# $1 is the other server, $2 this server's role, and $3 what `ask_all_servers` has got from the other server, if anything.
 test_peer() {
   local problem peer_archive_mode peer_names own_name
-  if ! try_replication "$1"; then
+  if ! try_replication "$1" "$3"; then
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
     if is_passing_error "$problem"; then finding 20 "$problem"; else finding 5 "$problem"; fi
@@ -72,11 +72,29 @@ test_peer() {
   [[ -z $failover_slots ]] || test_slot_copies "$1"
 }
 
+# Starting psql costs as much as a login, so one psql visits all servers while nothing is wrong. Sets `row` to this server's answer,
+# and `answers` to those of the peers. If this fails, separate logins find the cause.
+ask_all_servers() {
+  local each lines options=${connection_options//\\/\\\\} commands=()
+  ((${#found_since[@]} == 0)) || return 1
+  for each in "${peers[@]}"; do
+    parse_value "$each" || return 1
+    commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} replication=true'"
+      'SHOW archive_mode' 'SHOW synchronous_standby_names')
+  done
+  each=$(PGAPPNAME=conclave sql "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1
+  mapfile -t lines <<< "$each"
+  ((${#lines[@]} == 2 * ${#peers[@]} + 2)) || return 1
+  row=${lines[0]}
+  for each in "${!peers[@]}"; do answers+=("${lines[*]:2*each+1:2}"); done
+}
+
 # Call is_running first.
 test_readiness() {
-  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots=
+  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' answers=()
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
-  if ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
+  connection_options=$(list_connection_options)
+  if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
     finding 15 "refuses a new connection of the hooks; check max_connections, and the local lines of pg_hba.conf: ${row%%$'\n'*}"
     return
   fi
@@ -94,6 +112,5 @@ test_readiness() {
   elif [[ $1 == none && -z $2 && -e $state/has-led ]]; then
     finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume"
   fi
-  connection_options=$(list_connection_options)
-  for each in "${peers[@]}"; do test_peer "$each" "$1"; done
+  for each in "${!peers[@]}"; do test_peer "${peers[each]}" "$1" "${answers[each]:-}"; done
 }

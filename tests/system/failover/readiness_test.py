@@ -1,13 +1,14 @@
 """The hooks notice in advance what would spoil the next failover, and a repair costs no more than it must."""
 import os
 import pathlib
+import socket
 import stat
 import subprocess
 
 from copies_test import SYNCHRONOUS, WithCopies
 from hooks_test import recycle_wal
 from redis_rig import RedisRig
-from server import OWNER, PROGRAMS, Server
+from server import HOOKS, OWNER, PROGRAMS, Server
 from settings_test import WithMonitor
 
 
@@ -81,6 +82,16 @@ class Readiness(WithCandidates):
         replica.sql("SELECT pg_create_physical_replication_slot('backup')")
         self.expect("leader", leader)
 
+    def test_one_psql_tells_the_answers_of_several_servers_apart(self) -> None:
+        leader, first, second = self.group(3, SYNCHRONOUS)
+        self.change(first, "ALTER SYSTEM SET synchronous_standby_names = ''")
+        script = """for each in wal health leader periodic readiness server; do . "$0/$each.sh"; done
+            peers=("$@") connection_options=$(list_connection_options)
+            is_running && ask_all_servers && printf '%s\\n' "${row%%|*}" "${answers[@]}" """
+        said = subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", first.value, second.value], text=True,
+                                       env={**leader.hook_environment(), "PGSSLCRL": "/a 'b' \\c \"d\" `e`"})
+        self.assertEqual(said.splitlines(), ["f", "off ", f"off {second.sql('SHOW synchronous_standby_names')[0]}"])
+
     def test_a_kept_answer_hides_no_write(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
         for server, role in (leader, "leader"), (replica, "follower"):
@@ -98,6 +109,12 @@ class SlotCopies(WithCandidates):
         self.consume(leader, "feed")
         self.watch(leader, replica)
         self.expect("leader", leader, f"a failover to {replica.value} would strand the slot feed")
+        leader.sql("SELECT pg_create_physical_replication_slot('replica')")
+        for setting in "primary_slot_name = 'replica'", "hot_standby_feedback = on", "sync_replication_slots = on":
+            self.change(replica, f"ALTER SYSTEM SET {setting}")
+        self.until("a lasting copy", lambda: leader.sql("SELECT pg_log_standby_snapshot()") and replica.answers(
+            "SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary", "1"))
+        self.expect("leader", leader)
 
 
 class Rewinds(WithMonitor):
@@ -206,6 +223,19 @@ class Redis(RedisRig):
         self.crash(master)
         self.boot(master)
         self.until("a warning of the restart", lambda: "restarted as a replica" in self.round(monitor, "none"))
+
+    def test_a_master_is_unhealthy_if_its_address_is_silent_but_not_if_its_machine_is_slow(self) -> None:
+        [master] = self.site(1)
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        variables = {"CONCLAVE_VALUE": f"127.0.0.1:{silent.getsockname()[1]}", "REDIS_PORT": str(master)}
+        self.until("a failed check", lambda: self.hook("check", master, "leader", **variables) == 1)
+        self.assertIn("does not answer at", self.reported)
+        slow = self.folder / "bin/redis-cli"
+        slow.unlink()
+        slow.write_text(f'#!/bin/sh\nsleep 2.5\nexec {self.programs}/redis-cli "$@"\n')
+        slow.chmod(0o755)
+        self.succeed("check", master, "leader")
+        self.assertEqual(self.hook("check", master, "none", **variables), 1)
 
     def test_a_full_sync_may_be_slow_but_must_not_repeat(self) -> None:
         master, replica = self.redis(), self.redis()
