@@ -230,6 +230,9 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   for (const auto* group : {&status.absent, &status.aside}) {
     for (const CandidateStatus& one : *group) text += "; " + described(status, one);
   }
+  for (const CandidateStatus& one : status.candidates) {
+    if (one.follow_runs) text += "; " + described(status, one);
+  }
   if (!status.absent.empty()) text += "; use --forget for a machine that is gone for good";
   out.problem("no_successor", text);
 }

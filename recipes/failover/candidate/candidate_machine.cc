@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
+#include "conclave/failover/rules/followers.h"
 #include "conclave/failover/rules/holders.h"
 
 namespace conclave::election {
@@ -333,7 +334,10 @@ void CandidateMachine::prepare_hand_over(Instant now) {
   if (role_.preparation().has_failed(snapshot.request_revision)) {
     return place_.refuse_request(role_.notes().refusal);
   }
-  role_.prepare(snapshot.request_revision, snapshot.find(snapshot.pending_request()->to)->kv.value);
+  const std::string& successor = snapshot.find(snapshot.pending_request()->to)->kv.value;
+  const std::string refusal = why_writes_would_wait(snapshot, position_.entry(), successor);
+  if (!refusal.empty()) return place_.refuse_request(refusal);
+  role_.prepare(snapshot.request_revision, successor);
 }
 
 // Call this only while a hand-over is requested.

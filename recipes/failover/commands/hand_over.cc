@@ -6,6 +6,7 @@
 
 #include "conclave/failover/rules/drain.h"
 #include "conclave/failover/rules/eligibility.h"
+#include "conclave/failover/rules/followers.h"
 #include "conclave/failover/rules/replay.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -317,6 +318,8 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
            " has too much to replay, so the leader stays; try again later, or choose another "
            "successor (--force would not wait, but can lose acknowledged writes)";
   }
+  if (request.refusal.starts_with(kFewFollowersRefusal))
+    return request.refusal + "; the leader stays";
   if (!request.refusal.empty()) {
     return "before-hand-over has failed on " + leader.label() + ": " + request.refusal +
            "; the leader stays, and --force skips that hook, but can lose acknowledged writes";

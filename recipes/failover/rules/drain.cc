@@ -2,6 +2,7 @@
 
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/eligibility.h"
+#include "conclave/failover/rules/followers.h"
 #include "conclave/failover/rules/replay.h"
 #include "conclave/failover/rules/succession.h"
 
@@ -42,6 +43,7 @@ bool is_getting_ready(const Snapshot& snapshot, const Memory& memory, const Entr
 
 std::string why_cancelled(const Signal& request) {
   if (request.refusal == kSlowReplayRefusal) return request.refusal;
+  if (request.refusal.starts_with(kFewFollowersRefusal)) return request.refusal;
   if (!request.refusal.empty()) return "before-hand-over has failed: " + request.refusal;
   if (request.outcome() == RequestOutcome::behind) return "the successor has not caught up in time";
   return request.outcome() == RequestOutcome::refused ? "the successor has left the queue"

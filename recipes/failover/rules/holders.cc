@@ -185,14 +185,10 @@ const Entry* Holders::lone_leader_ahead_of(const Entry& own) const {
 }
 
 bool Holders::is_current(const Entry* running) const {
-  // A position is outdated for as long as the follow hook is repeated. If that hook fails, nothing
-  // brings back the data that the service has lost.
-  if (running != nullptr && running->follow_fails() &&
-      running->position < running->highest_position) {
-    return false;
-  }
+  // A low position counts even while the follow hook runs, which makes it outdated. If the leader
+  // failed now, that hook would not bring the lost data back.
   return running != nullptr && running->copies != 0 && !running->reading.is_missing &&
-         !running->has_fallen_position() && has_comparable_position(*running);
+         running->position >= running->highest_position && has_comparable_position(*running);
 }
 
 bool Holders::has_successor(const Snapshot& snapshot) const {

@@ -121,6 +121,35 @@ class OnConclaved(Candidates):
         self.finding("follow_fails", C)
         self.finding("no_successor", f"would have no leader if {A} failed")
 
+    def test_status_names_a_replica_that_still_fetches_the_data_that_it_has_lost(self) -> None:
+        flags = ("--copies", 2, "--on-detach", "sh hook detach")
+        self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.replica(B, 1000, *flags)
+        replica = self.replica(C, 1000, *flags)
+        self.serves("db-replica", B, C)
+        replica.terminate()
+        self.assertEqual(replica.wait(), 0)
+        self.touch(f"{C}.follow.hangs")
+        self.replica(C, 995, *flags)
+        self.finding("no_successor", f"{C} (5 behind, its follow hook is running")
+        self.at(C, 1000)
+        (self.folder / f"{C}.follow.hangs").unlink()
+        self.until("a successor", lambda: all(one["kind"] != "no_successor" for one in self.shown("status")["attention"]))
+
+    def test_a_hand_over_is_refused_if_a_needed_replica_could_not_follow(self) -> None:
+        flags = ("--copies", 3, "--on-detach", "sh hook detach", "--before-hand-over", "true")
+        self.replica(A, 1000, *flags)
+        self.choose_first_leader()
+        self.replica(B, 1000, *flags)
+        self.replica(C, 1000, *flags, "--check", f'echo "warning could not follow {B}; check the password" >> "$CONCLAVE_REPORT"')
+        self.serves("db-replica", B, C)
+        self.finding("hook_warning", C)
+        self.until("the refusal", lambda: f"writes would wait: {C} could not follow {B}" in self.ask("elect", "db", "--hand-over", B).stderr)
+        self.assertEqual(self.events(f"{A} demote"), [])
+        self.do("elect", "db", "--hand-over", B, "--force")
+        self.serves("db", B)
+
     def test_under_copies_a_new_leader_without_a_replica_is_a_problem(self) -> None:
         flags = ("--copies", 2, "--on-detach", "sh hook detach")
         self.replica(A, 1000, *flags)

@@ -12,6 +12,8 @@
 #include "conclave/failover/commands/hand_over.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/drain.h"
+#include "conclave/failover/rules/followers.h"
+#include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/failover/rules/verdict.h"
 #include "conclave/session/turn/turn_key.h"
@@ -161,6 +163,68 @@ TEST(Eligibility, ACandidateWithoutAServiceLeadsWhereNobodyHasAPosition) {
   Snapshot snapshot = election_with({"a plain candidate", Reason::none, When::now, kNoService});
   snapshot.queue.front().entry.value().settings.rank_changes = false;
   EXPECT_TRUE(can_lead(snapshot, snapshot.records.at("b"), When::now));
+}
+
+// Under --copies 2, a leads, and b and c have all its data.
+Snapshot three_in_sync() {
+  Snapshot snapshot{.ready = Signal{}};
+  Term& term = snapshot.memory.terms.emplace_back();
+  term.id = 7;
+  term.candidate = "a";
+  term.promoted = true;
+  for (const char* name : {"a", "b", "c"}) {
+    Entry& entry = snapshot.records[name];
+    entry.process.label = entry.candidate = entry.key = name;
+    entry.settings.rank_changes = entry.settings.must_follow = true;
+    entry.rank = entry.position = 1000;
+    entry.copies = 2;
+    entry.synced = term.id;
+    snapshot.queue.push_back({.kv = {.key = name, .value = name}, .entry = entry});
+  }
+  return snapshot;
+}
+
+TEST(Eligibility, NobodyCouldTakeOverWhileAReplicaFetchesDataThatItHasLost) {
+  for (const auto hook : {Entry::FollowHook::running, Entry::FollowHook::retrying}) {
+    for (const int position : {0, 999, 1000, 1001}) {
+      Snapshot snapshot = three_in_sync();
+      Entry& c = snapshot.queue.back().entry.value();
+      c.follower.hook = hook;
+      c.reading.is_outdated = true;
+      c.highest_position = 1000;
+      c.position = position;
+      EXPECT_EQ(Holders(snapshot.memory, snapshot.records, 2).has_successor(snapshot),
+                position >= 1000)
+          << position;
+    }
+  }
+}
+
+TEST(Eligibility, AHandOverIsRefusedOnlyIfItNeedsAReplicaThatCouldNotFollow) {
+  Snapshot snapshot = three_in_sync();
+  Entry& a = snapshot.queue.front().entry.value();
+  Entry& c = snapshot.queue.back().entry.value();
+  a.notes.warnings = c.notes.warnings = {"could not follow b; check the password"};
+  EXPECT_EQ(why_writes_would_wait(snapshot, a, "b"), "");
+  a.notes.copies = 3;
+  EXPECT_EQ(why_writes_would_wait(snapshot, a, "b"),
+            "the successor's writes would wait: c could not follow b; check the password");
+  EXPECT_EQ(why_writes_would_wait(snapshot, a, "c"), "");
+  c.notes.warnings = {"could not follow b2; check the password"};
+  EXPECT_EQ(why_writes_would_wait(snapshot, a, "b"), "");
+}
+
+TEST(Eligibility, ALockAtTheHeadOfTheQueueDoesNotLead) {
+  const auto leads = [](const std::string& key, const std::string& value) {
+    Snapshot snapshot = three_in_sync();
+    snapshot.queue.front() = {.kv = {.key = key, .value = value}};
+    return snapshot.acting_leader() != nullptr;
+  };
+  EXPECT_FALSE(leads(session::contender_key("db", 1, session::TurnKind::lock, 2), "host"));
+  EXPECT_TRUE(leads(session::contender_key("db", 1, session::TurnKind::election, 2), ""));
+  // These are the keys of etcdctl's lock and of its candidate.
+  EXPECT_FALSE(leads("db/1", ""));
+  EXPECT_TRUE(leads("db/1", "x:1"));
 }
 
 }  // namespace
