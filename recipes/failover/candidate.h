@@ -38,7 +38,7 @@ struct CandidateOptions {
   // Reports errors that the candidate retries: an unreachable or full store, or denied permission.
   std::function<void(const Error&)> on_trouble{};
 
-  // The options below are for a service that has data; docs/hooks.md has the rules.
+  // The options below are for a service that has data; see docs/failover-rules.md.
 
   // Use this instead of on_follower if following can fail or take long. Return when the service is
   // in sync with the leader. After an error it is called again, and the candidate ranks behind the

@@ -81,7 +81,8 @@ class Database(abc.ABC):
     def campaign(self, host: Host) -> None:
         # The long line, from which flags can be left out. newcomer.py runs the short one.
         words = f"conclave elect {self.name} 10.0.0.7:{self.port}"
-        line = self.manual.command(self.page, f"{words} --stay" if self.manual.says(f"{words} --database") else words)
+        page = "failover-rules.md" if "failover-rules.md" in self.manual.pages else self.page
+        line = self.manual.command(page, f"{words} --stay" if self.manual.says(f"{words} --database") else words)
         line = re.sub(r" --(ttl|copies|failsafe) \S+", "", line[line.index("conclave elect"):]).replace("10.0.0.7", host.address)
         if self.settings["failsafe"] == "on" and self.disabled != "failsafe":
             line += f" --failsafe {host.address}:2391"

@@ -44,8 +44,8 @@ class Newcomer:
         self.cluster = Cluster(self.manual, [add_host(f"member-{name}", 1 + index) for index, name in enumerate("abc")], self.workstation, None)
         self.servers = [add_host(f"db-{number}", 6 + number) for number in (1, 2, 3)]
 
-    def step(self, words: str) -> str:
-        return self.manual.block(PAGE, words)
+    def step(self, words: str, page: str = PAGE) -> str:
+        return self.manual.block(page, words)
 
     def await_roles(self, primary: Host) -> None:
         def listed(service: str) -> set[str]:
@@ -73,7 +73,7 @@ class Newcomer:
 
     def upgrade_conclave(self, primary: Host) -> None:
         started = sql(primary, "SELECT pg_postmaster_start_time()")
-        pause, restart, resume = self.step("systemctl restart conclave-elect@db").splitlines()
+        pause, restart, resume = self.step("systemctl restart conclave-elect@db", "postgresql-maintenance.md").splitlines()
         primary.do(pause)
         on_all(self.servers, lambda host: host.do(restart))
         until("the end of the pause", lambda: primary.run(resume)[0])
@@ -83,7 +83,7 @@ class Newcomer:
     def take_out(self, primary: Host) -> None:
         primary.do("conclave elect db --pause")
         on_all(self.servers, lambda host: host.stop(UNIT))
-        primary.do(self.step("rm -f /var/lib/postgresql"))
+        primary.do(self.step("rm -f /var/lib/postgresql", "postgresql-maintenance.md"))
         on_all(self.servers, lambda host: host.restart("postgresql"))
         assert sql(primary, "CREATE TABLE afterwards AS SELECT 4711") == ""
         until("the table on all servers", lambda: all(sql(host, "TABLE afterwards") == "4711" for host in self.servers))

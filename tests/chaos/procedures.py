@@ -1,4 +1,4 @@
-"""Takes an operator's steps from docs/postgresql.md or docs/redis.md, with the safest flags of that page.
+"""Takes an operator's steps from docs/postgresql-maintenance.md or docs/redis.md, with the safest flags of the manual.
 
 Clients write all the time. After each procedure `status` must be content, and no confirmed write may be missing.
 
@@ -151,8 +151,8 @@ class PostgreSQLProcedures(Procedures):
 
     def read_saved(self) -> None:
         host = self.site.replicas()[0]
-        # Earlier releases have this example beside the hooks.
-        page = "postgresql.md" if "-p 5499" in self.site.manual.pages["postgresql.md"] else "README.md"
+        # Earlier releases have this example on other pages.
+        page = next(name for name, text in self.site.manual.pages.items() if "-p 5499" in text)
         lines = self.site.manual.block(page, "-p 5499").replace("sudo rm", "rm").replace("/15/", f"/{VERSION}/")
         host.spawn(re.sub(r"^saved=.*", f"saved=$(ls -d {DATA}.saved-* | tail -n 1)", lines), host.output)
         query = f"sudo -u postgres psql -XAt -p 5499 -d app -c 'SELECT count(*) FROM writes WHERE id IN {tuple(self.given_up)}'"

@@ -239,7 +239,7 @@ class VirtualAddress(Cluster):
 
     def flags(self) -> list[object]:
         """The flags are those of the manual's example."""
-        page = (HOOKS.parent / "docs/postgresql.md").read_text()
+        page = (HOOKS.parent / "docs/virtual-ip.md").read_text()
         example = page.partition("VIRTUAL_IP=10.0.0.100 ")[2].partition("```")[0]
         words = shlex.split(example.replace("\\\n", "").replace("$hooks", str(HOOKS)))
         return ["--max-lag", self.max_lag, *words[words.index("--database"):]]

@@ -80,7 +80,7 @@ class EarlierRedisCopy(redis_election_test.Site):
 
 
 class MajorVersion(postgresql_test.Cluster):
-    """It takes the steps of docs/postgresql.md, with plain data directories."""
+    """It takes the steps of docs/postgresql-maintenance.md, with plain data directories."""
 
     def flags(self) -> list[object]:
         return ["--copies", 2, "--hooks", HOOKS / "postgresql"]
