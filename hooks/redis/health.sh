@@ -20,15 +20,22 @@ has_own_address() {
   [[ $is_own == yes ]]
 }
 
-# Like read_theirs, for this server's own address. A busy machine is silent too, so silence counts only if redis-cli and Redis are quick
-# otherwise, and a longer attempt fails as well. If they are slow, the result is the status $1.
+# A master is out of reach after this many probes in a row without any answer. A refused connection counts at once.
+SILENT_PROBES_MAX=15
+
+# Like read_theirs, for this server's own address. A busy machine is silent too, so this fails only after $1 silences in a row.
+# Sets `silences` to that count, which a note keeps for `check`.
 probe_own_address() {
-  local began_us problem
-  read_theirs 1 cluster && return 0
-  [[ -z ${answer// /} ]] || return 1
-  began_us=${EPOCHREALTIME//[!0-9]/}
-  "${cli[0]}" --version > /dev/null && ask info cluster && ((${EPOCHREALTIME//[!0-9]/} - began_us < 200000)) || { answer= && return "$1"; }
-  read_theirs 2 cluster
+  local status=0
+  silences=0
+  read_theirs 1 cluster || status=1
+  if [[ -n ${answer// /} ]]; then
+    remove_note silences
+    return "$status"
+  fi
+  if [[ -s $notes.silences ]]; then read -r silences < "$notes.silences"; fi
+  [[ $silences =~ ^[0-9]+$ ]] || silences=0
+  write_note silences $((++silences)) && ((silences < $1))
 }
 
 examine_address() {
@@ -91,7 +98,7 @@ examine_leader() {
   [[ ${ours[role]} == master ]] || return 1
   problem="has restarted as a master; add 'replicaof 127.0.0.1 0' to its configuration"
   is_promoted || return 1
-  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address 0; then
+  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address "$SILENT_PROBES_MAX"; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
   fi

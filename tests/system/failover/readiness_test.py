@@ -47,7 +47,7 @@ class Readiness(WithCandidates):
         rules.write_text("host replication all all reject\n" + before)
         self.change(replica, "ALTER SYSTEM SET synchronous_standby_names = 'other, walreceiver_2'")
         self.watch(leader, replica)
-        self.expect("leader", leader, f"could not follow {replica.value}")
+        self.expect("leader", leader, f"could not follow {replica.value};")
         self.refuses(leader, "before-hand-over", "pg_hba.conf rejects", CONCLAVE_SUCCESSOR=replica.value)
         rules.write_text(before)
         replica.sql("SELECT pg_reload_conf()")
@@ -224,17 +224,15 @@ class Redis(RedisRig):
         self.boot(master)
         self.until("a warning of the restart", lambda: "restarted as a replica" in self.round(monitor, "none"))
 
-    def test_a_master_is_unhealthy_if_its_address_is_silent_but_not_if_its_machine_is_slow(self) -> None:
+    def test_a_master_is_unhealthy_only_if_its_address_stays_silent(self) -> None:
         [master] = self.site(1)
-        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        variables = {"CONCLAVE_VALUE": f"127.0.0.1:{silent.getsockname()[1]}", "REDIS_PORT": str(master)}
-        self.until("a failed check", lambda: self.hook("check", master, "leader", **variables) == 1)
-        self.assertIn("does not answer at", self.reported)
-        slow = self.folder / "bin/redis-cli"
-        slow.unlink()
-        slow.write_text(f'#!/bin/sh\nsleep 2.5\nexec {self.programs}/redis-cli "$@"\n')
-        slow.chmod(0o755)
-        self.succeed("check", master, "leader")
+        address = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        variables = {"CONCLAVE_VALUE": f"127.0.0.1:{address.getsockname()[1]}", "REDIS_PORT": str(master)}
+        monitor = self.monitor(master, **variables)
+        for _ in range(7):
+            self.succeed("check", master, "leader", **variables)
+            self.assertNotIn("does not answer", self.round(monitor, "leader"))
+        self.assertIn("error does not answer at", self.round(monitor, "leader"))
         self.assertEqual(self.hook("check", master, "none", **variables), 1)
 
     def test_a_full_sync_may_be_slow_but_must_not_repeat(self) -> None:
