@@ -318,8 +318,10 @@ std::string HandOverMachine::why_cancelled(const Snapshot& snapshot, bool has_re
            " has too much to replay, so the leader stays; try again later, or choose another "
            "successor (--force would not wait, but can lose acknowledged writes)";
   }
-  if (request.refusal.starts_with(kFewFollowersRefusal))
-    return request.refusal + "; the leader stays";
+  if (request.refusal.starts_with(kFewFollowersRefusal)) {
+    return request.refusal +
+           "; the leader stays (--force would go ahead, but can lose acknowledged writes)";
+  }
   if (!request.refusal.empty()) {
     return "before-hand-over has failed on " + leader.label() + ": " + request.refusal +
            "; the leader stays, and --force skips that hook, but can lose acknowledged writes";

@@ -10,7 +10,8 @@ namespace conclave::election {
 std::string why_writes_would_wait(const Snapshot& snapshot, const Entry& leader,
                                   const std::string& successor) {
   const std::string words = "could not follow " + successor + ";";
-  std::int64_t copies = 1;
+  // A drained leader is about to go down.
+  std::int64_t copies = leader.is_drained ? 0 : 1;
   std::string refusal;
   for (const Entry* entry : snapshot.running()) {
     if (entry->candidate == leader.candidate || is_bystander(snapshot, *entry)) continue;
@@ -18,7 +19,7 @@ std::string why_writes_would_wait(const Snapshot& snapshot, const Entry& leader,
         entry->notes.warnings, [&](const std::string& text) { return text.starts_with(words); });
     if (warning != entry->notes.warnings.end()) {
       refusal = std::string(kFewFollowersRefusal) + entry->process.label + " " + *warning;
-    } else if (entry->reason != Reason::unhealthy) {
+    } else if (entry->reason != Reason::unhealthy && !entry->follow_fails()) {
       ++copies;
     }
   }

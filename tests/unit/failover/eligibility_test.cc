@@ -206,6 +206,9 @@ TEST(Eligibility, AHandOverIsRefusedOnlyIfItNeedsAReplicaThatCouldNotFollow) {
   Entry& c = snapshot.queue.back().entry.value();
   a.notes.warnings = c.notes.warnings = {"could not follow b; check the password"};
   EXPECT_EQ(why_writes_would_wait(snapshot, a, "b"), "");
+  a.is_drained = true;
+  EXPECT_NE(why_writes_would_wait(snapshot, a, "b"), "");
+  a.is_drained = false;
   a.notes.copies = 3;
   EXPECT_EQ(why_writes_would_wait(snapshot, a, "b"),
             "the successor's writes would wait: c could not follow b; check the password");
