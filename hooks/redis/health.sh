@@ -20,9 +20,27 @@ has_own_address() {
   [[ $is_own == yes ]]
 }
 
+# A master is out of reach after this many probes in a row without any answer. A refused connection counts at once.
+SILENT_PROBES_MAX=15
+
+# Like read_theirs, for this server's own address. A busy machine is silent too, so this fails only after $1 silences in a row.
+# Sets `silences` to that count, which a note keeps for `check`.
+probe_own_address() {
+  local status=0
+  silences=0
+  read_theirs 1 cluster || status=1
+  if [[ -n ${answer// /} ]]; then
+    remove_note silences
+    return "$status"
+  fi
+  if [[ -s $notes.silences ]]; then read -r silences < "$notes.silences"; fi
+  [[ $silences =~ ^[0-9]+$ ]] || silences=0
+  write_note silences $((++silences)) && ((silences < $1))
+}
+
 examine_address() {
   problem="does not answer at $CONCLAVE_VALUE; check bind, protected-mode and the firewall"
-  ! has_own_address || read_theirs 1 cluster || ! is_out_of_reach
+  ! has_own_address || probe_own_address "$1" || ! is_out_of_reach
 }
 
 # Prints the master of each line `replicaof` in the file $1 and in those that it includes, in the order in which Redis reads them.
@@ -80,7 +98,7 @@ examine_leader() {
   [[ ${ours[role]} == master ]] || return 1
   problem="has restarted as a master; add 'replicaof 127.0.0.1 0' to its configuration"
   is_promoted || return 1
-  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address; then
+  if [[ ${ours[min_slaves_good_slaves]:-${ours[connected_slaves]}} == 0 ]] && ! examine_address "$SILENT_PROBES_MAX"; then
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
   fi
@@ -143,6 +161,6 @@ examine() {
     leader) examine_leader ;;
     follower) examine_follower "$@" ;;
     # A master that was out of reach has the most data, and would be elected again at once.
-    *) [[ ! -e $notes.unreachable ]] || { examine_address && remove_note unreachable; } ;;
+    *) [[ ! -e $notes.unreachable ]] || { examine_address 1 && remove_note unreachable; } ;;
   esac
 }
