@@ -242,7 +242,9 @@ class Clusters(StatusRig):
                 self.do("--endpoints", endpoint, "auth", "enable")
             self.endpoints = ",".join(endpoints)
             with self.subTest(login=login):
-                self.assertIn(f"{endpoints[1]} is not in the same cluster as {endpoints[0]}", self.findings(*login)["! split"])
+                # If the first endpoint is slow, the second gives the list of members.
+                either = "|".join(f"{one} is not in the same cluster as {other}" for one, other in (endpoints, endpoints[::-1]))
+                self.assertRegex(self.findings(*login)["! split"], either)
                 warnings = (self.folder / "log").read_text().count("in different clusters")
                 holder = self.conclave(*login, "lock", "deploy")
                 self.until("a warning", lambda: (self.folder / "log").read_text().count("in different clusters") > warnings)
