@@ -198,6 +198,11 @@ class Restarts(RedisRig):
         pid = self.servers[port].pid
         return [int(child) for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
+    def begin_rewrite(self, port: int) -> None:
+        """Redis only schedules a rewrite while it has another child, such as that of a replica's full synchronization."""
+        self.ask(port, "bgrewriteaof")
+        self.until("the start of the rewrite", lambda: self.info(port)["aof_rewrite_scheduled"] == "0")
+
     def is_noted(self, monitor: "subprocess.Popen[str]") -> bool:
         reported = self.round(monitor, "leader").split()[-1]
         return any(note.read_text().split()[1:2] == [reported] for note in self.folder.rglob("*.conclave"))
@@ -246,7 +251,7 @@ class Restarts(RedisRig):
             self.fill(master, 10, "old")
             self.settle(master)
             self.ask(master, "config", "set", "rdb-key-save-delay", 100_000 if is_finished else 60_000_000)
-            self.ask(master, "bgrewriteaof")
+            self.begin_rewrite(master)
             held = self.children(master) if is_finished else []
             for child in held:
                 os.kill(child, signal.SIGSTOP)
@@ -274,7 +279,7 @@ class Restarts(RedisRig):
             self.fill(master, 10, name)
             self.until("the end of the dump that set-copies has begun", lambda: not self.children(master))
             self.ask(master, "config", "set", "rdb-key-save-delay", 100_000)
-            self.ask(master, "bgrewriteaof")
+            self.begin_rewrite(master)
             held = self.children(master)
             for child in held:
                 os.kill(child, signal.SIGSTOP)
