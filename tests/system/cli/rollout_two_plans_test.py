@@ -66,13 +66,26 @@ class OnConclaved(Groups):
         upgrade = self.host("h1", BLOCK)
         self.until("its start", self.lines)
         self.do("rollout", "retry", "reboots", "h1")
+        self.do("rollout", "forgive", "reboots")
         reboot = self.reboot(1)
-        self.until("its wait", lambda: "the command of another rollout runs" in "".join(self.lines("log")))
+        self.until("its wait", lambda: "holds a permit of the rollout up" in "".join(self.lines("log")))
         self.assertEqual(self.lines(), ["h1 v1"])
         (self.folder / "go").touch()
         self.ends(upgrade)
         self.ends(reboot)
         self.assertEqual(self.lines(), ["h1 v1", "h1 reboots"])
+
+    def test_a_retried_reboot_spares_a_machine_whose_repair_has_failed(self) -> None:
+        self.ends(self.conclave(*self.reboot_words(1)[:-1], "false"), 1)
+        self.ends(self.upgrade(1, "false"), 1)
+        self.do("rollout", "retry", "reboots", "h1")
+        self.do("rollout", "forgive", "reboots")
+        self.ends(self.reboot(1, *drain(1), "--timeout", "0"), 120)
+        self.assertIn("repair it there first", "".join(self.lines("log")))
+        self.assertEqual(self.lines(), [])
+
+    def test_a_new_minimum_names_the_standing_plan_that_ignores_it(self) -> None:
+        self.assertIn("conclave rollout set reboots --keep-up web=3", self.ask("rollout", "set", "up", "--keep-up", "web=3").stderr)
 
     def test_a_user_who_may_not_read_the_upgrade_waits_for_its_command(self) -> None:
         for line in ("role add host", "user add host:secret", "user grant-role host host", "user add root:secret", "role add root",

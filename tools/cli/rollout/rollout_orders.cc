@@ -164,7 +164,9 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
   if (order.kind <= OrderKind::set) warn_of_few_instances(*state);
-  if (order.kind == OrderKind::start) advise_keep_up(*client, *state);
+  if (order.kind == OrderKind::start ||
+      (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
+    advise_keep_up(*client, *state);
   if (order.kind == OrderKind::hold || order.kind == OrderKind::skip ||
       order.kind == OrderKind::retire)
     warn_unless_listed(state->plan, order.host);

@@ -61,7 +61,7 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   const bool is_stopped =
       record != nullptr && record->state.outcome == RolloutState::Outcome::stopped;
   if ((is_stopped && !plan->terms.is_standing()) || !plan->terms.wave_sizes().empty()) return cure;
-  return "clear the drain only if you have repaired the host by hand:  " + cure + ", or " + clear;
+  return cure + ", or " + clear + " once you have repaired the host by hand";
 }
 
 // The drains of one service or election whose permits are gone, or cannot be seen.

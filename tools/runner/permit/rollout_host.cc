@@ -124,6 +124,11 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
   return postpone(kRevokedReason);
 }
 
+HostStep RolloutHostMachine::on_outdated(const std::string& why) {
+  host_.tell("giving " + what_ + " back: " + why);
+  return postpone(why);
+}
+
 HostStep RolloutHostMachine::acquire() {
   if (options_.resume_only) {
     options_.request.rechecks_only = true;
@@ -252,10 +257,8 @@ HostStep RolloutHostMachine::work() {
   if (runs_command) {
     const Result<bool> checkpoint = has_checkpoint();
     if (!checkpoint) return exit(checkpoint.error());
-    if (std::string why = why_not_to_begin(*checkpoint); !why.empty()) {
-      host_.tell("giving " + what_ + " back: " + why);
-      return postpone(std::move(why));
-    }
+    if (const std::string why = why_not_to_begin(*checkpoint); !why.empty())
+      return on_outdated(why);
   }
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty();
   was_in_service_ = run_.may_undo_drain;

@@ -89,6 +89,9 @@ class RolloutHostMachine {
   Step start(const std::optional<RolloutRun>& saved);
   Step on_admission(const Result<RolloutAdmission>& answer, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
+  // Use this instead of on_confirmed() if the command has not begun, and the admission is outdated.
+  // The run gives its permit back, and asks again.
+  Step on_outdated(const std::string& why);
   // For each fact of a drainer.
   void on_drain_fact(const DrainMachine::Fact& fact);
   Step on_drained(const Result<void>& drained, int signal, bool lost);

@@ -379,16 +379,32 @@ class RolloutPolicy {
     return machine_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
   }
 
+  // Whether another plan holds this machine or has left it drained. A doubt counts as yes.
+  bool is_in_other_plan(const std::stop_token& stop) const {
+    auto found = options_.survey(supervisor_.client(), options_.host, /*is_poll=*/true, stop);
+    if (!found) return true;
+    add_local_runs(options_, *found);
+    const auto is_foreign = [this](const auto& drain) { return drain.rollout != rollout_.name(); };
+    return !found->own_runs.empty() || std::ranges::any_of(found->left_drains(), is_foreign);
+  }
+
   Step reach(Goal goal) {
+    const RolloutRun& run = machine_.run();
+    const bool will_reboot = goal == Goal::confirm && options_.host.reboots &&
+                             run.phase == RolloutRun::Phase::working && run.starts == 0;
+    // A routine reboot that an earlier process was admitted for loses nothing by asking again.
+    const bool may_ask_again = will_reboot && run.version.empty() && !has_asked_;
+    bool is_outdated = false;
     Result<void> ended;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-      if (goal == Goal::confirm && options_.host.reboots && machine_.run().starts == 0)
-        await_other_commands(stop);
+      if (will_reboot && !may_ask_again) await_other_commands(stop);
       const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
+      is_outdated = ended && may_ask_again && is_in_other_plan(stop);
     });
-    const RolloutRun& run = machine_.run();
+    if (is_outdated && signal == 0)
+      return machine_.on_outdated("another plan may have begun a repair");
     if (ended && run.phase == RolloutRun::Phase::ending && run.version.empty() &&
         run.result.kind == RolloutResult::Kind::success) {
       reporter_.report_success();
