@@ -93,7 +93,7 @@ function(conclave_optimize_lightly)
   endforeach()
 endfunction()
 
-# conclave_optimize_barely(target …): for code that runs once for a command or for a rare event. -Og takes a quarter
+# conclave_optimize_barely(target …): for code that runs only a few times a second, at most. -Og takes a quarter
 # less time again, and accepts the precompiled header of -O1. At this level gcc sees uninitialized values where there
 # are none.
 function(conclave_optimize_barely)
