@@ -241,7 +241,7 @@ class Restarts(RedisRig):
         noted = self.settle(master)
         started = int(self.ask(master, "time").split()[0])
         self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
-        self.ask(master, "bgrewriteaof")
+        self.begin_rewrite(master)
         self.until("the rewrite", lambda: self.info(master)["aof_rewrite_in_progress"] == "0")
         self.assertEqual(self.restart(master), noted)
 
@@ -313,7 +313,7 @@ class Restarts(RedisRig):
         offset = int(self.info(master)["master_repl_offset"])
         started = int(self.ask(master, "time").split()[0])
         self.until("another second", lambda: int(self.ask(master, "time").split()[0]) > started)
-        self.ask(master, "bgrewriteaof")
+        self.begin_rewrite(master)
         self.until("the rewrite", lambda: {self.info(master)[f"aof_rewrite_{state}"] for state in ("in_progress", "scheduled")} == {"0"})
         self.assertEqual(self.restart(master), offset)
 
@@ -325,7 +325,7 @@ class Restarts(RedisRig):
         self.fill(master, 10, "old")
         self.until("the end of the dump that set-copies has begun", lambda: not self.children(master))
         self.ask(master, "config", "set", "rdb-key-save-delay", 60_000_000)
-        self.ask(master, "bgrewriteaof")
+        self.begin_rewrite(master)
         for _ in range(2):
             self.round(monitor, "leader")
             self.fill(master, 10)
