@@ -109,8 +109,10 @@ endfunction()
 # of -O1.
 function(conclave_optimize_not target)
   target_compile_options(${target} PRIVATE -O0)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
-    # Otherwise std::move and std::forward become a function for each type.
+  # Without this flag, std::move and std::forward become a function for each type. The tools that are built on clang
+  # refuse it, as they refuse the precompiled headers.
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12
+     AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
     target_compile_options(${target} PRIVATE -ffold-simple-inlines)
   endif()
   set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION none)
