@@ -31,6 +31,10 @@ class Files(Rig):
         # A line that begins with a dot is a request to roff.
         self.assertIn(".FILE.conclave records", self.run_tool("groff", "-k", "-man", "-Tutf8", "man1/conclave-render.1"))
 
+    def test_the_released_settings_files_never_change(self) -> None:
+        """Even for a new comment, dpkg stops the upgrade with a question on each machine whose owner has edited the file."""
+        self.run_tool("env", "-C", PACKAGING, "sha256sum", "--check", pathlib.Path(__file__).resolve().with_name("conffiles.sha256"))
+
     def test_systemd_takes_the_units(self) -> None:
         units = [path for path in (PACKAGING / "systemd").rglob("*") if path.suffix in (".service", ".timer")]
         for unit in units:
