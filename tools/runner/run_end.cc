@@ -51,7 +51,7 @@ ClassifiedEnd classify(const RunEnding& ending) {
   const std::string failure = failure_of(end.wait_status);
   const int fatal = fatal_signal(end.wait_status);
   // A command that handles the signal of a shutdown may exit with any status in mid-work, also 0.
-  const bool told = end.signal != 0;
+  const bool told = end.signal != 0 && !end.exited_before_signal;
   if (asks_for_end(fatal) || (told && (ending.durable || !failure.empty()))) {
     return {EndKind::interrupted, failure};
   }

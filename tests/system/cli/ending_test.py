@@ -47,6 +47,19 @@ class Ending(Rig):
         self.do("once", "backup", "--every", "1d", "--", "sh", "-c", f"sh -c '{tail}' tail $$ &")
         self.assertIn("were terminated", self.output("once", "--list"))
 
+    def test_a_signal_during_the_tail_ends_the_run_but_repeats_no_upgrade(self) -> None:
+        tail = "while kill -0 $1; do sleep 0.1; done; sleep 2; touch lingers; exec sleep 600"
+        for plan, flags, status in ("checked", ("--until", "test -e healthy"), -15), ("plain", (), 0):
+            self.do("rollout", "start", plan, "--version", "v1")
+            words = ("rollout", "run", plan, "--state-dir", "state", *flags, "--", "sh", "-c", f"echo ran >> {plan}; sh -c '{tail}' tail $$ &")
+            run = self.conclave(*words)
+            self.appears("lingers")
+            run.terminate()
+            self.assertEqual(run.wait(60), status)
+            (self.folder / "healthy").touch()
+            self.do(*words)
+            self.assertEqual((self.folder / plan).read_text(), "ran\n")
+
     def test_a_hand_over_waits_for_kill_after(self) -> None:
         self.stubborn("elect", "db", "old", "--kill-after", "1h")
         successor = self.conclave("elect", "db", "new", "--", "test", "-e", "clean")

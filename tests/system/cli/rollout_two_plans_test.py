@@ -75,6 +75,35 @@ class OnConclaved(Groups):
         self.ends(reboot)
         self.assertEqual(self.lines(), ["h1 v1", "h1 reboots"])
 
+    def test_a_retried_reboot_keeps_its_drain_during_the_repair(self) -> None:
+        self.ends(self.conclave(*self.reboot_words(1, *drain(1))[:-1], "false"), 1)
+        self.host("h1", BLOCK)
+        self.until("its start", self.lines)
+        self.do("rollout", "retry", "reboots", "h1")
+        self.do("rollout", "forgive", "reboots")
+        for _ in range(2):
+            self.ends(self.reboot(1, *drain(1), "--timeout", "0"), 120)
+            self.assertEqual(len(self.drains()), 1)
+
+    def test_a_retried_reboot_serves_an_upgrade_that_waits_for_it(self) -> None:
+        self.ends(self.conclave(*self.reboot_words(1)[:-1], "false"), 1)
+        self.ends(self.host("h1", NOTE, "--reboot"))
+        self.do("rollout", "retry", "reboots", "h1")
+        self.ends(self.reboot(1))
+        self.assertEqual(self.lines(), ["h1 v1", "h1 reboots"])
+
+    def test_a_retried_upgrade_waits_while_the_machine_goes_down(self) -> None:
+        self.ends(self.host("h1", "false", "--reboot"), 1)
+        self.do("rollout", "start", "kernel", "--version", "k1")
+        self.do("rollout", "run", "kernel", *self.reboot_words(1)[3:])
+        self.order("retry", "h1")
+        self.ends(self.host("h1", NOTE, "--reboot", "--timeout", 0), 120)
+        self.assertIn("reboots this machine", self.recent())
+        self.assertEqual(self.lines(), ["h1 reboots"])
+        self.boot("h1")
+        self.ends(self.host("h1", NOTE, "--reboot"))
+        self.assertEqual(self.lines(), ["h1 reboots", "h1 v1"])
+
     def test_a_retried_reboot_spares_a_machine_whose_repair_has_failed(self) -> None:
         self.ends(self.conclave(*self.reboot_words(1)[:-1], "false"), 1)
         self.ends(self.upgrade(1, "false"), 1)

@@ -174,11 +174,14 @@ class Guardian {
     return false;
   }
 
+  bool has_lingered() const {
+    return left_at_ && BootClock::now() > *left_at_ + KillSchedule::kLinger;
+  }
+
   // Whether somebody else, such as a shutdown, has killed a process that was left behind. An early
   // death does not count, because a script may kill its own helpers as it exits.
   bool cuts_off_leftover(int wait_status) const {
-    return left_at_ && BootClock::now() > *left_at_ + KillSchedule::kLinger &&
-           WIFSIGNALED(wait_status) && WTERMSIG(wait_status) != SIGPIPE;
+    return has_lingered() && WIFSIGNALED(wait_status) && WTERMSIG(wait_status) != SIGPIPE;
   }
 
   Duration linger() const {
@@ -198,6 +201,8 @@ class Guardian {
     pass_terminal(pid_, job_);
     end_.started = true;
     end_.cause = schedule_->cause();
+    // A shutdown may end the leftovers before its signal gets here.
+    if (!told_to_end_) end_.exited_before_signal = end_.signal == 0 && has_lingered();
     report();
   }
 
@@ -228,6 +233,7 @@ class Guardian {
 
   void pass_on(int signal) {
     if (command_ended_) {
+      if (!told_to_end_) end_.exited_before_signal = end_.signal == 0 && has_lingered();
       told_to_end_ = told_to_end_ || asks_for_end(signal);
       if (told_to_end_) schedule_->end(EndCause::leftovers, BootClock::now());
       return;

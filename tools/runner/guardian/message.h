@@ -41,6 +41,8 @@ struct CommandEnd {
   // Some of its processes run on as another user, and may not be signalled.
   bool out_of_reach = false;
   int signal = 0;  // the last one that asked for an end, and was passed on to it; 0: none
+  // It had exited well before any signal came, so `signal` has only cut the wait for leftovers.
+  bool exited_before_signal = false;
   // The processes that it had left behind, and that were ended: a text for people, ended by a zero.
   std::array<char, 128> leftovers{};
 };

@@ -108,6 +108,8 @@ class RolloutHostMachine {
   Step on_reboot(Reboot reboot, int signal, bool lost);
   Step on_shutdown(bool is_going_down);
   Step on_recorded(const Result<void>& recorded, int signal);
+  // Ends this process in place of a step. The next process goes on from the saved run.
+  Step exit(Result<Outcome> outcome);
 
   // Call it with each step that an input has returned, before taking that step.
   void check_invariants(Step next) const;
@@ -126,13 +128,15 @@ class RolloutHostMachine {
   const std::string& declined() const { return declined_; }
   // A warning about the drain, which belongs into each report of the host's phase. Empty: none.
   const std::string& drain_warning() const { return drain_warning_; }
+  // Whether the step `recheck` would end a drain that an earlier run has left.
+  bool rechecks_left_drain() const { return recheck_ticket_ == 0; }
+  Boot boot() const;
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
   const Result<Outcome>& outcome() const { return outcome_.value(); }
 
  private:
-  Boot boot() const;
   rollout::SavedPermit permit() const { return rollout::SavedPermit::decode(run_.permit).value(); }
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
@@ -149,7 +153,6 @@ class RolloutHostMachine {
   Step record();
   void note_recorded(bool is_held);
   Step acquire();
-  Step exit(Result<Outcome> outcome);
 
   Host host_;
   RolloutHostOptions options_;

@@ -18,6 +18,7 @@
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
@@ -102,33 +103,40 @@ int status_of_line(std::optional<GuardedCommand>& line, const Variables& environ
   return has_ended && WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status) : -1;
 }
 
-// Returns the permits under which other plans' commands are running, by the state directory. It
-// leaves out `known_plans`, and those whose commands have started this process.
-std::vector<rollout::Holder> running_commands(const RolloutRunOptions& options,
-                                              const std::vector<std::string>& known_plans = {}) {
-  std::vector<rollout::Holder> permits;
+struct LocalRun {
+  RolloutRun run;
+  rollout::Holder permit;
+  bool runs_command = false;
+};
+
+// Returns this machine's runs under other plans, by the state directory. It leaves out
+// `known_plans`, and those whose commands have started this process.
+std::vector<LocalRun> local_runs(const RolloutRunOptions& options,
+                                 const std::vector<std::string>& known_plans = {}) {
+  std::vector<LocalRun> runs;
   std::set<std::string> known = enclosing_rollouts();
   known.insert(known_plans.begin(), known_plans.end());
   known.insert(options.host.rollout);
   Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
-  if (!directory) return permits;
+  if (!directory) return runs;
   const Result<std::vector<std::string>> names = directory->list();
   for (const std::string& name : names ? *names : std::vector<std::string>()) {
     if (!name.starts_with(RolloutRun::kFilePrefix) || !name.ends_with(".run")) continue;
     const PermitFiles files(*directory, name.substr(0, name.rfind('.')));
     const Result<std::optional<RolloutRun>> loaded = files.load<RolloutRun>();
     const std::optional<RolloutRun> run = loaded ? *loaded : std::nullopt;
-    if (!run || run->phase != RolloutRun::Phase::working || run->starts == 0) continue;
+    if (!run || run->phase > RolloutRun::Phase::rebooting || run->starts == 0) continue;
     rollout::Holder permit = rollout::SavedPermit::decode(run->permit).value().holder;
     const auto is_its = [&](const std::string& plan) {
       return RolloutRun::files(*directory, plan, permit.id).run_name() == name;
     };
     if (permit.machine != options.host.request.machine || std::ranges::any_of(known, is_its))
       continue;
-    const Result<bool> is_idle = directory->try_lock(files.stem());
-    if (is_idle && !*is_idle) permits.push_back(std::move(permit));
+    const bool runs_command = run->phase == RolloutRun::Phase::working &&
+                              !directory->try_lock(files.stem()).value_or(true);
+    runs.push_back({*run, std::move(permit), runs_command});
   }
-  return permits;
+  return runs;
 }
 
 // Corrects the survey by what only this machine knows: which run has started this one, and what
@@ -137,8 +145,8 @@ void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& surv
   for (const std::string& outer : enclosing_rollouts()) {
     std::erase_if(survey.own_runs, [&](const auto& run) { return run.permit.rollout == outer; });
   }
-  for (rollout::Holder& permit : running_commands(options, survey.other_plans)) {
-    survey.own_runs.push_back({std::move(permit), {rollout::kWorkingActivity}});
+  for (const LocalRun& other : local_runs(options, survey.other_plans)) {
+    if (other.runs_command) survey.own_runs.push_back({other.permit, {rollout::kWorkingActivity}});
   }
 }
 
@@ -198,7 +206,7 @@ class RolloutPolicy {
     if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
     switch (step) {
       case Step::acquire:
-        return acquire();
+        return late_signal_ != 0 ? machine_.exit(Outcome{.signal = late_signal_}) : acquire();
       case Step::confirm:
         return reach(Goal::confirm);
       case Step::drain:
@@ -209,6 +217,7 @@ class RolloutPolicy {
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
+        if (end.exited_before_signal) late_signal_ = end.signal;
         const Outcome outcome = supervisor_.outcome_of(end, turn);
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
@@ -218,7 +227,7 @@ class RolloutPolicy {
         if (options_.settle.count() != 0) report(rollout::kCheckingActivity, "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
-        const Settling::End end = settling_.wait(supervisor_, turn, 0);
+        const Settling::End end = settling_.wait(supervisor_, turn, late_signal_);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
@@ -334,17 +343,25 @@ class RolloutPolicy {
   }
 
   // A run that was overdue or had failed goes on without a new admission, although another plan may
-  // have begun a repair meanwhile.
-  void await_other_commands(const std::stop_token& stop) const {
-    for (bool is_first = true; !running_commands(options_).empty(); is_first = false) {
-      if (is_first) tell("waiting: the command of another rollout runs on this machine");
-      if (!sleep_for(std::chrono::seconds(1), stop)) return;
+  // have begun a repair meanwhile. Returns false if the wait was cut short.
+  bool await_other_runs(bool minds_commands, bool minds_reboots, const std::stop_token& stop,
+                        Instant deadline = Instant::max()) const {
+    const auto is_in_the_way = [&](const LocalRun& other) {
+      return (minds_commands && other.runs_command) ||
+             (minds_reboots && other.run.expects_shutdown(machine_.boot()));
+    };
+    for (bool is_first = true; std::ranges::any_of(local_runs(options_), is_in_the_way);
+         is_first = false) {
+      if (is_first) tell("waiting: another rollout runs its command or reboots this machine");
+      if (BootClock::now() >= deadline || !sleep_for(std::chrono::seconds(1), stop)) return false;
     }
+    return true;
   }
 
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
-    if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
+    if (!lines_.reboot || late_signal_ != 0)
+      return machine_.on_reboot(Reboot::interrupted, late_signal_, false);
     report(rollout::kRebootingActivity, "it waits for a reboot");
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
@@ -352,7 +369,7 @@ class RolloutPolicy {
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
-        await_other_commands(stop);
+        await_other_runs(/*minds_commands=*/true, /*minds_reboots=*/false, stop);
         if (stop.stop_requested()) break;
         status = status_of_line(lines_.reboot, variables, stop);
         if (status != kNotNowStatus) break;
@@ -379,30 +396,45 @@ class RolloutPolicy {
     return machine_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
   }
 
-  // Whether another plan holds this machine or has left it drained. A doubt counts as yes.
-  bool is_in_other_plan(const std::stop_token& stop) const {
+  Result<rollout::GroupSurvey> survey_machine(const std::stop_token& stop) const {
     auto found = options_.survey(supervisor_.client(), options_.host, /*is_poll=*/true, stop);
-    if (!found) return true;
-    add_local_runs(options_, *found);
+    if (found) add_local_runs(options_, *found);
+    return found;
+  }
+
+  // Whether another plan would keep a routine reboot from being admitted. A doubt counts as yes.
+  bool is_in_other_plan(const std::stop_token& stop) const {
+    const auto found = survey_machine(stop);
+    rollout::Snapshot standing;
+    standing.plan.emplace();
     const auto is_foreign = [this](const auto& drain) { return drain.rollout != rollout_.name(); };
-    return !found->own_runs.empty() || std::ranges::any_of(found->left_drains(), is_foreign);
+    return !found ||
+           rollout::machine_obstacle(standing, *found, store_.executor().wall_clock_ms()) ||
+           std::ranges::any_of(found->left_drains(), is_foreign);
   }
 
   Step reach(Goal goal) {
     const RolloutRun& run = machine_.run();
-    const bool will_reboot = goal == Goal::confirm && options_.host.reboots &&
-                             run.phase == RolloutRun::Phase::working && run.starts == 0;
+    const bool will_work = goal == Goal::confirm && run.phase == RolloutRun::Phase::working;
+    const bool will_reboot = will_work && options_.host.reboots && run.starts == 0;
     // A routine reboot that an earlier process was admitted for loses nothing by asking again.
     const bool may_ask_again = will_reboot && run.version.empty() && !has_asked_;
+    const Instant patience =
+        machine_.is_timed() ? deadline_.value_or(Instant::max()) : Instant::max();
     bool is_outdated = false;
+    bool is_blocked = false;
     Result<void> ended;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-      if (will_reboot && !may_ask_again) await_other_commands(stop);
+      is_blocked = will_work && !may_ask_again &&
+                   !await_other_runs(will_reboot, !has_asked_, stop, patience);
+      if (is_blocked) return;
       const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
       is_outdated = ended && may_ask_again && is_in_other_plan(stop);
     });
+    if (is_blocked && signal == 0)
+      return machine_.exit(Outcome{.status = options_.host.timeout_status});
     if (is_outdated && signal == 0)
       return machine_.on_outdated("another plan may have begun a repair");
     if (ended && run.phase == RolloutRun::Phase::ending && run.version.empty() &&
@@ -455,6 +487,11 @@ class RolloutPolicy {
     std::string failure;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       failure = settling_.check_once(environment(plan.version), stop, deadline);
+      if (!failure.empty() || !machine_.rechecks_left_drain()) return;
+      // A repair without --drain may rely on this drain.
+      const auto found = survey_machine(stop);
+      if (!found) failure = found.error().message;
+      if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
     });
     return machine_.on_rechecked(std::move(failure), signal);
   }
@@ -509,6 +546,8 @@ class RolloutPolicy {
     tell(rollout::note_of(fact));
   };
   std::optional<Instant> deadline_{};
+  // Has come after the command's exit. The run still cleans up, but begins no check or reboot.
+  int late_signal_ = 0;
   bool has_asked_ = false;
   std::optional<BackgroundKeeper> keeper_{};
   std::jthread group_reporter_{};

@@ -57,6 +57,11 @@ struct RolloutRun {
   // This run or an earlier one has drained the host, and none has ended that drain since.
   bool is_drained = false;
 
+  // Whether the command has ended so recently that the host may go down at any moment.
+  bool expects_shutdown(const Boot& now) const {
+    return phase == Phase::rebooting && now.id == boot.id &&
+           now.uptime_ms - boot.uptime_ms < kLongestShutdown.count();
+  }
   // A new process has found the run.
   void resume(const Boot& now, bool has_checkpoint);
   void begin_command(const Boot& now);
