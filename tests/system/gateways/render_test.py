@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import struct
+from unittest import mock
 
 from rig import BIN, Rig
 
@@ -43,6 +44,17 @@ class Render(Rig):
         self.assertEqual(self.conclave(*typo).wait(), 1)
         self.assertIn("127.0.0.7:80", self.out.read_text())
         self.do(*typo, "--allow-missing")
+
+    def test_an_old_caddy_gets_only_what_it_knows(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"))
+        caddy = self.folder / "caddy"
+        caddy.touch(0o755)
+        for version, is_new in ("v2.5.2 h1:x", False), ("2.4.6", False), ("2.6.2", True), ("v2.11.9 h1:x", True), ("unknown", True):
+            caddy.write_text(f"#!/bin/sh\necho {version}")
+            for template in "caddy", "caddy-upstreams":
+                self.do("render", template, "out", "--service", "web", "--once", "--check", "true")
+                self.assertEqual("lb_retry_match" in self.out.read_text(), is_new, version)
 
     def test_a_template_that_is_cut_off_empties_no_file(self) -> None:
         self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")

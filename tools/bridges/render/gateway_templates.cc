@@ -90,6 +90,7 @@ backend {{label}}
 // - The first lets a request wait if all instances are out. Caddy 2.6 would fail it.
 // - The second repeats a GET once. Caddy has no counter, but path_regexp leaves its match behind,
 //   and both 2.6 and 2.11 evaluate the lines with `not` in their order.
+// Caddy 2.5 and older refuse lb_retry_match.
 // A reload fails the requests that pause between two tries, so the pause is short.
 constexpr std::string_view kCaddy = R"(# Written by conclave render.
 :{{#set.port}}{{set.port}}{{/set.port}}{{^set.port}}8080{{/set.port}} {
@@ -99,7 +100,9 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
 {{#shares}}
       to {{address}}
 {{/shares}}
-      lb_policy random
+      lb_policy random{{#set.caddy_2_5}}
+      lb_try_duration 5s
+      fail_duration 2s{{/set.caddy_2_5}}{{^set.caddy_2_5}}
       lb_try_duration {{#shares}}{{#first}}15s{{/first}}{{/shares}}{{^shares}}5s{{/shares}}
       lb_try_interval 50ms
       fail_duration 4s
@@ -111,7 +114,7 @@ constexpr std::string_view kCaddy = R"(# Written by conclave render.
         method GET
         not vars_regexp {http.regexp.repeated.0} /
         not not path_regexp repeated /
-      }{{#set.check}}
+      }{{/set.caddy_2_5}}{{#set.check}}
       health_uri {{set.check}}
       health_timeout 2s
       health_interval 2s{{/set.check}}
@@ -182,7 +185,7 @@ constexpr std::string_view kCaddyUpstreams =
 {{#shares}}
   to {{address}}
 {{/shares}}
-  fail_duration 2s
+  fail_duration 2s{{^set.caddy_2_5}}
   max_fails 3
   lb_retry_match {
     not vars_regexp {http.reverse_proxy.upstream.hostport} :
@@ -191,7 +194,7 @@ constexpr std::string_view kCaddyUpstreams =
     method GET
     not vars_regexp {http.regexp.repeated.0} /
     not not path_regexp repeated /
-  }
+  }{{/set.caddy_2_5}}
 }
 {{/services}}
 )";

@@ -28,6 +28,7 @@
 #include "conclave/render/followed_keys.h"
 #include "conclave/render/gateway_templates.h"
 #include "conclave/render/progress.h"
+#include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/session/queue.h"
 
 namespace conclave::render {
@@ -45,6 +46,16 @@ std::optional<std::string_view> built_in_for(const std::string& name, const std:
                         !fs::is_empty(name, absent) && !fs::equivalent(name, output, absent);
   if (is_users) return std::nullopt;
   return built_in_template(name);
+}
+
+// Whether the caddy on the PATH is release 2.5 or older. Forks.
+bool has_old_caddy(std::span<char> command_line) {
+  auto probe = prepare_repeated(
+      {"/bin/sh", "-c", R"({ caddy version | grep -Eq '^v?2\.[0-5]\.'; } 2>/dev/null)"},
+      command_line);
+  if (!probe) return false;
+  const CommandEnd end = run_once(*probe, {}, {}, BootClock::now() + std::chrono::seconds(10));
+  return end.started && end.wait_status == 0;
 }
 
 // A template of keys alone does not read the registry, to which its user may have no right.
@@ -465,6 +476,10 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
 }
 
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
+  const std::string& name = options.template_name;
+  if (name.starts_with("caddy") && built_in_for(name, options.file.path) &&
+      has_old_caddy(command_line))
+    options.renderer.values.emplace("caddy_2_5", "yes");
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
   const Result<Template> first_template = job->prepare(command_line);
   if (!first_template) return first_template.error();
