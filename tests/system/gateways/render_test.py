@@ -50,7 +50,9 @@ class Render(Rig):
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"))
         caddy = self.folder / "caddy"
         caddy.touch(0o755)
-        for version, is_new in ("v2.5.2 h1:x", False), ("2.4.6", False), ("2.6.2", True), ("v2.11.9 h1:x", True), ("unknown", True):
+        # Where Caddy does not tell, the previous file does.
+        for version, is_new in (("", True), ("v2.5.2 h1:x", False), ("", False), ("2.6.2", True), ("2.4.6", False),
+                                ("v2.11.9 h1:x", True), ("unknown", True)):
             caddy.write_text(f"#!/bin/sh\necho {version}")
             for template in "caddy", "caddy-upstreams":
                 self.do("render", template, "out", "--service", "web", "--once", "--check", "true")

@@ -48,13 +48,18 @@ std::optional<std::string_view> built_in_for(const std::string& name, const std:
   return built_in_template(name);
 }
 
-// Whether the caddy on the PATH is release 2.5 or older. Forks.
-bool has_old_caddy(std::span<char> command_line) {
-  auto probe = prepare_repeated(
-      {"/bin/sh", "-c", R"({ caddy version | grep -Eq '^v?2\.[0-5]\.'; } 2>/dev/null)"},
-      command_line);
+// Whether Caddy is release 2.5 or older. If it cannot be asked, as in a container, a file that
+// suits those releases stays so. Forks.
+bool may_have_old_caddy(const std::string& output, std::span<char> command_line) {
+  constexpr const char* kLine = R"sh(case $(caddy version 2>/dev/null) in
+    2.[0-5].* | v2.[0-5].*) true ;;
+    [0-9]* | v[0-9]*) false ;;
+    *) test -f "$FILE" && grep -qs fail_duration -- "$FILE" && ! grep -q lb_retry_match -- "$FILE"
+  esac)sh";
+  auto probe = prepare_repeated({"/bin/sh", "-c", kLine}, command_line);
   if (!probe) return false;
-  const CommandEnd end = run_once(*probe, {}, {}, BootClock::now() + std::chrono::seconds(10));
+  const CommandEnd end =
+      run_once(*probe, {{"FILE", output}}, {}, BootClock::now() + std::chrono::seconds(10));
   return end.started && end.wait_status == 0;
 }
 
@@ -402,10 +407,10 @@ class RenderJob {
       const bool was_denied = is_denied;
       is_denied = !written && written.error().code == Errc::permission_denied;
       if (!is_denied || was_denied) continue;
-      tell_(
+      std::string line =
           "status cannot show that render is stuck; the user needs: conclave role grant-permission "
-          "ROLE write " +
-          std::string(roots::kMissing) + " --prefix");
+          "ROLE write ";
+      tell_(line.append(roots::kMissing).append(" --prefix"));
     }
   }
 
@@ -478,8 +483,13 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
   const std::string& name = options.template_name;
   if (name.starts_with("caddy") && built_in_for(name, options.file.path) &&
-      has_old_caddy(command_line))
-    options.renderer.values.emplace("caddy_2_5", "yes");
+      may_have_old_caddy(options.file.path, command_line) &&
+      options.renderer.values.emplace("caddy_2_5", "yes").second && !options.renderer.quiet) {
+    tell(
+        "writing for Caddy 2.5, where one bad GET can take all instances out; for a later Caddy, "
+        "delete " +
+        options.file.path + " and restart render");
+  }
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
   const Result<Template> first_template = job->prepare(command_line);
   if (!first_template) return first_template.error();
