@@ -71,8 +71,11 @@ void RolloutProcess::take(Step step) {
     case Step::acquire:
       return acquire();
     case Step::confirm:
-      return run_keeper(Goal::confirm,
-                        [this](const Result<void>& held) { take(host().on_confirmed(held, 0)); });
+      return run_keeper(Goal::confirm, [this](const Result<void>& held) {
+        const bool surveys = held && host().needs_survey();
+        if (surveys) simulation_.count("surveyed before a reboot");
+        take(surveys ? host().on_surveyed(survey()) : host().on_confirmed(held, 0));
+      });
     case Step::drain:
       return change_drain(DrainGoal::drain);
     case Step::put_back:
@@ -483,9 +486,13 @@ void RolloutProcess::run_command() {
   const Duration usual = reboots ? 1s : 6s;
   const bool was_unproven = checker_.set_unproven(id(), checker_.other_rollout() != nullptr);
   work_for(is_long ? 40s : usual, [this, reboots, was_unproven](bool lost) {
+    const bool is_signal_late = !lost && !setting_.calm && world_.chance(1, 12);
+    if (is_signal_late) simulation_.count("a late signal");
     const CommandEnd end{.started = true,
                          .wait_status = lost ? W_EXITCODE(0, SIGKILL) : draw_wait_status(),
-                         .cause = lost ? EndCause::lost : EndCause::none};
+                         .cause = lost ? EndCause::lost : EndCause::none,
+                         .signal = is_signal_late ? SIGTERM : 0,
+                         .exited_before_signal = is_signal_late};
     if (end.wait_status == W_EXITCODE(runner::kNotNowStatus, 0)) {
       checker_.set_unproven(id(), was_unproven);
     }

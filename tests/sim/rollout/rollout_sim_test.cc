@@ -109,6 +109,7 @@ TEST(RolloutSimulation, HoldsUnderFaults) {
                        "refused: group_short",
                        "rebooted by Conclave",
                        "declined",
+                       "a late signal",
                        "capacity checked",
                        "a new machine",
                        "paused by a host"});

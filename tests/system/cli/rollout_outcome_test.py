@@ -89,6 +89,24 @@ class Outcomes(Candidates):
         self.ends(self.host("a", NOTE, "--reboot-if-needed"), 1)
         self.assertEqual(self.hosts(), {"a": "failed"})
 
+    def test_an_overdue_reboot_of_a_standing_plan_waits_for_an_upgrades_check(self) -> None:
+        (self.folder / "is-active").write_text("activating\n")
+        self.boot("a")
+        self.do("rollout", "start", "patches", "--deadline", "1s")
+        patch = self.conclave("rollout", "run", "patches", "--id", "a", "--state-dir", "a", "--boot-id-file", "a.boot",
+                              "--reboot-if-needed", "--", "true")
+        self.until("the wait", lambda: "its reboot waits" in self.ask("rollout", "status", "patches").stdout)
+        upgrade = self.host("a", NOTE, "--until", "test -e healthy")
+        self.until("the reason", lambda: "permit of the rollout up" in " ".join(self.ask("rollout", "status", "patches").stdout.split()))
+        (self.folder / "is-active").unlink()
+        self.until("the check", lambda: "waits for its check" in self.order("status"))
+        time.sleep(3)  # longer than the pause between two tries
+        self.assertFalse((self.folder / "rebooted").exists())
+        (self.folder / "healthy").touch()
+        self.ends(upgrade)
+        self.ends(patch)
+        self.assertTrue((self.folder / "rebooted").exists())
+
     def test_a_better_version_reaches_a_host_that_fails_its_check(self) -> None:
         for name, first, second in ("a", ("--deadline", "1s"), ()), ("b", (), ("--canary", "b")):
             self.order("start", "--version", "bad", "--reset", *first)

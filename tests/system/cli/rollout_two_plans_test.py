@@ -104,6 +104,19 @@ class OnConclaved(Groups):
         self.ends(self.host("h1", NOTE, "--reboot"))
         self.assertEqual(self.lines(), ["h1 reboots", "h1 v1"])
 
+    def test_a_retried_upgrade_waits_for_a_script_that_will_reboot(self) -> None:
+        self.ends(self.host("h1", "kill -KILL $$"), -9)
+        self.do("rollout", "start", "kernel", "--version", "k1")
+        kernel = self.conclave("rollout", "run", "kernel", *self.reboot_words(1)[3:-1], BLOCK)
+        self.until("its start", self.lines)
+        self.order("retry", "h1")
+        self.ends(self.host("h1", NOTE, "--timeout", 0), 120)
+        (self.folder / "go").touch()
+        self.ends(kernel)
+        self.boot("h1")
+        self.ends(self.host("h1"))
+        self.assertEqual(self.lines(), ["h1 k1", "h1 v1"])
+
     def test_a_retried_reboot_spares_a_machine_whose_repair_has_failed(self) -> None:
         self.ends(self.conclave(*self.reboot_words(1)[:-1], "false"), 1)
         self.ends(self.upgrade(1, "false"), 1)

@@ -7,6 +7,8 @@
 #include <gtest/gtest.h>
 #include <sys/wait.h>
 
+#include "conclave/rollout/stored/host_reports.h"
+
 #include "tests/sim/recipes/model_disk.h"
 
 namespace conclave::runner {
@@ -46,6 +48,21 @@ class RolloutHostTest : public testing::Test {
     ASSERT_EQ(admit(version), Step::run_command);
   }
 
+  Step end_command_before_signal() {
+    return host().on_command_end({.started = true, .signal = SIGTERM, .exited_before_signal = true},
+                                 {}, false);
+  }
+  // The command fails under --reboot, and a later process finds the permit given back to it.
+  void retry_reboot(const std::string& version) {
+    options_.reboots = true;
+    begin_work(version);
+    ASSERT_EQ(end_command(1), Step::await_shutdown);
+    ASSERT_EQ(host().on_shutdown(false), Step::record);
+    ASSERT_EQ(host().on_recorded({}, 0), Step::exit);
+    ASSERT_EQ(start_process(), Step::confirm);
+  }
+
+  const RolloutRun going_down_{.phase = RolloutRun::Phase::rebooting, .boot = {.id = "boot"}};
   const Error away_{Errc::unavailable, "no answer"};
   RolloutHostOptions options_{.rollout = "r", .request = {.id = "a", .machine = "m"}};
   sim::ModelDisk disk_;
@@ -112,6 +129,68 @@ TEST_F(RolloutHostTest, ARunOnACopyOfAnotherHostsDiskIsIgnored) {
   EXPECT_EQ(start_process(), Step::confirm);
   options_.request.machine = "clone";
   EXPECT_EQ(start_process(), Step::acquire);
+}
+
+TEST_F(RolloutHostTest, ALateSignalLeavesTheCheckToTheNextProcess) {
+  options_.has_settle_time = true;
+  begin_work("v1");
+  ASSERT_EQ(end_command_before_signal(), Step::exit);
+  EXPECT_EQ(host().outcome()->signal, SIGTERM);
+  ASSERT_EQ(start_process(), Step::confirm);
+  EXPECT_EQ(host().on_confirmed({}, 0), Step::settle);
+}
+
+TEST_F(RolloutHostTest, ALateSignalLeavesTheRebootToTheNextProcess) {
+  options_.reboots_if_needed = true;
+  begin_work("v1");
+  ASSERT_EQ(end_command_before_signal(), Step::exit);
+  EXPECT_EQ(host().outcome()->signal, SIGTERM);
+  ASSERT_EQ(start_process(), Step::confirm);
+  EXPECT_EQ(host().on_confirmed({}, 0), Step::reboot);
+}
+
+TEST_F(RolloutHostTest, ARetriedUpgradeWaitsForOtherPlansCommandsAndReboots) {
+  retry_reboot("v1");
+  EXPECT_FALSE(host().needs_survey());
+  EXPECT_TRUE(host().must_await({}, /*runs_command=*/true));
+  EXPECT_TRUE(host().must_await(going_down_, false));
+  EXPECT_FALSE(host().must_await({.phase = RolloutRun::Phase::rebooting, .boot = {"past"}}, false));
+  ASSERT_EQ(host().on_blocked(), Step::exit);
+  EXPECT_EQ(host().outcome()->status, options_.timeout_status);
+}
+
+TEST_F(RolloutHostTest, OfTwoResumedRunsOnlyTheOneThatBeganFirstWaits) {
+  begin_work("v1");
+  ASSERT_EQ(start_process(), Step::confirm);
+  EXPECT_TRUE(host().must_await({.needs_reboot = true, .boot = {"boot", 1}}, true));
+  EXPECT_FALSE(host().must_await({.needs_reboot = true, .boot = {"boot", -1}}, true));
+  EXPECT_FALSE(host().must_await({.needs_reboot = true, .boot = {"past", 1}}, true));
+  EXPECT_FALSE(host().must_await({.boot = {"boot", 1}}, true)) << "neither of them reboots";
+}
+
+TEST_F(RolloutHostTest, AStandingPlansRebootWaitsForAnUpgradeButNotForAnotherStandingPlan) {
+  begin_work("");
+  rollout::GroupSurvey survey{.reboot_mode = rollout::kRebootsIfNeeded};
+  survey.own_runs.push_back({{.reboot_mode = rollout::kRebootsIfNeeded}, {}});
+  EXPECT_EQ(host().reboot_obstacle(survey), "");
+  survey.own_runs.front().permit.version = "v2";
+  EXPECT_NE(host().reboot_obstacle(survey), "");
+}
+
+TEST_F(RolloutHostTest, ARetriedRoutineRebootGoesOnOnlyIfASurveyFindsNoRepair) {
+  retry_reboot("");
+  ASSERT_TRUE(host().needs_survey());
+  EXPECT_FALSE(host().must_await(going_down_, true));
+  const auto before = disk_.files;
+  EXPECT_EQ(host().on_surveyed(rollout::GroupSurvey{}), Step::run_command);
+  rollout::GroupSurvey repair{.reboot_mode = rollout::kAlwaysReboots};
+  repair.own_runs.push_back({{.id = "a", .version = "v2"}, {rollout::kWorkingActivity}});
+  for (const auto& survey : {Result<rollout::GroupSurvey>(repair), {away_}}) {
+    disk_.files = before;
+    ASSERT_EQ(start_process(), Step::confirm);
+    EXPECT_EQ(host().on_surveyed(survey), Step::record);
+    EXPECT_EQ(host().run().result.kind, RolloutResult::Kind::postponed);
+  }
 }
 
 }  // namespace

@@ -178,6 +178,10 @@ class Guardian {
     return left_at_ && BootClock::now() > *left_at_ + KillSchedule::kLinger;
   }
 
+  void note_exit_before_signal() {
+    if (!told_to_end_) end_.exited_before_signal = end_.signal == 0 && has_lingered();
+  }
+
   // Whether somebody else, such as a shutdown, has killed a process that was left behind. An early
   // death does not count, because a script may kill its own helpers as it exits.
   bool cuts_off_leftover(int wait_status) const {
@@ -202,7 +206,7 @@ class Guardian {
     end_.started = true;
     end_.cause = schedule_->cause();
     // A shutdown may end the leftovers before its signal gets here.
-    if (!told_to_end_) end_.exited_before_signal = end_.signal == 0 && has_lingered();
+    note_exit_before_signal();
     report();
   }
 
@@ -233,7 +237,7 @@ class Guardian {
 
   void pass_on(int signal) {
     if (command_ended_) {
-      if (!told_to_end_) end_.exited_before_signal = end_.signal == 0 && has_lingered();
+      note_exit_before_signal();
       told_to_end_ = told_to_end_ || asks_for_end(signal);
       if (told_to_end_) schedule_->end(EndCause::leftovers, BootClock::now());
       return;

@@ -1,6 +1,7 @@
 #include "conclave/runner/permit/rollout_host.h"
 
 #include <chrono>
+#include <tuple>
 #include <utility>
 #include <variant>
 
@@ -92,6 +93,9 @@ void RolloutHostMachine::check_invariants(Step next) const {
   if (next == Step::record || next == Step::undo_drain) {
     CONCLAVE_CHECK(run_.phase >= RunPhase::ending, "a run ends without a result");
   }
+  if (next == Step::acquire || next == Step::reboot || next == Step::put_back) {
+    CONCLAVE_CHECK(late_signal_ == 0, "a process goes on after a signal");
+  }
   if (next == Step::exit) CONCLAVE_CHECK(outcome_.has_value(), "a process ends without an outcome");
 }
 
@@ -124,12 +128,61 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
   return postpone(kRevokedReason);
 }
 
-HostStep RolloutHostMachine::on_outdated(const std::string& why) {
+bool RolloutHostMachine::will_reboot() const {
+  return run_.phase == RunPhase::working && options_.reboots && run_.starts == 0;
+}
+
+bool RolloutHostMachine::needs_survey() const {
+  return will_reboot() && run_.version.empty() && !has_asked_;
+}
+
+// An admission by this process has already minded the reboots of other plans. Two resumed runs
+// that wait both seem to run their commands, so only the one that began first gives way.
+bool RolloutHostMachine::must_await(const RolloutRun& other, bool runs_command) const {
+  if (run_.phase != RunPhase::working || needs_survey()) return false;
+  if (runs_command && will_reboot()) return true;
+  if (has_asked_) return false;
+  const bool takes_turns =
+      run_.needs_reboot || run_.reboots_if_needed || other.needs_reboot || other.reboots_if_needed;
+  // Any order will do for runs of earlier boots, if both processes find the same.
+  const auto start_of = [this](const RolloutRun& run) {
+    return std::tuple(run.boot.id == boot_id_, run.boot.id, run.boot.uptime_ms, run.permit);
+  };
+  const bool began_later = start_of(other) > start_of(run_);
+  return (runs_command && takes_turns && began_later) || other.expects_shutdown(boot());
+}
+
+HostStep RolloutHostMachine::on_blocked() {
+  return exit(Outcome{.status = options_.timeout_status});
+}
+
+// What of this machine's other plans would refuse a standing plan's request now.
+std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& survey) const {
+  rollout::Snapshot standing;
+  standing.plan.emplace().terms.ignore_groups = true;
+  const auto refusal = rollout::group_obstacle(rollout::Keys(options_.rollout), standing, survey,
+                                               host_.executor.wall_clock_ms());
+  return refusal ? refusal->text : "";
+}
+
+// This run keeps its permit meanwhile, so two standing plans would wait for each other.
+std::string RolloutHostMachine::reboot_obstacle(rollout::GroupSurvey survey) const {
+  std::erase_if(survey.own_runs, [](const auto& other) { return other.permit.version.empty(); });
+  return standing_obstacle(survey);
+}
+
+HostStep RolloutHostMachine::on_surveyed(const Result<rollout::GroupSurvey>& survey) {
+  if (survey && standing_obstacle(*survey).empty()) return on_confirmed({}, 0);
+  return give_back("another plan may have begun a repair");
+}
+
+HostStep RolloutHostMachine::give_back(const std::string& why) {
   host_.tell("giving " + what_ + " back: " + why);
   return postpone(why);
 }
 
 HostStep RolloutHostMachine::acquire() {
+  if (late_signal_ != 0) return exit(Outcome{.signal = late_signal_});
   if (options_.resume_only) {
     options_.request.rechecks_only = true;
     options_.request.rechecks = false;
@@ -156,6 +209,7 @@ HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal
 }
 
 HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer, int signal) {
+  has_asked_ = true;
   if (answer ? !answer->permit : !machine::is_transient(answer.error().code))
     files_.close_request();
   if (!answer || !answer->is_due) declined_.clear();
@@ -257,8 +311,7 @@ HostStep RolloutHostMachine::work() {
   if (runs_command) {
     const Result<bool> checkpoint = has_checkpoint();
     if (!checkpoint) return exit(checkpoint.error());
-    if (const std::string why = why_not_to_begin(*checkpoint); !why.empty())
-      return on_outdated(why);
+    if (const std::string why = why_not_to_begin(*checkpoint); !why.empty()) return give_back(why);
   }
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty();
   was_in_service_ = run_.may_undo_drain;
@@ -339,6 +392,7 @@ void RolloutHostMachine::tell_of_drain() {
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
                                             bool lost) {
   outcome_.emplace(outcome);
+  if (end.exited_before_signal) late_signal_ = end.signal;
   if (end.cause == EndCause::lost) return end_work(lost);
   run_.end_command(end, boot());
   if (const std::string leftovers = end.leftovers.data(); !leftovers.empty()) {
@@ -352,9 +406,15 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
     if (has_drained_) run_.not_now_ms = host_.executor.wall_clock_ms();
   }
   save_or_warn();
-  if (run_.phase == RunPhase::checking) return Step::settle;
+  if (run_.phase == RunPhase::checking) {
+    const bool would_wait = !drain_host().empty() || options_.has_check || options_.has_settle_time;
+    if (late_signal_ == 0 || !would_wait) return Step::settle;
+    return on_settled(Settled::interrupted, late_signal_, lost);
+  }
   if (lost || !run_.needs_reboot) return end_work(lost);
-  if (run_.reboots_if_needed) return Step::reboot;
+  if (run_.reboots_if_needed) {
+    return late_signal_ != 0 ? on_reboot(Reboot::interrupted, late_signal_, false) : Step::reboot;
+  }
   const bool has_failed =
       run_.phase == RunPhase::ending && run_.result.kind == RolloutResult::Kind::broken;
   return has_failed && end.started && end.cause != EndCause::overtime ? Step::await_shutdown

@@ -11,6 +11,7 @@
 #include "conclave/base/result.h"
 #include "conclave/rollout/permit/rollout_keeper.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/permit/drain_machine.h"
 #include "conclave/runner/permit/host.h"
 #include "conclave/runner/permit/rollout_run.h"
@@ -25,6 +26,7 @@ struct RolloutHostOptions {
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   std::chrono::milliseconds drain_time{0};
   bool has_check = false;              // --until
+  bool has_settle_time = false;        // --settle
   bool is_id_host_name = false;        // there is no --id
   bool is_drain_host_foreign = false;  // this machine has no such address
   std::string host_name{};
@@ -47,6 +49,8 @@ struct RolloutHostOptions {
 //   beforehand. Once the command has started, only a check or its "not now" can end that drain.
 // - The check follows the command and any reboot, and only the check leads to `put_back`.
 // - A result is recorded only when the work is over, and the process exits only with an outcome.
+// - After a signal that came when the command had exited, the process neither asks for a permit
+//   nor reboots, and leaves every wait to the next process.
 //
 //   no saved run ──► acquire ─┬─► drain ─► confirm ─► run_command ─► settle ─► put_back ─► record
 //   unfinished run ► confirm ─┘                         └─► exit, if it reboots or is interrupted
@@ -89,9 +93,11 @@ class RolloutHostMachine {
   Step start(const std::optional<RolloutRun>& saved);
   Step on_admission(const Result<RolloutAdmission>& answer, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
-  // Use this instead of on_confirmed() if the command has not begun, and the admission is outdated.
-  // The run gives its permit back, and asks again.
-  Step on_outdated(const std::string& why);
+  // Use this instead of on_confirmed() if the permit is held and needs_survey(). If another plan
+  // would refuse the reboot now, or the survey has failed, the run gives its permit back.
+  Step on_surveyed(const Result<rollout::GroupSurvey>& survey);
+  // Use this instead of on_confirmed() if the time is over while must_await() holds.
+  Step on_blocked();
   // For each fact of a drainer.
   void on_drain_fact(const DrainMachine::Fact& fact);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
@@ -108,8 +114,17 @@ class RolloutHostMachine {
   Step on_reboot(Reboot reboot, int signal, bool lost);
   Step on_shutdown(bool is_going_down);
   Step on_recorded(const Result<void>& recorded, int signal);
-  // Ends this process in place of a step. The next process goes on from the saved run.
-  Step exit(Result<Outcome> outcome);
+
+  // A run that was overdue or had failed goes on without a new admission, although another plan may
+  // have begun a repair meanwhile. The first two guard the step `confirm` against that.
+  //
+  // Whether the run is a routine reboot that an earlier process was admitted for. It loses nothing
+  // by asking again.
+  bool needs_survey() const;
+  // Whether the step has to wait for `other`, which is this machine's run under another plan.
+  bool must_await(const RolloutRun& other, bool runs_command) const;
+  // Why a standing plan's step `reboot` has to wait for an upgrade. Empty: it need not.
+  std::string reboot_obstacle(rollout::GroupSurvey survey) const;
 
   // Call it with each step that an input has returned, before taking that step.
   void check_invariants(Step next) const;
@@ -130,13 +145,16 @@ class RolloutHostMachine {
   const std::string& drain_warning() const { return drain_warning_; }
   // Whether the step `recheck` would end a drain that an earlier run has left.
   bool rechecks_left_drain() const { return recheck_ticket_ == 0; }
-  Boot boot() const;
+  bool has_asked() const { return has_asked_; }
   const RolloutRun& run() const { return run_; }
   const PermitFiles& files() const { return files_; }
   const std::string& what() const { return what_; }
   const Result<Outcome>& outcome() const { return outcome_.value(); }
 
  private:
+  Boot boot() const;
+  bool will_reboot() const;
+  std::string standing_obstacle(const rollout::GroupSurvey& survey) const;
   rollout::SavedPermit permit() const { return rollout::SavedPermit::decode(run_.permit).value(); }
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
@@ -147,12 +165,14 @@ class RolloutHostMachine {
 
   Step begin(const RolloutPermit& given, int signal);
   Step work();
+  Step give_back(const std::string& why);
   Step end_work(bool lost);
   Step keep_left_drain(const std::string& why);
   Step postpone(std::string why);
   Step record();
   void note_recorded(bool is_held);
   Step acquire();
+  Step exit(Result<Outcome> outcome);
 
   Host host_;
   RolloutHostOptions options_;
@@ -169,6 +189,8 @@ class RolloutHostMachine {
   Condition condition_ = Condition::unasked;  // when it was last asked
   std::string declined_{};
   std::string drain_warning_{};
+  int late_signal_ = 0;          // has come after the command's exit
+  bool has_asked_ = false;       // for a permit
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
   bool is_permit_confirmed_ = false;
   bool has_drained_ = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <csignal>
+#include <functional>
 #include <memory>
 #include <set>
 #include <stop_token>
@@ -18,7 +19,6 @@
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/permit/acquire_machine.h"
-#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
@@ -206,7 +206,7 @@ class RolloutPolicy {
     if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
     switch (step) {
       case Step::acquire:
-        return late_signal_ != 0 ? machine_.exit(Outcome{.signal = late_signal_}) : acquire();
+        return acquire();
       case Step::confirm:
         return reach(Goal::confirm);
       case Step::drain:
@@ -217,7 +217,6 @@ class RolloutPolicy {
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
-        if (end.exited_before_signal) late_signal_ = end.signal;
         const Outcome outcome = supervisor_.outcome_of(end, turn);
         return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
@@ -227,7 +226,7 @@ class RolloutPolicy {
         if (options_.settle.count() != 0) report(rollout::kCheckingActivity, "it settles");
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
-        const Settling::End end = settling_.wait(supervisor_, turn, late_signal_);
+        const Settling::End end = settling_.wait(supervisor_, turn, 0);
         return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
@@ -259,7 +258,7 @@ class RolloutPolicy {
     RolloutHostOptions host = options_.host;
     host.request = request;
     // After a recheck or a drain the time may be over, and the host still needs the store's answer.
-    const bool asks_again = std::exchange(has_asked_, true) || request.rechecks_only;
+    const bool asks_again = machine_.has_asked() || request.rechecks_only;
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
         (asks_again && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
@@ -274,9 +273,8 @@ class RolloutPolicy {
     Result<RolloutAdmission> answer = RolloutAdmission{};
     std::vector<std::string> warnings;
     const auto survey = [&](bool is_poll) {
-      auto found = options_.survey(supervisor_.client(), host, is_poll, wait.stop);
+      auto found = survey_machine(host, is_poll, wait.stop);
       if (!found) return found;
-      add_local_runs(options_, *found);
       found->not_now_ms = machine_.run().not_now_ms;
       warnings = found->warnings;
       return found;
@@ -294,7 +292,7 @@ class RolloutPolicy {
     return machine_.on_admission(answer, signal);
   }
 
-  void report(const char* phase, const char* text) const {
+  void report(const char* phase, const std::string& text) const {
     const auto permit = rollout::SavedPermit::decode(machine_.run().permit);
     const std::string& warning = machine_.drain_warning();
     reporter_.report(
@@ -342,14 +340,9 @@ class RolloutPolicy {
     return machine_.on_condition(status == 0 ? "" : failure, signal);
   }
 
-  // A run that was overdue or had failed goes on without a new admission, although another plan may
-  // have begun a repair meanwhile. Returns false if the wait was cut short.
-  bool await_other_runs(bool minds_commands, bool minds_reboots, const std::stop_token& stop,
-                        Instant deadline = Instant::max()) const {
-    const auto is_in_the_way = [&](const LocalRun& other) {
-      return (minds_commands && other.runs_command) ||
-             (minds_reboots && other.run.expects_shutdown(machine_.boot()));
-    };
+  // Returns false if the wait was cut short.
+  bool await_other_runs(const std::function<bool(const LocalRun&)>& is_in_the_way,
+                        const std::stop_token& stop, Instant deadline = Instant::max()) const {
     for (bool is_first = true; std::ranges::any_of(local_runs(options_), is_in_the_way);
          is_first = false) {
       if (is_first) tell("waiting: another rollout runs its command or reboots this machine");
@@ -360,8 +353,7 @@ class RolloutPolicy {
 
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
-    if (!lines_.reboot || late_signal_ != 0)
-      return machine_.on_reboot(Reboot::interrupted, late_signal_, false);
+    if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
     report(rollout::kRebootingActivity, "it waits for a reboot");
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
@@ -369,12 +361,20 @@ class RolloutPolicy {
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
-        await_other_runs(/*minds_commands=*/true, /*minds_reboots=*/false, stop);
+        await_other_runs(&LocalRun::runs_command, stop);
+        // An upgrade is admitted once this run is overdue. An outage must not hold a reboot up.
+        std::string obstacle;
+        if (machine_.run().version.empty()) {
+          const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
+          if (found) obstacle = machine_.reboot_obstacle(*found);
+        }
         if (stop.stop_requested()) break;
-        status = status_of_line(lines_.reboot, variables, stop);
+        status = obstacle.empty() ? status_of_line(lines_.reboot, variables, stop) : kNotNowStatus;
         if (status != kNotNowStatus) break;
         report(rollout::kRebootingActivity,
-               "its reboot waits for an update or for a program that blocks shutdowns");
+               obstacle.empty()
+                   ? "its reboot waits for an update or for a program that blocks shutdowns"
+                   : "its reboot waits: " + obstacle);
         sleep_for(std::chrono::seconds(2), stop);
       }
     };
@@ -396,54 +396,41 @@ class RolloutPolicy {
     return machine_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
   }
 
-  Result<rollout::GroupSurvey> survey_machine(const std::stop_token& stop) const {
-    auto found = options_.survey(supervisor_.client(), options_.host, /*is_poll=*/true, stop);
+  Result<rollout::GroupSurvey> survey_machine(const RolloutHostOptions& host, bool is_poll,
+                                              const std::stop_token& stop) const {
+    auto found = options_.survey(supervisor_.client(), host, is_poll, stop);
     if (found) add_local_runs(options_, *found);
     return found;
   }
 
-  // Whether another plan would keep a routine reboot from being admitted. A doubt counts as yes.
-  bool is_in_other_plan(const std::stop_token& stop) const {
-    const auto found = survey_machine(stop);
-    rollout::Snapshot standing;
-    standing.plan.emplace();
-    const auto is_foreign = [this](const auto& drain) { return drain.rollout != rollout_.name(); };
-    return !found ||
-           rollout::machine_obstacle(standing, *found, store_.executor().wall_clock_ms()) ||
-           std::ranges::any_of(found->left_drains(), is_foreign);
-  }
-
   Step reach(Goal goal) {
     const RolloutRun& run = machine_.run();
-    const bool will_work = goal == Goal::confirm && run.phase == RolloutRun::Phase::working;
-    const bool will_reboot = will_work && options_.host.reboots && run.starts == 0;
-    // A routine reboot that an earlier process was admitted for loses nothing by asking again.
-    const bool may_ask_again = will_reboot && run.version.empty() && !has_asked_;
+    const auto is_in_the_way = [this](const LocalRun& other) {
+      return machine_.must_await(other.run, other.runs_command);
+    };
+    const bool confirms = goal == Goal::confirm;
     const Instant patience =
         machine_.is_timed() ? deadline_.value_or(Instant::max()) : Instant::max();
-    bool is_outdated = false;
     bool is_blocked = false;
     Result<void> ended;
+    std::optional<Result<rollout::GroupSurvey>> survey;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-      is_blocked = will_work && !may_ask_again &&
-                   !await_other_runs(will_reboot, !has_asked_, stop, patience);
+      is_blocked = confirms && !await_other_runs(is_in_the_way, stop, patience);
       if (is_blocked) return;
       const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
       ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
                                                               deadline, tell_fact_);
-      is_outdated = ended && may_ask_again && is_in_other_plan(stop);
+      if (ended && confirms && machine_.needs_survey())
+        survey = survey_machine(options_.host, /*is_poll=*/true, stop);
     });
-    if (is_blocked && signal == 0)
-      return machine_.exit(Outcome{.status = options_.host.timeout_status});
-    if (is_outdated && signal == 0)
-      return machine_.on_outdated("another plan may have begun a repair");
+    if (is_blocked && signal == 0) return machine_.on_blocked();
+    if (survey && signal == 0) return machine_.on_surveyed(*survey);
     if (ended && run.phase == RolloutRun::Phase::ending && run.version.empty() &&
         run.result.kind == RolloutResult::Kind::success) {
       reporter_.report_success();
     }
     if (ended && goal == Goal::record && run.has_booted) tell_all_plans_of_boot();
-    return goal == Goal::confirm ? machine_.on_confirmed(ended, signal)
-                                 : machine_.on_recorded(ended, signal);
+    return confirms ? machine_.on_confirmed(ended, signal) : machine_.on_recorded(ended, signal);
   }
 
   // If the user may not list the plans, the host's next --check-in tells each of them.
@@ -489,7 +476,7 @@ class RolloutPolicy {
       failure = settling_.check_once(environment(plan.version), stop, deadline);
       if (!failure.empty() || !machine_.rechecks_left_drain()) return;
       // A repair without --drain may rely on this drain.
-      const auto found = survey_machine(stop);
+      const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
       if (!found) failure = found.error().message;
       if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
     });
@@ -546,9 +533,6 @@ class RolloutPolicy {
     tell(rollout::note_of(fact));
   };
   std::optional<Instant> deadline_{};
-  // Has come after the command's exit. The run still cleans up, but begins no check or reboot.
-  int late_signal_ = 0;
-  bool has_asked_ = false;
   std::optional<BackgroundKeeper> keeper_{};
   std::jthread group_reporter_{};
 };
@@ -588,6 +572,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   }
   host.host_name = HolderInfo::of_this_process("").host;
   host.has_check = !options.until.empty();
+  host.has_settle_time = options.settle.count() != 0;
   host.script = joined(options.supervisor.command, " ");
   host.check = options.until;
   Result<Settling> settling = Settling::prepare(options);

@@ -35,7 +35,7 @@ void RolloutRun::resume(const Boot& now, bool has_checkpoint) {
     has_booted = true;
     result = {};
   } else if (phase == Phase::rebooting && result.kind == RunKind::broken &&
-             now.uptime_ms - boot.uptime_ms >= kLongestShutdown.count()) {
+             !expects_shutdown(now)) {
     phase = Phase::ending;
   }
 }
