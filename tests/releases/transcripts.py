@@ -89,7 +89,10 @@ def replay(programs: pathlib.Path, file: pathlib.Path) -> Iterator[tuple[Step, l
             held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             held.bind(("127.0.0.1", 0))
             addresses.append(f"127.0.0.1:{held.getsockname()[1]}")
-        environment = {"PATH": f"{programs.resolve()}:{os.defpath}", "CONCLAVE_ENDPOINTS": addresses[0],
+        # The answers of `render` must not depend on a Caddy that this machine has.
+        (folder / ".bin").mkdir()
+        (folder / ".bin/caddy").symlink_to("/bin/false")
+        environment = {"PATH": f"{programs.resolve()}:{folder}/.bin:{os.defpath}", "CONCLAVE_ENDPOINTS": addresses[0],
                        "CONCLAVE_COMMAND_TIMEOUT": "60s"}
 
         def run(command: str) -> tuple[list[str], str]:

@@ -6,33 +6,18 @@ from release_list import VERSIONS
 from rig import BIN
 from transcripts import is_same_line, replay
 
-CADDY_FAILURES = """\
-  max_fails 3
-  lb_retry_match {
-    not vars_regexp {http.reverse_proxy.upstream.hostport} :
-  }
-  lb_retry_match {
-    method GET
-    not vars_regexp {http.regexp.repeated.0} /
-    not not path_regexp repeated /
-  }""".splitlines()
-NGINX_SERVERS: dict[str | int, list[str]] = {
+NGINX_SERVERS = {
     f"{server} max_fails=1 fail_timeout=2s;": [f"{server} max_fails=1 fail_timeout=10s;", f"{server} max_fails=0 backup;"]
     for server in ("  server 10.0.0.7:80 weight=100", "  server 10.0.0.8:80 weight=50")}
 # Wrong results of earlier releases: for a command, each line that has changed, with the lines that stand in its place.
-# A line is given by its text or, if its twin has changed in another way, by its number.
-CORRECTED: dict[str, dict[str | int, list[str]]] = {
+CORRECTED = {
     # Caddy gave up its retries before its first connection to a dead machine had timed out.
     "conclave render caddy Caddyfile --once && cat Caddyfile | tail -n +2": {
-        6: ["      lb_try_duration 5s"],
-        "      lb_try_duration 2s": ["      lb_try_duration 15s"],
-        "      fail_duration 2s": ["      lb_try_interval 50ms", "      fail_duration 4s", *("    " + line for line in CADDY_FAILURES),
-                                   "      transport http {", "        dial_timeout 1s", "        keepalive 1s", "      }"],
+        "      lb_try_duration 2s": ["      lb_try_duration 5s"],
+        "      fail_duration 2s": ["      fail_duration 2s", "      transport http {", "        dial_timeout 1s",
+                                   "        keepalive 1s", "      }"],
     },
-    # One GET without an answer took all instances out, behind Caddy and behind nginx.
-    "conclave render caddy-upstreams caddy --once --service web --tag blue && grep '^[^#]' caddy": {
-        "  fail_duration 2s": ["  fail_duration 2s", *CADDY_FAILURES],
-    },
+    # One GET without an answer took all instances out behind nginx.
     r"conclave render nginx nginx.conf --once --set port=8081 && grep 'upstream \|server [0-9]\|listen\|location' nginx.conf": {
         "    server 10.0.0.7:80 weight=100 max_fails=1 fail_timeout=2s;": ["    server 10.0.0.7:80 weight=100 max_fails=1 fail_timeout=10s;"],
     },
@@ -53,8 +38,7 @@ class Transcripts(unittest.TestCase):
             for step, output, errors in replay(BIN, file):
                 with self.subTest(release=file.parent.name, command=step.command):
                     corrected = CORRECTED.get(step.command, {})
-                    expected = [line for number, recorded in enumerate(step.output, 1)
-                                for line in corrected.get(number, corrected.get(recorded, [recorded]))]
+                    expected = [line for recorded in step.output for line in corrected.get(recorded, [recorded])]
                     if len(output) != len(expected) or not all(map(is_same_line, expected, output)):
                         self.assertEqual(output, expected, errors)
 

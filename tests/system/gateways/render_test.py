@@ -50,12 +50,17 @@ class Render(Rig):
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"))
         caddy = self.folder / "caddy"
         caddy.touch(0o755)
-        # Where Caddy does not tell, the previous file does.
-        for version, is_new in (("", True), ("v2.5.2 h1:x", False), ("", False), ("2.6.2", True), ("2.4.6", False),
-                                ("v2.11.9 h1:x", True), ("unknown", True)):
+        for version, flags, is_new in (("", (), False), ("2.6.2", (), True), ("v2.5.2 h1:x", (), False), ("2.4.6", (), False),
+                                       ("v2.11.9 h1:x", (), True), ("unknown", (), False),
+                                       ("", ("--set", "caddy_2_5=no"), True), ("2.6.2", ("--set", "caddy_2_5=yes"), False)):
             caddy.write_text(f"#!/bin/sh\necho {version}")
             for template in "caddy", "caddy-upstreams":
-                self.do("render", template, "out", "--service", "web", "--once", "--check", "true")
+                self.out.unlink(missing_ok=True)
+                words = ("render", template, "out", "--service", "web", "--once", "--check", "true", *flags)
+                warnings = (self.folder / "log").read_text().count("caddy_2_5=no")
+                for _ in range(2):
+                    self.assertEqual(self.conclave(*words).wait(), 0)
+                self.assertEqual((self.folder / "log").read_text().count("caddy_2_5=no") - warnings, not is_new and not flags, version)
                 self.assertEqual("lb_retry_match" in self.out.read_text(), is_new, version)
 
     def test_a_template_that_is_cut_off_empties_no_file(self) -> None:

@@ -48,19 +48,37 @@ std::optional<std::string_view> built_in_for(const std::string& name, const std:
   return built_in_template(name);
 }
 
-// Whether Caddy is release 2.5 or older. If it cannot be asked, as in a container, a file that
-// suits those releases stays so. Forks.
-bool may_have_old_caddy(const std::string& output, std::span<char> command_line) {
+// Whether the program `caddy` is on the PATH, and is release 2.6 or later. Forks.
+bool has_new_caddy(std::span<char> command_line) {
   constexpr const char* kLine = R"sh(case $(caddy version 2>/dev/null) in
-    2.[0-5].* | v2.[0-5].*) true ;;
-    [0-9]* | v[0-9]*) false ;;
-    *) test -f "$FILE" && grep -qs fail_duration -- "$FILE" && ! grep -q lb_retry_match -- "$FILE"
+    2.[0-5].* | v2.[0-5].*) false ;;
+    [0-9]* | v[0-9]*) true ;;
+    *) false
   esac)sh";
   auto probe = prepare_repeated({"/bin/sh", "-c", kLine}, command_line);
   if (!probe) return false;
-  const CommandEnd end =
-      run_once(*probe, {{"FILE", output}}, {}, BootClock::now() + std::chrono::seconds(10));
+  const CommandEnd end = run_once(*probe, {}, {}, BootClock::now() + std::chrono::seconds(10));
   return end.started && end.wait_status == 0;
+}
+
+// Caddy 2.5 refuses the file for later releases, while every release takes the file for 2.5.
+void choose_caddy_release(JobOptions& options, std::span<char> command_line,
+                          const WarningSink& tell) {
+  Values& values = options.renderer.values;
+  if (const auto given = values.find("caddy_2_5"); given != values.end()) {
+    if (given->second == "no") values.erase(given);
+    return;
+  }
+  if (has_new_caddy(command_line)) return;
+  values.emplace("caddy_2_5", "yes");
+  // Cron would mail the line for every run.
+  std::error_code absent;
+  const bool is_routine =
+      options.renderer.once && std::filesystem::exists(options.file.path, absent);
+  if (options.renderer.quiet || is_routine) return;
+  tell(
+      "no Caddy 2.6 or later is on the PATH, so this file suits 2.5, and one bad GET can take all "
+      "instances out; if your Caddy is newer, add --set caddy_2_5=no");
 }
 
 // A template of keys alone does not read the registry, to which its user may have no right.
@@ -482,13 +500,8 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
 
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
   const std::string& name = options.template_name;
-  if (name.starts_with("caddy") && built_in_for(name, options.file.path) &&
-      may_have_old_caddy(options.file.path, command_line) &&
-      options.renderer.values.emplace("caddy_2_5", "yes").second && !options.renderer.quiet) {
-    tell(
-        "writing for Caddy 2.5, where one bad GET can take all instances out; for a later Caddy, "
-        "delete " +
-        options.file.path + " and restart render");
+  if (name.starts_with("caddy") && built_in_for(name, options.file.path)) {
+    choose_caddy_release(options, command_line, tell);
   }
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
   const Result<Template> first_template = job->prepare(command_line);
