@@ -104,7 +104,8 @@ class Rollout:
 
     def store_standing_plan(self) -> None:
         """The manual's plan, with a short deadline and without its window."""
-        line = self.manual.command("rollout.md", f"conclave rollout start {REBOOTS}").removeprefix("conclave ").partition(" --deadline")[0]
+        page = "reboots.md" if "reboots.md" in self.manual.pages else "rollout.md"
+        line = self.manual.command(page, f"conclave rollout start {REBOOTS}").removeprefix("conclave ").partition(" --deadline")[0]
         self.site.operator.do(f"{line} --deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
 
     def require_reboot(self, hosts: list[Host]) -> None:
