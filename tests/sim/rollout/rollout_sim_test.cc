@@ -51,9 +51,10 @@ TEST(RolloutSimulation, HoldsWaitersBackAfterARestore) {
 }
 
 TEST(RolloutSimulation, HoldsWithTwoPlansOnTheSameHosts) {
-  expect_no_violation(40, rollout_on(RolloutDay::two_plans),
-                      {"stays drained for the other rollout", "healthy after a retry",
-                       "pair checked", "drained by both under a new id", "an outdated drain"});
+  expect_no_violation(
+      40, rollout_on(RolloutDay::two_plans),
+      {"stays drained for the other rollout", "healthy after a retry", "pair checked",
+       "drained by both under a new id", "an outdated drain", "surveyed before a reboot"});
 }
 
 TEST(RolloutSimulation, FindsEachPlantedBugOfTwoPlans) {
