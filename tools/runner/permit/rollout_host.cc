@@ -136,8 +136,9 @@ bool RolloutHostMachine::needs_survey() const {
   return will_reboot() && run_.version.empty() && !has_asked_;
 }
 
-// An admission by this process has already minded the reboots of other plans. Two resumed runs
-// that wait both seem to run their commands, so only the one that began first gives way.
+// If this process has asked for the permit, the admission has already considered other plans.
+// A resumed run that only waits looks as if its command were running. So that two such runs do not
+// wait for each other, only the one whose command began first waits.
 bool RolloutHostMachine::must_await(const RolloutRun& other, bool runs_command) const {
   if (run_.phase != RunPhase::working || needs_survey()) return false;
   if (runs_command && will_reboot()) return true;
@@ -156,7 +157,7 @@ HostStep RolloutHostMachine::on_blocked() {
   return exit(Outcome{.status = options_.timeout_status});
 }
 
-// What of this machine's other plans would refuse a standing plan's request now.
+// Why this machine's other plans would keep a standing plan from admitting it. Empty: no reason.
 std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& survey) const {
   rollout::Snapshot standing;
   standing.plan.emplace().terms.ignore_groups = true;

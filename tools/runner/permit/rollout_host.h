@@ -116,12 +116,12 @@ class RolloutHostMachine {
   Step on_recorded(const Result<void>& recorded, int signal);
 
   // A run that was overdue or had failed goes on without a new admission, although another plan may
-  // have begun a repair meanwhile. The first two guard the step `confirm` against that.
+  // have begun a repair meanwhile. The next three functions keep it out of that repair.
   //
   // Whether the run is a routine reboot that an earlier process was admitted for. It loses nothing
   // by asking again.
   bool needs_survey() const;
-  // Whether the step has to wait for `other`, which is this machine's run under another plan.
+  // Whether the step `confirm` has to wait for `other`, this machine's run under another plan.
   bool must_await(const RolloutRun& other, bool runs_command) const;
   // Why a standing plan's step `reboot` has to wait for an upgrade. Empty: it need not.
   std::string reboot_obstacle(rollout::GroupSurvey survey) const;

@@ -362,7 +362,8 @@ class RolloutPolicy {
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
         await_other_runs(&LocalRun::runs_command, stop);
-        // An upgrade is admitted once this run is overdue. An outage must not hold a reboot up.
+        // Another plan may have begun an upgrade since this run became overdue. If the survey
+        // fails, the reboot goes ahead, so that an outage of the cluster does not delay it.
         std::string obstacle;
         if (machine_.run().version.empty()) {
           const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
