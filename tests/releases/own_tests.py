@@ -19,12 +19,12 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 # The release's tests that drive the product from outside, by their names in ctest. Their twins on etcd are left out.
 TESTS = re.compile(r"""
-    cli_\w+_conclaved_test | cli_(advice|habits|age|identity|logins|rights|setup|setup_workstation|setup_restore)
+    cli_\w+_conclaved_test | cli_(advice|habits|age|ending|limits|identity|logins|rights|setup|setup_workstation|setup_restore)
   | server_(revocation|rollback)
   | elect_(hooks|hooks_faults|contract|failsafe|alone|failover)
-  | rollout_(command|units|host|drains|election|groups|machine|outcome|status|plan)
-  | failover_(plans|postgresql|virtual_ip|hooks_(roles|copies|alone|underconclave|switches))
-  | failover_redis_(election|hooks|alone|demotions|health)
+  | rollout_(command|units|host|drains|election|groups|machine|outcome|status|plan|two_plans)
+  | failover_(plans|postgresql|virtual_ip|hooks_(roles|copies|alone|underconclave|switches|readiness))
+  | failover_redis_(election|hooks|alone|demotions|health|readiness)
   | gateways_(catalog|fleetlock|render|selection|serving|debian|agent|revocation) | console_(command|truth)
   | python_(protocol|package|bad_days|settings|applications|monitoring|cache)
   | tour_\w+ | manual_(examples|quick_start)""", re.X)
@@ -40,8 +40,8 @@ LEFT_OUT = re.compile(r"""
   # They would take the check beyond 20 minutes.
   | cli_setup_interrupted | elect_failover_slow | failover_(handover|partitions|patching|restarts|upgrades|virtualaddress)
   | failover_hooks_(adoption|archive|clocks|debian|effects|machines|monitor|repairs|replay|restarts)
-  | failover_hooks_(servicemanager|settings|slots|slowwork|tablespaces)
-  | failover_redis_(histories|returns|settings) | gateways_(promise|promise_table|silent|silent_long)
+  | failover_hooks_(servicemanager|settings|slots|slowwork|tablespaces|rewinds)
+  | failover_redis_(histories|returns|settings) | gateways_(promise|promise_table|silent|silent_long|events|lone_instance)
   | manual_(production|procedures)\w* | python_exclusion""", re.X)
 HELPER_PROGRAMS = {"gateways_serving": "xds_peer"}
 REASONS = ("corrected result", "wording", "internals")

@@ -83,7 +83,8 @@ store_recipes() {
   conclave mirror key --to ./mirrored/ --once
 }
 
-# The permits that stay held have their state files in host/.
+# The permits that stay held have their state files in host/. Each plan has a folder of its own there, because runs that share a
+# folder wait for each other's reboots.
 store_recipes_of_0_2() {
   conclave lock orders --also cache --detach --ttl 24h --label detached > token
   in_background first-reader lock schema --shared --label first-reader
@@ -99,7 +100,7 @@ store_recipes_of_0_2() {
   conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary 'done' --failure-budget 3 \
     --window 'daily 00:00-24:00'
   echo before > boot-id
-  local run=(conclave rollout run upgrades --state-dir host --boot-id-file boot-id)
+  local run=(conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id)
   "${run[@]}" --id 'done' -- true
   "${run[@]}" --id failed -- false || true
   "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
@@ -142,11 +143,11 @@ store_recipes_of_0_3() {
   for host in 1 2 3; do in_background "127.0.1.$host:80" register guarded "127.0.1.$host:80"; done
   printf '%s\n' 'g1 rack-1' 'g2 rack-2' 'g3 rack-2' > hosts
   conclave rollout start guarded --version v1 --hosts hosts --limit 2 --canary g1 --keep-up guarded=2 --deadline 876000h
-  local run=(conclave rollout run guarded --state-dir host --boot-id-file boot-id --drain-time 10ms)
+  local run=(conclave rollout run guarded --state-dir host/guarded --boot-id-file boot-id --drain-time 10ms)
   "${run[@]}" --id g1 --drain-host 127.0.1.1 -- true
   "${run[@]}" --id g2 --drain-host 127.0.1.2 --reboot -- true
   conclave rollout start soaking --version v1 --fleet 2 --canary s1 --soak 876000h --recheck
-  conclave rollout run soaking --state-dir host --boot-id-file boot-id --id s1 --until true -- true 2> soaking.log &
+  conclave rollout run soaking --state-dir host/soaking --boot-id-file boot-id --id s1 --until true -- true 2> soaking.log &
   await grep 'the recheck follows' soaking.log
 }
 
@@ -162,7 +163,7 @@ store_recipes_of_0_4() {
   await test -e copied-2.follows -a -e copied-3.follows
   await shows 127.0.2.3:7000 get +elect/copied/s/roster
   conclave rollout start patches --version v1 --fleet 3
-  conclave rollout run patches --state-dir host --boot-id-file boot-id --id p3 --drain-host 127.0.2.3 --drain-time 10ms \
+  conclave rollout run patches --state-dir host/patches --boot-id-file boot-id --id p3 --drain-host 127.0.2.3 --drain-time 10ms \
     --reboot -- true
   await shows /s/drain/ get --prefix +elect/copied/
 
@@ -203,16 +204,16 @@ store_recipes_of_0_5() {
       --on-demote true --on-follower true &
     await shows "127.0.4.$host:5432" elect grouped --list
   done
-  local run=(conclave rollout run --state-dir host --boot-id-file boot-id)
+  local run=(conclave rollout run --boot-id-file boot-id)
   conclave rollout start kernels --version v1 --fleet 3 --limit 3
-  "${run[@]}" kernels --id k3 --drain-host 127.0.4.3 --drain-time 10ms --reboot -- true
+  "${run[@]}" kernels --state-dir host/kernels --id k3 --drain-host 127.0.4.3 --drain-time 10ms --reboot -- true
   kill $!
   await conclave elect grouped --forget 127.0.4.3:5432
   # A value that is no address stands for this machine, so the drains have moved this leader.
   conclave elect db --hand-over ranked-leader --force
   conclave rollout start standing --limit 1 --ignore-groups
-  "${run[@]}" standing --id succeeded -- true
-  "${run[@]}" standing --id postponed -- sh -c 'exit 75' || true
+  "${run[@]}" standing --state-dir host/standing --id succeeded -- true
+  "${run[@]}" standing --state-dir host/standing --id postponed -- sh -c 'exit 75' || true
 
   # Only a large copy has a journal. This one adds an instance and removes another.
   for id in $(seq 120); do printf 'address=127.0.5.%d:80\nzone=%0250d\n' "$id" 0 | conclave put "+svc/many/$id/instance"; done
@@ -245,11 +246,11 @@ store_recipes_of_0_6() {
   await shows 6000 elect alone --list
 
   # Two plans have failed on one host, and each has left its drain.
-  local run=(conclave rollout run --state-dir host --boot-id-file boot-id --drain-time 10ms)
+  local run=(conclave rollout run --boot-id-file boot-id --drain-time 10ms)
   in_background 127.0.7.1:80 register twice 127.0.7.1:80
   for plan in packages firmware; do
     conclave rollout start "$plan" --version v1 --fleet 2
-    "${run[@]}" "$plan" --id t1 --drain-host 127.0.7.1 --every 876000h -- false || true
+    "${run[@]}" "$plan" --state-dir "host/$plan" --id t1 --drain-host 127.0.7.1 --every 876000h -- false || true
   done
 
   # Two machines have an instance at their bridge's address, so only the fingerprints tell them apart. One is rebooting.
@@ -258,7 +259,7 @@ store_recipes_of_0_6() {
   "${on_machine[@]}" other conclave register bridged 172.17.0.1:82 --ttl 24h &
   await shows 172.17.0.1:82 discover bridged
   conclave rollout start bridges --limit 1 --ignore-groups
-  "${on_machine[@]}" other "${run[@]}" bridges --id other --drain --reboot -- true
+  "${on_machine[@]}" other "${run[@]}" bridges --state-dir host/bridges --id other --drain --reboot -- true
   await shows fingerprint= get +svc/bridged/172.17.0.1:82/override
 
   # One of three waiters has admitted another, as only the library and the pipe do. The fourth does not fit.
@@ -279,10 +280,28 @@ store_recipes_of_0_7() {
   # One of a service's two hosts is away: its upgrade has failed, and it has lost its permit.
   for host in 1 2; do in_background "127.0.8.$host:80" register pair "127.0.8.$host:80" -- sleep 600; done
   for plan in libraries application; do conclave rollout start "$plan" --version v1 --fleet 2; done
-  conclave rollout run application --state-dir host --boot-id-file boot-id --id a1 --drain-host 127.0.8.1 --drain-time 10ms -- false || true
+  conclave rollout run application --state-dir host/application --boot-id-file boot-id --id a1 --drain-host 127.0.8.1 --drain-time 10ms -- false || true
   await shows draining discover pair
 
   conclave semaphore order-8 --limit 1 --transient --id unfinished -- sh -c 'conclave checkpoint put half-shipped; exit 3' || true
+}
+
+store_recipes_of_0_8() {
+  # The drain of a failed upgrade records its script and its check.
+  in_background 127.0.9.1:80 register checked 127.0.9.1:80
+  conclave rollout start release-1 --version v1 --fleet 1
+  conclave rollout run release-1 --state-dir host/release-1 --boot-id-file boot-id --id c1 --drain-host 127.0.9.1 --drain-time 10ms \
+    --until 'test -e repaired' -- false || true
+  await shows check= get --prefix +svc/checked/
+
+  conclave once untidy --every 1h -- sh -c 'sleep 600 &'
+
+  # The report of a stuck renderer has a short lease, so it moves to one that outlasts a test.
+  while shows address. get --prefix +missing/; do sleep 1; done
+  conclave render nginx-upstreams stuck.conf --service web --exec false 2> /dev/null &
+  await shows stuck.1= get --prefix +missing/
+  kill -9 $!
+  conclave put --ignore-value --lease "$(conclave lease grant 86400 | cut -d ' ' -f 2)" "$(conclave get --prefix +missing/ --keys-only)"
 }
 
 store_accounts() {
@@ -309,7 +328,7 @@ if ((minor >= 4)); then files+=(agent registry-copy); fi
 if ((minor >= 5)); then files+=(large-copy .large-copy.changes); fi
 for part in keys recipes $(seq -f recipes_of_0_%g 2 "$minor") accounts; do "store_$part" > /dev/null; done
 # The agent misses the instances of the large copy for a while, and must not change its key while the answers are recorded.
-while shows +missing/ get --prefix +missing/ > /dev/null; do sleep 1; done
+while shows address. get --prefix +missing/ > /dev/null; do sleep 1; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
 {
@@ -367,6 +386,10 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
   if ((minor >= 7)); then
     record discover pair
     record rollout status application
+  fi
+  if ((minor >= 8)); then
+    record discover checked
+    record rollout status release-1
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

@@ -69,9 +69,9 @@ class Site(contextlib.ExitStack):
     def install(self, machine: str, bundle: str = "") -> str:
         return self.run(machine, f"conclave setup install ../{AUTHORITY}/{bundle or machine}.bundle")
 
-    def start(self, *names: str) -> None:
+    def start(self, *names: str, flags: str = "") -> None:
         for name in names:
-            words = self._words(name, "set -a; . /etc/default/conclaved; exec conclaved")
+            words = self._words(name, f"set -a; . /etc/default/conclaved; exec conclaved {flags}")
             self.members[name] = self.enter_context(subprocess.Popen(words, stdout=self.log, stderr=self.log))
             self.callback(self.members[name].kill)
 
@@ -123,6 +123,19 @@ def halt_copies(site: Site) -> None:
         site.run(name, "/bin/mv data halted; /bin/mv intact data")
 
 
+def give_up_copies(site: Site) -> None:
+    """Gives each stopped member a further data directory, `forced`. There a has gone on alone, and b knows that, but d does not."""
+    for name in "abd":
+        site.run(name, "/bin/cp -a data intact")
+    site.start("a", flags="--force-new-cluster")
+    site.administer(f"conclave --endpoints https://{ADDRESSES['a']}:2379 put deploy/owner survivor")
+    site.start("b")
+    site.members["b"].wait()
+    site.stop("a")
+    for name in "abd":
+        site.run(name, "/bin/mv data forced; /bin/mv intact data")
+
+
 def record(site: Site, archive: pathlib.Path) -> None:
     """The steps of docs/production.md. The member d replaces c, and a takes the backups."""
     site.run("workstation", "conclave setup cluster " + " ".join(f"{name}={ADDRESSES[name]}" for name in "abc"))
@@ -144,8 +157,11 @@ def record(site: Site, archive: pathlib.Path) -> None:
         revoke_and_restore(site)
         machines.append("stolen")
     site.stop(*"abd")
-    if not site.run("workstation", "conclave version").startswith(("conclave 0.5.", "conclave 0.6.")):
+    minor = int(site.run("workstation", "conclave version").split(".")[1])
+    if minor >= 7:
         halt_copies(site)
+    if minor >= 8:
+        give_up_copies(site)
     subprocess.run(["tar", "--create", "--gzip", "--owner=0", "--group=0", "--numeric-owner", f"--exclude={LIBRARY_CACHE.name}",
                     "--file", archive.resolve(), *machines], cwd=site.folder, check=True)
 

@@ -141,4 +141,22 @@ class SiteOfRelease07(SiteOfRelease06):
         self.expect_stolen_key_refused_by("a")
 
 
-repeat_for_later_releases(SiteOfRelease07)
+class SiteOfRelease08(SiteOfRelease07):
+    release = "0.8"
+
+    def test_members_that_were_given_up_stay_stopped(self) -> None:
+        def expect_exit_of(member: str) -> None:
+            self.site.start(member)
+            self.until(f"the exit of {member}", lambda: self.site.members[member].poll() is not None)
+            self.assertIn("removed", self.files_in(f"{member}/data"))
+
+        for name in "abd":
+            self.site.run(name, "/bin/rm -r data; /bin/mv forced data")
+        # Nobody else runs, so only its stored mark can stop b. d learns from the survivor's stored list.
+        expect_exit_of("b")
+        self.site.start("a")
+        self.assertEqual(self.site.run("app", "conclave lock deploy -- conclave get deploy/owner").split()[-1], "survivor")
+        expect_exit_of("d")
+
+
+repeat_for_later_releases(SiteOfRelease08)

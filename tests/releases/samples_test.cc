@@ -115,6 +115,13 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
     return {WIFEXITED(status) ? WEXITSTATUS(status) : -1, process.output()};
   }
 
+  // The start of a shell line with which a sample's host goes on in that plan.
+  std::string rollout_run(const std::string& plan) {
+    const bool has_own_folder = std::filesystem::exists(sample("host/" + plan));
+    const std::string folder = has_own_folder ? "host/" + plan : "host";
+    return "conclave rollout run " + plan + " --state-dir " + folder + " --boot-id-file boot-id ";
+  }
+
   void expect_recorded_answers() {
     std::set<std::string> varying{"age_ms",   "ttl",      "raft_term",
                                   "revision", "Endpoint", "estimated_end_ms"};
@@ -213,6 +220,7 @@ class SamplesSince04 : public Samples {};
 class SamplesSince05 : public Samples {};
 class SamplesSince06 : public Samples {};
 class SamplesSince07 : public Samples {};
+class SamplesSince08 : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -239,6 +247,8 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince05, Combine(since("0.5"), Values("kille
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(since("0.6"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince07, Combine(since("0.7"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince08, Combine(since("0.8"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -297,8 +307,7 @@ TEST_P(SamplesSince02, HostsGoOnFromTheirStateFiles) {
       "conclave semaphore pinned --id web-1 --durable --pinned --state-dir host --resume "
       "-- conclave checkpoint get",
       0, HasSubstr("pinned-step"));
-  const std::string host =
-      "conclave rollout run upgrades --state-dir host --boot-id-file boot-id --timeout 60 --id ";
+  const std::string host = rollout_run("upgrades") + "--timeout 60 --id ";
   const auto runs_nothing = Not(HasSubstr("has-run"));
   ASSERT_EQ(run_on_host("echo after > boot-id").status, 0);
   expect_end(host + "done -- echo has-run", 0, runs_nothing);
@@ -339,8 +348,7 @@ TEST_P(SamplesSince03, APauseHoldsUntilItIsResumed) {
 TEST_P(SamplesSince03, GuardedPlansKeepTheirGuardsAndDrainsEnd) {
   if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
   const auto upgrade = [this](const std::string& rollout, const std::string& flags) {
-    return run_on_host("conclave rollout run " + rollout +
-                       " --state-dir host --boot-id-file boot-id " + flags + " -- echo has-run");
+    return run_on_host(rollout_run(rollout) + flags + " -- echo has-run");
   };
   const std::string third = "--id g3 --drain-host 127.0.1.3 --drain-time 10ms --timeout ";
   EXPECT_THAT(upgrade("guarded", third + "0").output, HasSubstr("keep-up guarded=2"));
@@ -361,9 +369,9 @@ TEST_P(SamplesSince04, TheDrainOfACandidatesMachineEndsAfterItsBoot) {
   if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
   const std::string drains = "get --keys-only --prefix +elect/copied/s/drain/";
   EXPECT_NE(run(drains).output, "");
-  const Ended rebooted = run_on_host(
-      "echo after > boot-id && conclave rollout run patches --state-dir host --boot-id-file "
-      "boot-id --id p3 --drain-host 127.0.2.3 --reboot --timeout 60 -- false");
+  const Ended rebooted =
+      run_on_host("echo after > boot-id && " + rollout_run("patches") +
+                  "--id p3 --drain-host 127.0.2.3 --reboot --timeout 60 -- false");
   EXPECT_EQ(rebooted.status, 0) << rebooted.output;
   EXPECT_EQ(run(drains).output, "");
 }
@@ -485,9 +493,10 @@ TEST_P(SamplesSince06, AnInstanceServesWhenTheDrainsOfBothPlansHaveEnded) {
   EXPECT_THAT(run("discover twice -w addr").output, Not(HasSubstr("127.0.7.1:80")));
   ASSERT_EQ(run("rollout forgive packages").status, 0);
   ASSERT_EQ(run("rollout retry packages t1").status, 0);
-  const Ended repaired = run_on_host(
-      "conclave rollout run packages --state-dir host --boot-id-file boot-id --id t1 "
-      "--drain-host 127.0.7.1 --drain-time 10ms --timeout 60 -- true");
+  const Ended repaired =
+      run_on_host(rollout_run("packages") +
+                  "--id t1 "
+                  "--drain-host 127.0.7.1 --drain-time 10ms --timeout 60 -- true");
   EXPECT_EQ(repaired.status, 0) << repaired.output;
   EXPECT_EQ(run("discover twice -w addr").output, "127.0.7.1:80\n");
 }
@@ -495,9 +504,9 @@ TEST_P(SamplesSince06, AnInstanceServesWhenTheDrainsOfBothPlansHaveEnded) {
 TEST_P(SamplesSince06, ADrainByFingerprintEndsAfterTheMachinesBoot) {
   if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
   EXPECT_EQ(run("discover bridged -w addr").output, "172.17.0.1:81\n");
-  const Ended rebooted = run_on_host(
-      "hostname other && echo after > boot-id && conclave rollout run bridges --state-dir host "
-      "--boot-id-file boot-id --id other --drain --reboot --timeout 60 -- false");
+  const Ended rebooted =
+      run_on_host("hostname other && echo after > boot-id && " + rollout_run("bridges") +
+                  "--id other --drain --reboot --timeout 60 -- false");
   EXPECT_EQ(rebooted.status, 0) << rebooted.output;
   EXPECT_EQ(run("discover bridged -w addr").output, "172.17.0.1:81\n172.17.0.1:82\n");
 }
@@ -522,9 +531,10 @@ TEST_P(SamplesSince07, ThePartnerOfAHostThatIsAwayWaitsUntilThatHostIsRepaired) 
 
   ASSERT_EQ(run("rollout forgive application").status, 0);
   ASSERT_EQ(run("rollout retry application a1").status, 0);
-  const Ended repaired = run_on_host(
-      "conclave rollout run application --state-dir host --boot-id-file boot-id --id a1 "
-      "--drain-host 127.0.8.1 --drain-time 10ms --timeout 60 -- true");
+  const Ended repaired =
+      run_on_host(rollout_run("application") +
+                  "--id a1 "
+                  "--drain-host 127.0.8.1 --drain-time 10ms --timeout 60 -- true");
   EXPECT_EQ(repaired.status, 0) << repaired.output;
   const Ended admitted = run(partner + "60", "true");
   EXPECT_EQ(admitted.status, 0) << admitted.output;
@@ -536,6 +546,26 @@ TEST_P(SamplesSince07, AnUnfinishedTransientRunGoesOnFromItsCheckpoint) {
                   CONCLAVE_BIN_DIR "/conclave --user root:secret checkpoint get")
                   .output,
               HasSubstr("half-shipped"));
+}
+
+TEST_P(SamplesSince08, OnlyAPlanWithTheSameCheckEndsADrain) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const auto instances_after = [&](const std::string& plan, const std::string& check) {
+    EXPECT_EQ(run("rollout start " + plan + " --version v2 --fleet 1").status, 0);
+    const Ended ended = run_on_host(rollout_run(plan) + "--until '" + check +
+                                    "' --id c1 --timeout 60 "
+                                    "--drain-host 127.0.9.1 --drain-time 10ms -- touch repaired");
+    EXPECT_EQ(ended.status, 0) << ended.output;
+    return run("discover checked -w addr").output;
+  };
+  EXPECT_THAT(instances_after("unrelated", "true"), Not(HasSubstr("127.0.9.1:80")));
+  EXPECT_EQ(instances_after("release-2", "test -e repaired"), "127.0.9.1:80\n");
+}
+
+TEST_P(SamplesSince08, StatusReportsAStuckRendererAndAJobsTerminatedProcess) {
+  const Ended status = run("status");
+  EXPECT_THAT(status.output, HasSubstr("is stuck at stuck.conf"));
+  EXPECT_THAT(status.output, ::testing::ContainsRegex("untidy[^\n]*terminated"));
 }
 
 }  // namespace
