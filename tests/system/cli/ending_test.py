@@ -1,9 +1,11 @@
 """How long a command and its last processes may take to end."""
 import json
+import re
 import subprocess
 
 from rig import BIN, Rig
 
+LINGER_S = 10  # how long a job's last processes may go on
 # Ignores SIGTERM, and ends only when the test lets it.
 STUBBORN = "trap 'touch told' TERM; touch runs; until [ -e go ]; do sleep 0.1; done; touch clean"
 
@@ -33,14 +35,33 @@ class Ending(Rig):
         self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
 
     def test_a_tail_that_is_terminated_is_reported(self) -> None:
-        self.do("once", "backup", "--every", "1s", "--", "sh", "-c", "sleep 600 &")
-        self.assertRegex(self.output("once", "--list"), r"succeeded .* were terminated: \d+ \(sleep\)")
+        self.do("once", "backup", "--every", "1s", "--", "bash", "-c", self.agent("dirmngr") + self.agent("ssh") + "sleep 600 &")
+        self.assertRegex(self.output("once", "--list"), r"succeeded .* were terminated: .*\d+ \(sleep\)")
         (run,) = json.loads(self.output("once", "--list", "-w", "json"))["jobs"][0]["runs"]
-        self.assertIn("(sleep)", run["terminated"])
+        self.assertEqual(sorted(re.findall(r"\((.*?)\)", run["terminated"])), ["sleep", "ssh"])
         self.assertEqual(self.conclave("status").wait(), 2)
         self.assertIn("may be incomplete", self.recent())
         self.do("once", "backup", "--every", "1s", "--", "true")
         self.assertNotIn("may be incomplete", self.output("status"))
+
+    def agent(self, name: str, title: str = "") -> str:
+        """A shell line that leaves a process of that name behind. The file `ended` then shows that it got SIGTERM."""
+        (self.folder / name).symlink_to("/bin/bash")
+        script = f"trap 'echo {name} >> ended; trap - TERM; kill $$' TERM; mkfifo {name}.up; while :; do read -t 0.1 <> {name}.up; done"
+        (self.folder / f"{name}.sh").write_text(script)
+        return f"(exec -a '{title or name}' ./{name} {name}.sh) & until [ -e {name}.up ]; do sleep 0.1; done; "
+
+    def test_agents_are_terminated_without_a_wait_or_an_alarm(self) -> None:
+        agents = self.agent("gpg-agent") + self.agent("ssh-agent") + self.agent("ssh", "ssh: /tmp/control [mux]")
+        self.do("once", "backup", "--every", "1d", "--", "bash", "-c", agents + "touch began")
+        self.assertEqual(sorted((self.folder / "ended").read_text().split()), ["gpg-agent", "ssh", "ssh-agent"])
+        self.assertLess((self.folder / "ended").stat().st_mtime - (self.folder / "began").stat().st_mtime, LINGER_S - 1)
+        self.assertNotIn("terminated", self.recent() + self.output("once", "--list") + self.output("status"))
+
+    def test_an_agent_stays_for_as_long_as_a_tail_works(self) -> None:
+        self.do("once", "mail", "--every", "1d", "--", "bash", "-c", self.agent("gpg-agent") + "(sleep 1; [ -e ended ] || touch sent) &")
+        self.assertLess((self.folder / "ended").stat().st_mtime - (self.folder / "sent").stat().st_mtime, LINGER_S - 2)
+        self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
 
     def test_a_tail_that_somebody_else_kills_is_reported(self) -> None:
         tail = "while kill -0 $1; do sleep 0.1; done; sleep 3; kill -9 $$"

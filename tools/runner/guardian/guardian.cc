@@ -1,10 +1,12 @@
 #include "conclave/runner/guardian/guardian.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fcntl.h>
@@ -47,6 +49,11 @@ void discard_if_unread(int output) {
   if (::poll(&sink, 1, 0) < 0 || sink.revents == POLLOUT || sink.revents == POLLNVAL) return;
   const UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
   ::dup2(nowhere.get(), output);
+}
+
+std::string names_without_agents(std::vector<pid_t> processes) {
+  std::erase_if(processes, is_agent);
+  return names_of(processes);
 }
 
 class Guardian {
@@ -103,7 +110,9 @@ class Guardian {
   }
 
   Signalled end_family(int signal) {
-    if (left_at_ && end_.leftovers.front() == '\0') leftovers_ = names_of(descendants());
+    if (left_at_ && end_.leftovers.front() == '\0') {
+      leftovers_ = names_without_agents(descendants());
+    }
     const Signalled signalled = signal_family(signal);
     if (signalled.reached) name_leftovers();
     return signalled;
@@ -147,13 +156,15 @@ class Guardian {
   // True when the command has ended and none of its descendants is left, except those that may
   // stay. Orphans become children of the guardian, so when it has no child, no descendant is left.
   bool reap() {
+    bool has_lost_leftover = false;
     for (;;) {
       int status = 0;
       const pid_t pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
       if (pid < 0 && errno == ECHILD) return true;
       if (pid <= 0) break;
       if (pid != pid_) {
-        if (cuts_off_leftover(status)) name_leftovers();
+        if (cuts_off_leftover(status) && !ended_agents_.contains(pid)) name_leftovers();
+        has_lost_leftover = left_at_.has_value();
         continue;
       }
       if (WIFSTOPPED(status)) {
@@ -164,14 +175,25 @@ class Guardian {
       }
     }
     if (gives_up()) return true;
+    if (has_lost_leftover) end_if_only_agents(descendants());
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
     left_at_ = BootClock::now();
-    leftovers_ = names_of(descendants());
+    const std::vector<pid_t> left = descendants();
+    leftovers_ = names_without_agents(left);
+    end_if_only_agents(left);
     pass_terminal(pid_, job_);  // a shell's background processes ignore ^C
     schedule_->end(EndCause::leftovers, *left_at_, linger());
     act();
     return false;
+  }
+
+  // Agents never end by themselves, but any other process that is left may still need them.
+  void end_if_only_agents(const std::vector<pid_t>& left) {
+    if (!std::ranges::all_of(left, is_agent)) return;
+    for (const pid_t agent : left) {
+      if (ended_agents_.insert(agent).second) ::kill(agent, SIGTERM);
+    }
   }
 
   bool has_lingered() const {
@@ -383,6 +405,7 @@ class Guardian {
   bool command_ended_ = false;
   std::optional<Instant> left_at_;  // when the command left processes behind
   std::string leftovers_;           // their names, until they are reported
+  std::set<pid_t> ended_agents_;    // those of them that got SIGTERM early, and are not reported
   bool in_vain_ = false;            // all processes that are left run as another user
   bool told_to_end_ = false;        // a signal arrived after the command's end
   CommandEnd end_;

@@ -10,6 +10,7 @@
 #include <fstream>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <unordered_set>
 #include <utility>
 
@@ -59,6 +60,14 @@ bool has_own_proc() {
          std::string(self, static_cast<std::size_t>(size)) == std::to_string(::getpid());
 }
 
+// Returns "" if the process has ended.
+std::string first_entry(pid_t pid, const char* file_name, char separator) {
+  std::ifstream file("/proc/" + std::to_string(pid) + "/" + file_name);
+  std::string entry;
+  std::getline(file, entry, separator);
+  return entry;
+}
+
 }  // namespace
 
 bool adopt_orphans() {
@@ -103,15 +112,24 @@ std::string names_of(const std::vector<pid_t>& processes) {
   std::string names;
   std::size_t named = 0;
   for (const pid_t pid : processes) {
-    std::ifstream file("/proc/" + std::to_string(pid) + "/comm");
-    std::string name;
-    if (!std::getline(file, name)) continue;
+    std::string name = first_entry(pid, "comm", '\n');
+    if (name.empty()) continue;
     if (++named > kMost) return names + ", …";
     std::ranges::replace_if(
         name, [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
     names += (named == 1 ? "" : ", ") + std::to_string(pid) + " (" + name + ")";
   }
   return names;
+}
+
+bool is_agent(pid_t process) {
+  constexpr std::string_view kAgents[] = {"gpg-agent", "dirmngr",    "keyboxd",
+                                          "scdaemon",  "tpm2daemon", "ssh-agent"};
+  const std::string name = first_entry(process, "comm", '\n');
+  if (name != "ssh") return std::ranges::count(kAgents, name) > 0;
+  // This is the title of a connection that ControlPersist keeps open for later runs of ssh.
+  const std::string title = first_entry(process, "cmdline", '\0');
+  return title.starts_with("ssh: ") && title.find(" [mux]") != std::string::npos;
 }
 
 Signalled signal_descendants(int signal, const std::vector<pid_t>& spared) {
