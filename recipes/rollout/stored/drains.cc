@@ -1,6 +1,8 @@
 #include "conclave/rollout/stored/drains.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "conclave/base/crc32c.h"
 #include "conclave/registry/entries.h"
@@ -26,6 +28,14 @@ bool have_common_digest(const std::vector<std::string>& some,
 std::string without_numbers(std::string name) {
   std::erase_if(name, [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
   return name;
+}
+
+std::string without_version(std::string text, const std::string& version) {
+  if (version.empty()) return text;
+  for (std::size_t at = 0; (at = text.find(version, at)) != std::string::npos; ++at) {
+    text.replace(at, version.size(), "\n");
+  }
+  return text;
 }
 
 void describe_notes(session::FieldCodec codec, Drain& drain) {
@@ -60,9 +70,17 @@ bool Drain::is_abandoned(const KeyValue& plan) const {
   return !has_instance && (plan.value.empty() || plan.create_revision > mod_revision);
 }
 
-bool Drain::is_same_work(const Drain& later) const {
+bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
+                         const std::string& later_version) const {
   if (have_common_digest(script, later.script) || have_common_digest(check, later.check))
     return true;
+  // A pipeline that names each plan after its version shows by that name which plans are its own.
+  const std::optional<StoredPlan> own = StoredPlan::decode(plan.value);
+  if (!is_work_known() && own &&
+      without_version(rollout, own->terms.version) ==
+          without_version(later.rollout, later_version)) {
+    return true;
+  }
   // With no check to compare, only names such as release-41 and release-42 connect the two plans.
   return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);
 }
@@ -70,10 +88,7 @@ bool Drain::is_same_work(const Drain& later) const {
 std::vector<std::string> digests_of(std::string command, const std::string& version) {
   if (command.empty() || version.empty()) return {};
   const std::string whole = std::to_string(crc32c(command));
-  for (std::size_t at = 0; (at = command.find(version, at)) != std::string::npos; ++at) {
-    command.replace(at, version.size(), "\n");
-  }
-  return {whole, std::to_string(crc32c(command))};
+  return {whole, std::to_string(crc32c(without_version(std::move(command), version)))};
 }
 
 bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,

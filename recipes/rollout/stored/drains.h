@@ -45,8 +45,12 @@ struct Drain {
   // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
   // the result of reading plan_key(). A plan that was created after the drain only has its name.
   bool is_abandoned(const KeyValue& plan) const;
+  // False if the run has recorded neither its script nor its check, so it may have had any.
+  bool is_work_known() const { return !script.empty() || !check.empty(); }
   // Whether a success of the run `later` shows that what this run has left broken is repaired.
-  bool is_same_work(const Drain& later) const;
+  // `plan` is the result of reading plan_key().
+  bool is_same_work(const KeyValue& plan, const Drain& later,
+                    const std::string& later_version) const;
 };
 
 // Identifies a command without storing it. One digest leaves out the version, since a pipeline may

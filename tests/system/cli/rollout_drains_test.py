@@ -87,6 +87,23 @@ class Drains(Machine):
             for plan in "shop1", "openssl", "shop2", "next":
                 self.do("rollout", "delete", plan)
 
+    def test_a_drain_that_records_no_script_ends_only_in_a_plan_that_is_named_alike(self) -> None:
+        def deploy(plan: str, version: str, command: str = "true") -> list[str]:
+            self.do("rollout", "start", plan, "--version", version)
+            self.ends(self.conclave("rollout", "run", plan, "--id", "a", "--state-dir", "a", *DRAIN, "--until", f": {plan}",
+                                    "--", command, plan), 0 if command == "true" else 1)
+            return self.serving("web").split()
+
+        self.assertEqual(deploy("shop-3fa9c1e", "3fa9c1e", "false"), [])
+        # Releases up to 0.7 write a drain without these two fields.
+        (key,) = self.drains()
+        value, count = re.subn(r"(?m)^(script|check)\b.*\n", "", self.ask("get", key, "--print-value-only").stdout[:-1])
+        self.assertGreaterEqual(count, 2)
+        self.do("put", key, value)
+        self.assertEqual(deploy("openssl-3.0.17", "3.0.17"), [])
+        self.assertIn("if the later rollout openssl-3.0.17 is the repair, use conclave override --host 127.0.0.7 --clear", self.advice())
+        self.assertEqual(deploy("shop-b72d04a", "b72d04a"), ["127.0.0.7:80"])
+
     def test_a_plan_that_goes_on_beside_another_keeps_its_drain(self) -> None:
         self.order("start", "--version", "v1")
         self.do("rollout", "start", "firmware", "--version", "f1")

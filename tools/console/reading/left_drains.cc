@@ -30,10 +30,9 @@ std::string successor_of(const KeyCache& keys, const StoreState& state, const st
   return "";
 }
 
-// Says how an operator can make the rollout end its drain.
-std::string how_the_rollout_ends(const KeyCache& keys, const StoreState& state,
-                                 const rollout::Drain& drain, const rollout::StoredPlan& plan) {
-  const std::string later = successor_of(keys, state, drain.rollout, drain.id);
+// Says how an operator can make the rollout end its drain. `later` is its successor_of().
+std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& drain,
+                                 const rollout::StoredPlan& plan, const std::string& later) {
   if (!later.empty()) {
     if (plan.aborted) return "let the host pass --until in the later rollout " + later;
     return "let the host succeed there, or with the same script or check in a later rollout";
@@ -56,7 +55,12 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   const std::string clear = "use conclave override --host " + drain.host + " --clear";
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so " + clear;
-  std::string cure = how_the_rollout_ends(keys, state, drain, *plan);
+  const std::string later = successor_of(keys, state, drain.rollout, drain.id);
+  if (!later.empty() && !plan->aborted && !drain.is_work_known()) {
+    return "its script is not recorded, so if the later rollout " + later + " is the repair, " +
+           clear + " once the host has succeeded there";
+  }
+  std::string cure = how_the_rollout_ends(keys, drain, *plan, later);
   const auto* const record = state.find<RolloutRecord>(Section::rollouts, drain.rollout);
   const bool is_stopped =
       record != nullptr && record->state.outcome == RolloutState::Outcome::stopped;
