@@ -29,7 +29,7 @@ from ._link import Changes
 from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "Cache",

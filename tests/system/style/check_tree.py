@@ -5,7 +5,7 @@ Includes run one way: a room may include only itself and the rooms its CMakeList
 what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
 by an error's text. Lines stay short. The project speaks of itself alone.
 The roots of Conclave's keys are spelled in one table. Comments name files that exist.
-Documents name the version that CMakeLists.txt has. From 0.8 on, the changelog asks for no step at an upgrade.
+Documents name the version that CMakeLists.txt has. Each release in the changelog says what to do when you upgrade.
 Prints one line a finding and exits 1 if there is any.
 """
 import itertools
@@ -234,11 +234,11 @@ def check_version(findings, files):
 
 
 def check_upgrade_steps(findings: list[str]) -> None:
-    heading, nothing = "What to do when you upgrade", "There is nothing to do."
+    heading = "What to do when you upgrade"
     for major, minor, text in re.findall(r"^## (\d+)\.(\d+)(.*?)(?=^## |\Z)", (ROOT / "CHANGELOG.md").read_text(), re.M | re.S):
         steps = re.findall(rf"^### {heading}\n(.*?)(?=^### |\Z)", text, re.M | re.S)
-        if (int(major), int(minor)) >= (0, 8) and [each.strip() for each in steps] != [nothing]:
-            findings.append(f'CHANGELOG.md: "{heading}" of {major}.{minor} must say only "{nothing}"; see CONTRIBUTING.md')
+        if (int(major), int(minor)) >= (0, 2) and not "".join(steps).strip():
+            findings.append(f'CHANGELOG.md: {major}.{minor} lacks "{heading}"; see CONTRIBUTING.md')
 
 
 def main():

@@ -87,11 +87,11 @@ class NewFiles(unittest.TestCase):
                      "docs/other-languages.md"]:
             self.write(name, (ROOT / name).read_text())
         self.write("CMakeLists.txt", "project(conclave VERSION 1.0.0)\nconclave_add_rooms(common/base)\n")
-        self.write("CHANGELOG.md", "## 1.0.0\n### What to do when you upgrade\nThere is nothing to do.\n- Except this.\n")
+        self.write("CHANGELOG.md", "## 1.0.0\n### What to do when you upgrade\n\n### Fixed\n- Add a flag.\n")
         self.write("python/conclave/__init__.py", '__version__ = "1.0.0"\n')
         self.write("common/base/up.h", '#include <conclave/cli/a.h>\n#include "../../cli/a.h"\n' + "x" * 101)
         found = self.call(sys.executable, "tests/system/style/check_tree.py").stdout
-        for finding in ["up.h:1:", "up.h:2:", "101 columns", "of 1.0 must say only"]:
+        for finding in ["up.h:1:", "up.h:2:", "101 columns", "1.0 lacks"]:
             self.assertIn(finding, found)
 
 
