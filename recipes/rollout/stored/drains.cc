@@ -1,6 +1,7 @@
 #include "conclave/rollout/stored/drains.h"
 
 #include <algorithm>
+#include <cctype>
 #include <optional>
 #include <utility>
 
@@ -36,6 +37,11 @@ std::string without_version(std::string text, const std::string& version) {
     text.replace(at, version.size(), "\n");
   }
   return text;
+}
+
+// A lone letter, as in "v5.1", says nothing about the work.
+bool has_word(const std::string& name) {
+  return std::ranges::count_if(name, [](unsigned char c) { return std::isalpha(c) != 0; }) > 1;
 }
 
 void describe_notes(session::FieldCodec codec, Drain& drain) {
@@ -76,10 +82,9 @@ bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
     return true;
   // A pipeline that names each plan after its version shows by that name which plans are its own.
   const std::optional<StoredPlan> own = StoredPlan::decode(plan.value);
-  if (!is_work_known() && own &&
-      without_version(rollout, own->terms.version) ==
-          without_version(later.rollout, later_version)) {
-    return true;
+  if (!is_work_known() && own) {
+    const std::string stem = without_version(rollout, own->terms.version);
+    if (has_word(stem) && stem == without_version(later.rollout, later_version)) return true;
   }
   // With no check to compare, only names such as release-41 and release-42 connect the two plans.
   return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);

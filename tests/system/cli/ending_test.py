@@ -1,7 +1,9 @@
 """How long a command and its last processes may take to end."""
 import json
+import pathlib
 import re
 import subprocess
+import tempfile
 
 from rig import BIN, Rig
 
@@ -35,7 +37,8 @@ class Ending(Rig):
         self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
 
     def test_a_tail_that_is_terminated_is_reported(self) -> None:
-        self.do("once", "backup", "--every", "1s", "--", "bash", "-c", self.agent("dirmngr") + self.agent("ssh") + "sleep 600 &")
+        self.do("once", "backup", "--every", "1s", "--", "bash", "-c",
+                self.agent("dirmngr") + self.agent("ssh", words="-W db:22 bastion") + "sleep 600 &")
         self.assertRegex(self.output("once", "--list"), r"succeeded .* were terminated: .*\d+ \(sleep\)")
         (run,) = json.loads(self.output("once", "--list", "-w", "json"))["jobs"][0]["runs"]
         self.assertEqual(sorted(re.findall(r"\((.*?)\)", run["terminated"])), ["sleep", "ssh"])
@@ -44,17 +47,19 @@ class Ending(Rig):
         self.do("once", "backup", "--every", "1s", "--", "true")
         self.assertNotIn("may be incomplete", self.output("status"))
 
-    def agent(self, name: str, title: str = "") -> str:
+    def agent(self, name: str, title: str = "", words: str = "") -> str:
         """A shell line that leaves a process of that name behind. The file `ended` then shows that it got SIGTERM."""
-        (self.folder / name).symlink_to("/bin/bash")
-        script = f"trap 'echo {name} >> ended; trap - TERM; kill $$' TERM; mkfifo {name}.up; while :; do read -t 0.1 <> {name}.up; done"
-        (self.folder / f"{name}.sh").write_text(script)
-        return f"(exec -a '{title or name}' ./{name} {name}.sh) & until [ -e {name}.up ]; do sleep 0.1; done; "
+        own = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
+        (own / name).symlink_to("/bin/bash")
+        (own / "script").write_text(f"trap 'echo {name} >> ended; trap - TERM; kill $$' TERM; mkfifo {own}/up; "
+                                    f"while :; do read -t 0.1 <> {own}/up; done")
+        return f"(exec -a '{title or name}' {own / name} {own}/script {words}) & until [ -e {own}/up ]; do sleep 0.1; done; "
 
     def test_agents_are_terminated_without_a_wait_or_an_alarm(self) -> None:
         agents = self.agent("gpg-agent") + self.agent("ssh-agent") + self.agent("ssh", "ssh: /tmp/control [mux]")
+        agents += self.agent("ssh", words="-W db:22 bastion")
         self.do("once", "backup", "--every", "1d", "--", "bash", "-c", agents + "touch began")
-        self.assertEqual(sorted((self.folder / "ended").read_text().split()), ["gpg-agent", "ssh", "ssh-agent"])
+        self.assertEqual(sorted((self.folder / "ended").read_text().split()), ["gpg-agent", "ssh", "ssh", "ssh-agent"])
         self.assertLess((self.folder / "ended").stat().st_mtime - (self.folder / "began").stat().st_mtime, LINGER_S - 1)
         self.assertNotIn("terminated", self.recent() + self.output("once", "--list") + self.output("status"))
 

@@ -94,15 +94,20 @@ class Drains(Machine):
                                     "--", command, plan), 0 if command == "true" else 1)
             return self.serving("web").split()
 
-        self.assertEqual(deploy("shop-3fa9c1e", "3fa9c1e", "false"), [])
-        # Releases up to 0.7 write a drain without these two fields.
-        (key,) = self.drains()
-        value, count = re.subn(r"(?m)^(script|check)\b.*\n", "", self.ask("get", key, "--print-value-only").stdout[:-1])
-        self.assertGreaterEqual(count, 2)
-        self.do("put", key, value)
+        def fail_unrecorded(plan: str, version: str) -> None:
+            self.assertEqual(deploy(plan, version, "false"), [])
+            # Releases up to 0.7 write a drain without these two fields.
+            (key,) = self.drains()
+            value, count = re.subn(r"(?m)^(script|check)\b.*\n", "", self.ask("get", key, "--print-value-only").stdout[:-1])
+            self.assertGreaterEqual(count, 2)
+            self.do("put", key, value)
+
+        fail_unrecorded("shop-3fa9c1e", "3fa9c1e")
         self.assertEqual(deploy("openssl-3.0.17", "3.0.17"), [])
         self.assertIn("if the later rollout openssl-3.0.17 is the repair, use conclave override --host 127.0.0.7 --clear", self.advice())
         self.assertEqual(deploy("shop-b72d04a", "b72d04a"), ["127.0.0.7:80"])
+        fail_unrecorded("v-c0ffee", "c0ffee")
+        self.assertEqual(deploy("v-firmware", "firmware"), [])
 
     def test_a_plan_that_goes_on_beside_another_keeps_its_drain(self) -> None:
         self.order("start", "--version", "v1")

@@ -1,6 +1,5 @@
 #include "conclave/runner/guardian/guardian.h"
 
-#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
@@ -49,11 +48,6 @@ void discard_if_unread(int output) {
   if (::poll(&sink, 1, 0) < 0 || sink.revents == POLLOUT || sink.revents == POLLNVAL) return;
   const UniqueFd nowhere(::open("/dev/null", O_WRONLY | O_CLOEXEC));
   ::dup2(nowhere.get(), output);
-}
-
-std::string names_without_agents(std::vector<pid_t> processes) {
-  std::erase_if(processes, is_agent);
-  return names_of(processes);
 }
 
 class Guardian {
@@ -111,7 +105,7 @@ class Guardian {
 
   Signalled end_family(int signal) {
     if (left_at_ && end_.leftovers.front() == '\0') {
-      leftovers_ = names_without_agents(descendants());
+      leftovers_ = names_of(without_agents(descendants()));
     }
     const Signalled signalled = signal_family(signal);
     if (signalled.reached) name_leftovers();
@@ -180,7 +174,7 @@ class Guardian {
     if (options_.leave_running) return true;
     left_at_ = BootClock::now();
     const std::vector<pid_t> left = descendants();
-    leftovers_ = names_without_agents(left);
+    leftovers_ = names_of(without_agents(left));
     end_if_only_agents(left);
     pass_terminal(pid_, job_);  // a shell's background processes ignore ^C
     schedule_->end(EndCause::leftovers, *left_at_, linger());
@@ -190,7 +184,7 @@ class Guardian {
 
   // Agents never end by themselves, but any other process that is left may still need them.
   void end_if_only_agents(const std::vector<pid_t>& left) {
-    if (!std::ranges::all_of(left, is_agent)) return;
+    if (!without_agents(left).empty()) return;
     for (const pid_t agent : left) {
       if (ended_agents_.insert(agent).second) ::kill(agent, SIGTERM);
     }

@@ -61,11 +61,11 @@ bool has_own_proc() {
 }
 
 // Returns "" if the process has ended.
-std::string first_entry(pid_t pid, const char* file_name, char separator) {
+std::string first_line(pid_t pid, const char* file_name) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/" + file_name);
-  std::string entry;
-  std::getline(file, entry, separator);
-  return entry;
+  std::string line;
+  std::getline(file, line);
+  return line;
 }
 
 }  // namespace
@@ -112,7 +112,7 @@ std::string names_of(const std::vector<pid_t>& processes) {
   std::string names;
   std::size_t named = 0;
   for (const pid_t pid : processes) {
-    std::string name = first_entry(pid, "comm", '\n');
+    std::string name = first_line(pid, "comm");
     if (name.empty()) continue;
     if (++named > kMost) return names + ", …";
     std::ranges::replace_if(
@@ -122,14 +122,20 @@ std::string names_of(const std::vector<pid_t>& processes) {
   return names;
 }
 
-bool is_agent(pid_t process) {
+std::vector<pid_t> without_agents(std::vector<pid_t> processes) {
   constexpr std::string_view kAgents[] = {"gpg-agent", "dirmngr",    "keyboxd",
                                           "scdaemon",  "tpm2daemon", "ssh-agent"};
-  const std::string name = first_entry(process, "comm", '\n');
-  if (name != "ssh") return std::ranges::count(kAgents, name) > 0;
-  // This is the title of a connection that ControlPersist keeps open for later runs of ssh.
-  const std::string title = first_entry(process, "cmdline", '\0');
-  return title.starts_with("ssh: ") && title.find(" [mux]") != std::string::npos;
+  std::erase_if(processes,
+                [&](pid_t pid) { return std::ranges::count(kAgents, first_line(pid, "comm")); });
+  // ControlPersist keeps a connection open under such a title. ProxyJump carries it in `ssh -W`.
+  const auto erase_ssh_with = [&processes](std::string_view text) {
+    return std::erase_if(processes, [text](pid_t pid) {
+      return first_line(pid, "comm") == "ssh" &&
+             first_line(pid, "cmdline").find(text) != std::string::npos;
+    });
+  };
+  if (erase_ssh_with(" [mux]") > 0) erase_ssh_with({"\0-W\0", 4});
+  return processes;
 }
 
 Signalled signal_descendants(int signal, const std::vector<pid_t>& spared) {

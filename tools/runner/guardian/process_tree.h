@@ -24,9 +24,9 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
 // "4711 (sleep), 4712 (nginx)", without those that have ended. A long list is cut.
 std::string names_of(const std::vector<pid_t>& processes);
 
-// Whether the process is one that GnuPG or OpenSSH keeps in the background to serve their other
-// programs. It has no work of its own that could be cut off.
-bool is_agent(pid_t process);
+// Leaves out the processes that GnuPG and OpenSSH keep in the background to serve their other
+// programs. These have no work of their own that could be cut off.
+std::vector<pid_t> without_agents(std::vector<pid_t> processes);
 
 struct Signalled {
   bool reached = false;                 // some process got the signal
