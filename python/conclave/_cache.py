@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import base64
 import copy
+import math
 import os
 import sys
 import threading
@@ -11,7 +12,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple, Optional
 
-from ._child import Child, Message, Ticket, fork_lock, may_wait
+from ._child import Child, Message, Ticket, fork_lock, may_wait, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
 from ._flag import Flag
 from ._link import Link
@@ -26,6 +27,7 @@ _MASK = 15
 _RETRY_PAUSE_S = 1.0
 _REFUSAL_PAUSE_MAX_S = 30.0
 _POLL_PAUSE_S = 0.1
+_CATCH_UP_MAX_S = 1.5
 
 
 def _hash_of(key: str) -> int:
@@ -120,6 +122,19 @@ class Update(NamedTuple):
     changes: dict[str, bytes | None]  # since the previous update; None for a deleted key
 
 
+class _Goal:
+    """A revision that reads wait for. They share one deadline, so an outage costs one wait."""
+
+    def __init__(self, revision: int) -> None:
+        self.revision = revision
+        self._deadline = math.inf
+
+    def left_s(self) -> float:
+        now = time.monotonic()
+        self._deadline = min(self._deadline, now + _CATCH_UP_MAX_S)
+        return self._deadline - now
+
+
 class _Follower:
     """A thread that keeps one request waiting, so that the child sends each change at once.
 
@@ -133,14 +148,18 @@ class _Follower:
         self.error: Error | None = None  # of the latest request
         self.changed = Flag()  # Take it before you read the view. It is replaced, and then set.
         self.answered = self.changed  # for the first time in this process, or with an error
+        self.goal = _Goal(0)  # the latest write of this process to the keys
+        self._probe: Ticket | None = None
         self._name = os.urandom(16).hex()
         self._request = {"op": "cache", "name": self._name, **keys}
         self._child: Child | None = None
         self._closed = Flag()
         self._polls = False
+        write_listeners.add(self._note_write)
         threading.Thread(target=self._run, name="conclave-cache", daemon=True).start()
 
     def close(self) -> None:
+        write_listeners.discard(self._note_write)
         if self.pid == os.getpid():
             self._closed._set()
             self.changed._set()
@@ -149,6 +168,33 @@ class _Follower:
 
     def has_given_up(self) -> bool:
         return self.error is not None and not self.view._version
+
+    def waits(self) -> Iterator[tuple[Flag, float | None]]:
+        """What a read has to wait for, and for how long, to be as new as this process knows."""
+        goal = self.goal  # A later write must not prolong the wait.
+        while True:
+            changed = self.changed
+            if self.answered and self.view.revision >= goal.revision:
+                return
+            if self._closed or self.has_given_up() or not may_wait():
+                return
+            if (left_s := goal.left_s()) > 0:
+                yield changed, left_s
+            elif not self.answered and self._probe and "value" in self._probe.answer:
+                yield changed, None  # The cluster answers, and the keys are only slow to load.
+            else:
+                return
+
+    def _note_write(self, child: Child, answer: Message) -> None:
+        key, is_prefix = self._request["key"], self._request["prefix"]
+        if not any(one.startswith(key) if is_prefix else one == key for one in answer["changed"]):
+            return
+        is_same_store = all(
+            child.environment.get(name) == self.link._environment.get(name)
+            for name in ("CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE", "CONCLAVE_SETTINGS_FILE")
+        )
+        if is_same_store and answer["revision"] > self.goal.revision:
+            self.goal = _Goal(answer["revision"])
 
     def _run(self) -> None:
         pause_s = _RETRY_PAUSE_S
@@ -161,6 +207,7 @@ class _Follower:
                 error = cause if isinstance(cause, Error) else Unavailable(repr(cause))
                 self._publish(self.view._stale(), error)
                 if isinstance(error, Closed) or self.has_given_up():
+                    write_listeners.discard(self._note_write)
                     return
                 self._closed.wait(pause_s)
                 if not isinstance(error, Unavailable):
@@ -182,8 +229,13 @@ class _Follower:
         if ticket.child is not self._child:
             self._child = ticket.child
             self.view = self.view._stale()
+            if self.view._version and not self.answered:
+                self._probe = ticket.child.ticket()
+                ticket.child.send(self._probe, {"op": "get", "key": self._request["key"] or "\0"})
 
     def _publish(self, view: View, error: Error | None = None) -> None:
+        if view.revision < self.view.revision:
+            self.goal = _Goal(0)  # The store was wiped or restored.
         self.view, self.error = view, error
         changed, self.changed = self.changed, Flag()
         changed._set()
@@ -212,8 +264,9 @@ class Cache:
     def view(self) -> View:
         """The newest view. While the cluster is unreachable, it is the last one, and not `current`.
 
-        It waits, and can raise Unavailable, only if the keys have never been read. A forked process
-        begins with its parent's view, which is not `current` until the process has caught up.
+        It can raise Unavailable only if the keys have never been read. After a fork, and after this
+        process has written one of the keys, it waits until the cache has caught up. In an outage,
+        that wait ends after 1.5 s, and later reads do not repeat it.
         """
         if "gevent" in sys.modules:
             time.sleep(0)  # A loop of reads must let the follower's greenlet run.
@@ -284,6 +337,8 @@ class Cache:
 
     def _next(self, seen: View | None) -> View:
         follower = self._follow()
+        for flag, timeout in follower.waits():
+            flag.wait(timeout)
         while isinstance(found := self._look(follower, seen), Flag):
             if not may_wait():
                 raise Closed("no call can wait while Python exits or collects garbage")
@@ -293,6 +348,8 @@ class Cache:
 
     async def _next_async(self, seen: View | None) -> View:
         follower = self._follow()
+        for flag, timeout in follower.waits():
+            await flag.wait_async(timeout)
         while isinstance(found := self._look(follower, seen), Flag):
             await found
             follower = follower if follower.has_given_up() else self._follow()

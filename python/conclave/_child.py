@@ -36,6 +36,8 @@ _USAGE_STATUS = 123
 
 _fork_locks: dict[int, threading.RLock] = {}
 _children: set[Child] = set()
+# Each is called on a child's thread, with the answer to a write, before the writer gets that.
+write_listeners: set[Callable[[Child, Message], None]] = set()
 
 
 def fork_lock() -> threading.RLock:
@@ -123,6 +125,7 @@ class Child:
         self._has_greeted = False
         self._silence_max_ns = _START_TIMEOUT_NS
         self._program = command[0]
+        self.environment = environment
         # For finalizers. The thread looks at these at least once a second.
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
@@ -154,8 +157,9 @@ class Child:
             raise
         # Unlike a bare descriptor, a file knows when another thread has closed it.
         self._wake = io.FileIO(wake, "w", closefd=False)
-        # An earlier `conclave` refuses this request, and works without the events.
+        # An earlier `conclave` refuses these requests, and works without them.
         self.send(self.ticket(), {"op": "log"})
+        self.send(self.ticket(), {"op": "report_changes"})
         _children.add(self)
         self._thread.start()
         _reap_at_end_of_worker()
@@ -404,6 +408,9 @@ class Child:
             return
         message = json.loads(line)
         self._valid_until_ns = message.get("valid_until_ns", self._valid_until_ns)
+        if message.get("changed"):
+            for listener in write_listeners.copy():
+                listener(self, message)
         event = message.get("event")
         if event is None and (ticket := self._unanswered.pop(message["id"], None)):
             if "valid_until_ns" in message:
@@ -476,6 +483,7 @@ def _reap_at_end_of_worker() -> None:
 
 def _after_fork() -> None:
     _fork_locks.clear()
+    write_listeners.clear()
     while _children:
         _children.pop().disown()
 

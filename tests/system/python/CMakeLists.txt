@@ -12,5 +12,6 @@ conclave_python_test(python_settings long settings_test)
 conclave_python_test(python_install long install_test.Source)
 conclave_python_test(python_applications processes applications_test)
 conclave_python_test(python_monitoring processes monitoring_test)
-conclave_python_test(python_cache processes cache_test.Cache cache_test.Restore cache_test.Cost)
-conclave_python_test(python_cache_on_etcd long cache_test.CacheOnEtcd)
+conclave_python_test(python_cache processes cache_test.Cache cache_test.Freshness cache_test.Restore
+  cache_test.Cost)
+conclave_python_test(python_cache_on_etcd long cache_test.CacheOnEtcd cache_test.FreshnessOnEtcd)

@@ -9,6 +9,7 @@ import textwrap
 import threading
 import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from python_rig import BIN, PythonRig, conclave
 from rig import PEERS
@@ -109,6 +110,93 @@ class Cache(Caching):
         self.catch_up({"config/b": b"", "config/c": b"3", "config/ü": b"\xff"})
 
 
+class Freshness(Caching):
+    """A read has the process's own writes, and after a fork those of others."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        # A read that waits in vain now fails the test, and a slow machine does not.
+        self.enterContext(mock.patch.object(conclave._cache, "_CATCH_UP_MAX_S", 3600))
+        self.catch_up(self.keys)
+
+    def read(self) -> conclave.View:
+        pool = ThreadPoolExecutor()
+        self.addCleanup(pool.shutdown, wait=False)
+        return pool.submit(self.cache.view).result(60)
+
+    def test_each_kind_of_write_is_read_back(self) -> None:
+        with mock.patch.dict(os.environ, UNRELATED="1"):
+            other = self.connect(command_timeout=30)
+        for value in (b"%d" % number for number in range(20)):
+            for writer in self.c, other:
+                writer.put("config/n", value)
+                self.assertEqual(self.cache.view()["config/n"], value)
+                writer.delete("config/n")
+                self.assertNotIn("config/n", self.cache.view())
+            for turn in self.c.lock("l"), self.c.semaphore("s", 1):
+                held = turn.acquire()
+                held.put("config/n", value)
+                self.assertEqual(self.cache.view()["config/n"], value)
+                held.delete("config/n")
+                self.assertNotIn("config/n", self.cache.view())
+                held.commit_and_release({"other": value, "config/none": None, "config/n": value})
+                self.assertEqual(next(iter(self.cache)).view["config/n"], value)
+                turn.acquire().commit_and_release({"other": value, "config/n": None})
+                self.assertNotIn("config/n", self.cache.view())
+
+    def test_threads_and_tasks_read_their_own_writes(self) -> None:
+        async def task(key: str) -> None:
+            for value in (b"%d" % number for number in range(20)):
+                await self.c.put_async(key, value)
+                self.assertEqual((await self.cache.view_async())[key], value)
+
+        async def tasks(thread: int) -> None:
+            await asyncio.gather(*(task(f"config/{thread}/{number}") for number in range(4)))
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda thread: asyncio.run(tasks(thread)), range(4)))
+
+    def test_a_write_that_changes_none_of_the_keys_makes_no_read_wait(self) -> None:
+        self.c.put("config", "1")
+        self.connect(namespace="/elsewhere/").put("config/a", "2")
+        self.c.delete("config/none")
+        self.c.lock("l").acquire().commit_and_release({"other": "1", "config/none": None})
+        self.assertEqual(self.read(), self.keys)
+        self.cache = self.c.cache("config/a").__enter__()
+        self.c.put("config/ab", "1")
+        self.assertEqual(self.read(), {"config/a": b"1"})
+
+    def test_reads_share_one_wait_for_a_write_that_does_not_arrive(self) -> None:
+        arrives = threading.Event()
+        self.addCleanup(arrives.set)
+        updated = conclave._cache._updated
+        self.enterContext(mock.patch.object(conclave._cache, "_updated", lambda *given: arrives.wait() and updated(*given)))
+        self.c.put("config/a", "2")
+        with mock.patch.object(conclave._cache, "_CATCH_UP_MAX_S", 0.1):
+            self.assertEqual(self.read(), self.keys)
+        self.assertEqual(self.read(), self.keys)
+        arrives.set()
+        self.c.put("config/a", "3")
+        self.assertEqual(self.read()["config/a"], b"3")
+
+    def test_a_forked_process_begins_with_the_present_keys_even_if_they_are_slow_to_load(self) -> None:
+        self.succeed(self.start(sys.executable, "-c", textwrap.dedent("""
+            import conclave, os, subprocess, sys, time
+            cache = conclave.connect(command_timeout=600).cache("config/a").__enter__()
+            if os.fork():
+                sys.exit(os.wait()[1] != 0)
+            subprocess.run(["conclave", "put", "config/a", "2"], check=True)
+            after = conclave.View._after
+            conclave.View._after = lambda *given: time.sleep(5) or after(*given)
+            conclave._cache._CATCH_UP_MAX_S = 4
+            view = cache.view()
+            assert view["config/a"] == b"2" and view.current
+            """)))
+
+
+class FreshnessOnEtcd(Freshness):
+    store_program = PEERS / "etcd"
+
+
 class CacheOnEtcd(Cache):
     store_program = PEERS / "etcd"
 
@@ -166,7 +254,7 @@ class Cost(Caching):
             self.assertEqual(self.cache.view(), first)
         self.assertLess(child.ticket().id - before, 10)
 
-    def test_a_forked_process_reads_at_once_and_then_follows(self) -> None:
+    def test_a_forked_process_waits_once_in_an_outage_and_then_follows(self) -> None:
         program = self.start(sys.executable, "-c", textwrap.dedent(f"""
             import conclave, os, signal, sys
             c = conclave.connect(command_timeout=600)
@@ -174,11 +262,13 @@ class Cost(Caching):
             os.kill({self.store.pid}, signal.SIGSTOP)
             if os.fork():
                 sys.exit(os.wait()[1] != 0)
+            cache.view()
+            conclave._cache._CATCH_UP_MAX_S = 3600
             view = cache.view()
             os.kill({self.store.pid}, signal.SIGCONT)
             assert view["config/a"] == b"1" and not view.current
             c.put("config/a", "2")
-            assert next(view for view, _ in cache if view["config/a"] == b"2").current
+            assert cache.view()["config/a"] == b"2" and cache.view().current
             """))
         self.succeed(program)
 

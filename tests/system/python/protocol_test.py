@@ -101,6 +101,15 @@ class Protocol(PythonRig):
             self.assertEqual(self.ask(**question), {"id": 1, "announced": True})
         self.assertEqual(self.ask(**question), {"id": 1, "announced": False})
 
+    def test_a_write_names_its_changes_on_request(self) -> None:
+        self.assertEqual(self.ask(id=1, op="report_changes"), {"id": 1})
+        put = self.ask(id=2, op="put", key="a", value="")
+        self.assertEqual(put["changed"], ["a"])
+        self.assertEqual(self.ask(id=3, op="delete", key="b"), {"id": 3, "deleted": False, "changed": [], "revision": put["revision"]})
+        fence = self.ask(id=4, op="lock", name="l")["fence"]
+        self.assertEqual(self.ask(id=5, op="commit_and_release", of=4, put={"c": ""}, delete=["b", "a"]),
+                         {"id": 5, "changed": ["c", "a"], "revision": fence + 1})
+
     def test_events_come_only_after_the_request_for_them(self) -> None:
         self.assertIn("fence", self.ask(id=1, op="lock", name="a"))
         self.pipe = self.open()

@@ -404,6 +404,37 @@ TEST(RenderRules, AHoleThatBeginsALineIsKnownByTheEndOfIt) {
   EXPECT_FALSE(check_values(bare, own, before_a_typo));
 }
 
+TEST(RenderText, HaproxyGetsAtMost500SparesFromAllOverTheList) {
+  for (const int count : {1, 500, 501, 1700}) {
+    std::vector<InstancePointer> instances;
+    for (int i = 0; i < count; ++i) {
+      const std::string id = std::to_string(10000 + i);
+      instances.push_back(std::make_shared<const KnownInstance>(
+          KnownInstance{.instance = {.id = id, .address = "h:" + id}}));
+    }
+    DirectoryView::Services services;
+    services["web"] = std::make_shared<const ServiceView>(instances);
+    RenderInput input{
+        .view = std::make_shared<const DirectoryView>(1, services, std::vector<std::string>())};
+    input.values = {{"spare", "yes"}};
+    for (const char* name : {"haproxy", "haproxy-backends"}) {
+      std::istringstream lines(fill(std::string(built_in_template(name).value()), input).value());
+      int servers = 0;
+      int spares = 0;
+      for (std::string line; std::getline(lines, line);) {
+        if (!line.ends_with(" backup no-check")) {
+          if (line.starts_with("  server ")) ++servers;
+          continue;
+        }
+        ++spares;
+        ASSERT_NEAR(spares, servers * std::min(1.0, 500.0 / count), 1.001) << name;
+      }
+      EXPECT_EQ(servers, count) << name;
+      EXPECT_EQ(spares, std::min(count, 500)) << name;
+    }
+  }
+}
+
 TEST(RenderRules, OnlyItsOwnTextIsReplacedWithoutACopy) {
   const Record record{.digests = {digest_of("own")}};
   EXPECT_FALSE(needs_backup("new", "new", {}));

@@ -1,7 +1,9 @@
 #include "conclave/pipe/calls.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <utility>
+#include <variant>
 
 namespace conclave::pipe_bridge {
 
@@ -52,6 +54,23 @@ void Calls::answer_from_worker(const Call& call, std::function<Json()> make) {
     message["id"] = id;
     return [this, id, line = Output::line_of(message)]() mutable { finish(id, std::move(line)); };
   });
+}
+
+Result<void> Calls::report_changes(const Call& call, Request& request) {
+  if (Result<void> good = request.check(); !good) return good;
+  reports_changes_ = true;
+  answer(call, Json::object());
+  return {};
+}
+
+Json Calls::changes_of(const std::vector<std::string>& keys, const TxnResult& done) const {
+  if (!reports_changes_) return Json::object();
+  Json changed = Json::array();
+  for (std::size_t i = 0; i < std::min(keys.size(), done.results.size()); ++i) {
+    const auto* gone = std::get_if<DeleteResult>(&done.results[i]);
+    if (gone == nullptr || gone->deleted > 0) changed.push_back(keys[i]);
+  }
+  return {{"revision", done.revision}, {"changed", std::move(changed)}};
 }
 
 void Calls::finish(RequestId id, std::string line) {

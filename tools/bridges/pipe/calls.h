@@ -7,6 +7,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "conclave/base/os/work_thread.h"
 #include "conclave/client/client.h"
@@ -49,6 +50,10 @@ class Calls {
   void answer(const Call& call, Result<Json> result);
   // Instead of answer(), for an answer that may be long. `make` runs on another thread.
   void answer_from_worker(const Call& call, std::function<Json()> make);
+  // The operation `report_changes`.
+  Result<void> report_changes(const Call& call, Request& request);
+  // What that adds to the answer of a write. `keys` are those of its operations, in their order.
+  Json changes_of(const std::vector<std::string>& keys, const TxnResult& done) const;
   bool is_open(RequestId id) const { return open_.contains(id); }
   // False: no such call is open.
   bool cancel(RequestId id);
@@ -75,6 +80,7 @@ class Calls {
   Output& output_;
   std::map<RequestId, std::stop_source> open_;
   std::function<void()> all_answered_;
+  bool reports_changes_ = false;
   std::array<Worker, 16> workers_;
 };
 

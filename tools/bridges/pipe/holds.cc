@@ -278,15 +278,18 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   if (Result<void> good = request.check(); !good) return good;
   Result<GuardedTxn> last = txn(id);
   if (!last) return last.error();
+  std::vector<std::string> keys;
   for (const auto& [key, text] : puts) {
+    keys.push_back(key);
     std::optional<std::string> value = from_base64(text);
     if (!value) return Error{Errc::invalid_argument, "the values of put must be in base64"};
     last->then(Put{.key = key, .value = *std::move(value)});
   }
   for (const std::string& key : deletes) last->then(Delete{.key = key});
+  keys.insert(keys.end(), deletes.begin(), deletes.end());
   const auto handle = std::make_shared<Handle>(std::move(held_.extract(id).mapped().handle));
-  const auto answer = [this, call, handle](const Result<TxnResult>& done) {
-    calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
+  const auto answer = [this, call, handle, keys](const Result<TxnResult>& done) {
+    calls_.answer(call, done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error());
   };
   const AsyncOptions limit{.deadline = calls_.request_deadline()};
   if (Permit* permit = std::get_if<Permit>(handle.get())) {

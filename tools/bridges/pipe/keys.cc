@@ -36,8 +36,10 @@ Result<void> access_key(Calls& calls, const Holds& holds, const Call& call, Requ
   const std::optional<RequestId> hold = request.number("while");
   if (Result<void> good = request.check(); !good) return good;
   // These are not cancelled, so that a write ends before the locks are released.
-  const auto done = [&calls, call](const Result<TxnResult>& result) {
-    calls.answer(call, answer_of(result));
+  const auto done = [&calls, call, key](const Result<TxnResult>& result) {
+    Result<Json> answer = answer_of(result);
+    if (answer && call.op != "get") answer->update(calls.changes_of({key}, *result));
+    calls.answer(call, std::move(answer));
   };
   if (!hold) {
     calls.client().async_txn({.success = {std::move(operation)}}, {}, done);

@@ -133,6 +133,7 @@ class Server {
     if (op == "cache") return caches_.read(call, request);
     if (op == "close_cache") return caches_.close(call, request);
     if (op == "log") return events_.subscribe(calls_, call, request);
+    if (op == "report_changes") return calls_.report_changes(call, request);
     if (op == "counters") return read_counters(calls_, call, request);
     if (op == "get" || op == "put" || op == "delete") {
       return access_key(calls_, holds_, call, request);
