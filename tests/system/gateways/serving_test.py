@@ -4,6 +4,7 @@ import json
 import os
 import socket
 import ssl
+import struct
 import threading
 import unittest.mock
 
@@ -90,6 +91,19 @@ class Serving(Rig):
             self.until(words, lambda: words in self.recent())
         self.assertEqual(self.recent().count("has refused"), 3)
         self.assertNotIn("secret", self.recent())
+
+    def test_dns_gives_absolute_weights_only_on_request(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80\nstatus=up\nweight=5")
+        for flags, weight in ((), 256), (("--absolute-weights",), 1280):
+            port = self.port()
+            self.conclave("dns", "--listen", f"127.0.0.1:{port}", *flags)
+            self.until("the bridge", lambda: f"127.0.0.1:{port}\n" in self.recent())
+            with socket.socket(type=socket.SOCK_DGRAM) as client:
+                client.settimeout(60)
+                query = b"id\1\0\0\1" + bytes(6) + b"\3web\10conclave\10internal\0\0\41\0\1"
+                self.until(f"the weight {weight}", lambda: client.sendto(query, ("127.0.0.1", port))
+                           and struct.pack("!3H", 0, weight, 80) in client.recv(512))
 
     def test_an_address_that_nobody_can_reach_is_not_announced_in_silence(self) -> None:
         self.start_store(BIN / "conclaved")

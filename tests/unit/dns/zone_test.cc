@@ -194,6 +194,19 @@ TEST_F(DnsZoneTest, WeightsAreAsSmallAsTheirRatiosAllow) {
               ElementsAre("SRV 0 256 80 h10001.web.example.internal."));
 }
 
+TEST_F(DnsZoneTest, AbsoluteWeightsDoNotDependOnOtherInstances) {
+  zone_ = DnsZone({.domain = "example.internal", .has_absolute_weights = true}, 1);
+  show({web_instance(1, "", 5)});
+  for (const char* name : {"_web._tcp.example.internal", "h10001.web.example.internal"}) {
+    EXPECT_THAT(ask(name, LDNS_RR_TYPE_SRV),
+                ElementsAre("SRV 0 1280 80 h10001.web.example.internal."));
+  }
+  show({web_instance(1, "", 100), web_instance(2, "", 256)});
+  EXPECT_THAT(ask("web.example.internal", LDNS_RR_TYPE_SRV),
+              ElementsAre("SRV 0 25600 80 h10001.web.example.internal.",
+                          "SRV 0 65535 80 h10002.web.example.internal."));
+}
+
 TEST_F(DnsZoneTest, GivesTheAddressOfAHostNameWhileAnInstanceHasIt) {
   using Ips = std::vector<std::string>;
   const std::string name = "c.example.org";

@@ -396,7 +396,7 @@ bool DnsZone::add_records(Reply& reply, const std::vector<std::string>& relative
     }
     return true;
   }
-  reply.set_weight_unit(records->weight_unit());
+  if (!options_.has_absolute_weights) reply.set_weight_unit(records->weight_unit());
   if (underlined && last != "_tcp") {
     const RecordRing* const tagged = records->tagged(last.substr(1));
     if (tagged == nullptr) return false;

@@ -39,6 +39,8 @@ struct DnsOptions {
   bool may_ask_itself = false;
   // Is called with each name that is refused. May be empty.
   std::function<void(const std::string& name)> on_refused{};
+  // Whether an SRV weight depends on its instance alone, so that two services can be compared.
+  bool has_absolute_weights = false;
 
   // Errors: invalid_argument, with the flag that is wrong.
   Result<void> check() const;

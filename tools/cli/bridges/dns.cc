@@ -16,6 +16,7 @@ constexpr TextFlag kDnsZoneFlag{"zone", ValueKind::name};
 constexpr NumberFlag kMaxUdpSizeFlag{"max-udp-size"};
 constexpr ListFlag kNameServerFlag{"name-server"};
 constexpr BooleanFlag kCnameAlwaysFlag{"cname-always"};
+constexpr BooleanFlag kAbsoluteWeightsFlag{"absolute-weights"};
 
 // Parses the address to listen on. Port 0 is allowed: the system then chooses one.
 Result<HostPort> listen_address(std::string text) {
@@ -33,6 +34,7 @@ Result<dns::ServeOptions> dns_flags(const Arguments& arguments) {
   options.zone = arguments.get(kDnsZoneFlag);
   options.name_servers = arguments.list(kNameServerFlag);
   options.has_aliases_for_all = arguments.get(kCnameAlwaysFlag);
+  options.has_absolute_weights = arguments.get(kAbsoluteWeightsFlag);
   options.udp_bytes_max = arguments.get(kMaxUdpSizeFlag);
   const auto ttl = std::chrono::duration_cast<std::chrono::seconds>(arguments.get(kTtlFlag));
   if (ttl != arguments.get(kTtlFlag) || ttl > std::chrono::hours(24)) {
@@ -69,6 +71,9 @@ constexpr Flag kDnsFlags[] = {
     {kCnameAlwaysFlag,
      {.help = "give CNAMEs even to resolvers that reach this server by delegation; clients must "
               "then use _SERVICE._tcp for SRV queries"}},
+    {kAbsoluteWeightsFlag,
+     {.help = "make each SRV weight 256 times the instance's own; for an HAProxy backend that has "
+              "several services"}},
     kListenMetricsRow,
     kCopyRow,
     kKeepMissingRow,
