@@ -15,6 +15,7 @@ using Part = Template::Part;
 
 // Lists within lists multiply, even if they write nothing.
 constexpr std::size_t kRepeatsMax = 10'000'000;
+constexpr std::size_t kSampledMax = 500;
 
 std::string json_string(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
@@ -214,6 +215,7 @@ class Filler {
       for (const auto& item : items) {
         Value value = value_of(item);
         value.is_first = count == 0;
+        value.is_sampled = count * kSampledMax % items.size() < kSampledMax;
         value.is_last = ++count == items.size();
         if (!visit(value)) return;
       }

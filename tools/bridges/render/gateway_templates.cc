@@ -52,6 +52,7 @@ http {
 
 // A check resets its connection before the handshake ends, so it does not bother the program.
 // HAProxy answers 503 if all servers are down, so each instance is also a backup that never is.
+// Its time to read a backend grows with the square of the lines, so a large one has only a sample.
 constexpr std::string_view kHaproxy = R"(# Written by conclave render.
 defaults
   mode http
@@ -77,8 +78,8 @@ frontend services
 backend {{label}}
   http-request replace-path /{{label}}/(.*) /\1
 {{#available}}
-  server {{label}} {{address}} weight {{weight}}
-  server {{label}}..spare {{address}} weight {{weight}} backup no-check
+  server {{label}} {{address}} weight {{weight}}{{#sampled}}
+  server {{label}}..spare {{address}} weight {{weight}} backup no-check{{/sampled}}
 {{/available}}
 {{/services}}
 )";
@@ -165,8 +166,8 @@ backend {{label}}
   default-server init-addr last,libc,none{{#set.spare}}
   option allbackups{{/set.spare}}
 {{#available}}
-  server {{label}} {{address}} weight {{weight}}{{#set.spare}}
-  server {{label}}..spare {{address}} weight {{weight}} backup no-check{{/set.spare}}
+  server {{label}} {{address}} weight {{weight}}{{#set.spare}}{{#sampled}}
+  server {{label}}..spare {{address}} weight {{weight}} backup no-check{{/sampled}}{{/set.spare}}
 {{/available}}
 {{/services}}
 )";

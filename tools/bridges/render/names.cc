@@ -123,6 +123,7 @@ constexpr auto kFields = std::to_array<Field>({
   {Type::service, "last", Type::flag, is_last},
   {Type::instance, "first", Type::flag, is_first},
   {Type::instance, "last", Type::flag, is_last},
+  {Type::instance, "sampled", Type::flag, [](In, Of of) { return flag(of.is_sampled); }},
   {Type::key, "first", Type::flag, is_first},
   {Type::key, "last", Type::flag, is_last},
   {Type::tag, "first", Type::flag, is_first},

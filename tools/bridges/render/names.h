@@ -24,6 +24,7 @@ namespace conclave::render {
 //     instances: all; available: only those that get requests. Each instance has
 //       id label address host port status weight zone version missing metadata.<name>
 //       tags tagged.<tag>, where ":" stays as it is in the label
+//       sampled: true for at most 500 of the list, which are spread evenly over it
 //   service    service.<name> is one service
 //   keys       those that begin with --prefix, in order. Each has key, value, and name: the key
 //              without the prefix
@@ -69,6 +70,7 @@ struct Value {
   // Of an item of a list.
   bool is_first = true;
   bool is_last = true;
+  bool is_sampled = true;
   bool has_case_collision = false;  // another service's name differs only in capital letters
 };
 

@@ -153,6 +153,7 @@ constexpr std::string_view kRenderDetails =
     "otherwise {{label}}\n"
     "  {{json NAME}}       any text as a JSON string, with its quotes\n"
     "  {{#last}}           true for the last item of a list; {{#first}} exists, too\n"
+    "  {{#sampled}}        true for up to 500 instances, spread evenly over their list\n"
     "  {{#weighted}}       true if the weights of a service's instances differ\n"
     "  {{#shares}}         each available instance, repeated in proportion to its weight\n"
     "  {{#keys}}           the keys below --prefix, each with {{name}} and {{value}}\n"
