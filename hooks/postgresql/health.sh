@@ -52,8 +52,10 @@ IDLE_SLOTS="SELECT string_agg(slot_name, ', ' ORDER BY slot_name) FROM pg_replic
       greatest(pg_size_bytes(current_setting('wal_keep_size')), pg_size_bytes(current_setting('max_wal_size'))) END"
 
 # The first error in the configuration files. A value that only waits for a restart is listed as an error too, and is left out.
+# So is one that only this session refuses, because the session is in a transaction, or its database lacks the named object.
 SETTINGS_ERROR="SELECT (SELECT translate(sourcefile || ', line ' || sourceline || ': ' || error, chr(10), ' ') FROM pg_file_settings file
-  WHERE error IS NOT NULL AND sourcefile IS NOT NULL
+  WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND concat(name, '=', setting) !~* '^default_(tablespace|text_search_config|table_access_method)=.'
+    AND concat(name, '=', setting) !~* '^transaction_(isolation=(serializable|repeatable read|read uncommitted)|deferrable=(on|off|true|false))\$'
     AND (SELECT context FROM pg_settings WHERE name = lower(file.name)) IS DISTINCT FROM 'postmaster' ORDER BY seqno LIMIT 1)"
 
 # Prints what keeps the running server from taking the setting $1 from its files, if that is known.

@@ -19,7 +19,8 @@ SLOTS_IN_USE="SELECT concat(string_agg(slot_name, ', ' ORDER BY slot_name) FILTE
   WHERE active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' AND (slot_type = 'logical'
     OR active_pid IN (SELECT pid FROM pg_stat_replication WHERE write_lsn IS NOT NULL AND replay_lsn IS NULL AND application_name <> 'pg_basebackup'))"
 
-READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_number) FROM pg_hba_file_rules WHERE error IS NOT NULL),
+# A line of pg_hba.conf that PostgreSQL cannot parse has no type. The column `error` also has remarks about lines that can never match.
+READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_number) FROM pg_hba_file_rules WHERE type IS NULL),
   current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
   current_setting('recovery_min_apply_delay'), current_setting('cluster_name') FROM pg_stat_get_archiver()"
 

@@ -70,6 +70,17 @@ class Readiness(WithCandidates):
         self.expect("none", leader, "these slots: feed;", "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
                     "would not start again")
 
+    def test_only_a_line_that_would_stop_a_start_is_reported(self) -> None:
+        leader, _ = self.group(2, SYNCHRONOUS, "default_text_search_config = 'public.elsewhere'",
+                               "default_tablespace = elsewhere", "transaction_deferrable = off")
+        leader.append("pg_hba.conf", "hostssl all all 192.0.2.0/24 scram-sha-256", "hostssl all all 192.0.2.0/24 nonsense")
+        line = len((leader.data / "pg_hba.conf").read_text().splitlines())
+        self.watch(leader)
+        self.expect("leader", leader, f"correct line {line} of pg_hba.conf")
+        leader.append("postgresql.conf", "transaction_isolation = nonsense")
+        line = len((leader.data / "postgresql.conf").read_text().splitlines())
+        self.assertIn(f"line {line}: setting could not be applied", self.warnings(leader, leader))
+
     def test_the_slot_of_a_backup_must_exist_on_the_replica_too(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
         leader.sql("SELECT pg_create_physical_replication_slot('backup')")
