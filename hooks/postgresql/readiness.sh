@@ -10,9 +10,10 @@ IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower
 WAITING_FILE="SELECT replace(min(name), '.ready', '') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'
   AND coalesce(last_archived_time < now() - interval '10 s', true)"
 
-# Two columns: the slots in use that exist only here, and those that the replicas should have copies of. The hooks create the slots of
-# replicas on each primary, but not those of programs that only store the WAL.
-SLOTS_IN_USE="SELECT concat(string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
+# Three columns: "note: " if this release has no failover slots, the slots in use that exist only here, and those that the replicas should have
+# copies of. The hooks create the slots of replicas on each primary, but not those of programs that only store the WAL.
+SLOTS_IN_USE="SELECT concat(CASE WHEN current_setting('server_version_num')::int < 170000 THEN 'note: ' END, '|',
+    string_agg(slot_name, ', ' ORDER BY slot_name) FILTER (WHERE NOT is_copied), '|',
     string_agg(slot_name, ' ' ORDER BY slot_name) FILTER (WHERE is_copied))
   FROM pg_replication_slots slot, LATERAL (SELECT to_jsonb(slot) @> '{\"failover\": true}'
     OR slot_type = 'physical' OR current_setting('shared_preload_libraries') ~ 'pg_failover_slots') kind (is_copied)
@@ -25,7 +26,7 @@ READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_num
   current_setting('recovery_min_apply_delay'), current_setting('cluster_name') FROM pg_stat_get_archiver()"
 
 test_primary() {
-  local copies named_replicas row stranded slots=("$data"/pg_replslot/*)
+  local copies named_replicas row mark stranded slots=("$data"/pg_replslot/*)
   count_copies "${commit_level:-}" "${standby_names:-}"
   # Conclave itself reports fewer replicas than --copies needs.
   if ((replicas < copies - 1 && replicas >= ${CONCLAVE_COPIES:-1} - 1)); then
@@ -33,8 +34,8 @@ test_primary() {
       "bring a replica back, or correct that setting"
   fi
   [[ -e ${slots[0]} ]] && row=$(sql "$SLOTS_IN_USE" 2> /dev/null) || return 0
-  IFS='|' read -r stranded failover_slots <<< "$row"
-  [[ -z $stranded ]] || finding 0 "a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
+  IFS='|' read -r mark stranded failover_slots <<< "$row"
+  [[ -z $stranded ]] || finding 0 "${mark}a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
     "PostgreSQL 17, or be ready to create the slots again on the next primary"
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "conclave/base/text/display.h"
@@ -106,8 +107,18 @@ std::string causes_text(const ElectionStatus& status) {
 void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   std::vector<std::string> warnings;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
-    if (one->warnings.empty()) continue;
-    warnings.push_back(one->contender.value + ": " + joined(one->warnings, "; "));
+    // A note is a marked warning, because earlier releases refuse a new kind of report line.
+    constexpr std::string_view kNoteMark = "note: ";
+    std::vector<std::string> own;
+    for (const std::string& text : one->warnings) {
+      if (text.starts_with(kNoteMark)) {
+        out.notice("hook_note", "has a note from " + one->contender.value + ": " +
+                                    text.substr(kNoteMark.size()));
+      } else {
+        own.push_back(text);
+      }
+    }
+    if (!own.empty()) warnings.push_back(one->contender.value + ": " + joined(own, "; "));
   }
   if (!warnings.empty())
     out.problem("hook_warning", "has a warning from " + joined(warnings, "; and from "));

@@ -337,6 +337,15 @@ class OnConclaved(Folders):
         self.do("elect", "db", "--step-down")
         self.until("the cause", lambda: "on-follower: no room for a clone" in self.problems())
 
+    def test_a_note_is_no_problem_and_hides_none(self) -> None:
+        self.two(self.monitored())
+        note = f"has a note from {B}: a slot stays here"
+        self.write(f"{B}.answer", "warning note: a slot stays here\nok 5\n")
+        self.until("the note alone", lambda: (said := self.ask("status")).returncode == 0 and note in said.stdout)
+        self.write(f"{B}.answer", "warning note: a slot stays here\nwarning the disk is full\nok 5\n")
+        self.until("both", lambda: (said := self.ask("status")).returncode == 2 and note in said.stdout
+                   and f"has a warning from {B}: the disk is full" in said.stdout)
+
     def test_status_names_why_nobody_leads(self) -> None:
         self.campaign(A, "--check", f"echo error the port is closed {REPORT}; exit 1", "--check-interval", "100ms")
         self.campaign(B, "--on-leader", f"echo error WAL is missing {REPORT}; exit 1")

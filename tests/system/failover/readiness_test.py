@@ -67,7 +67,9 @@ class Readiness(WithCandidates):
         leader.append("pg_hba.conf", "nonsense")
         leader.sql("SELECT pg_reload_conf()")
         self.watch(leader)
-        self.expect("none", leader, "these slots: feed;", "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
+        mark = "note: " if leader.version() < 17 else ""
+        self.expect("none", leader, f"warning {mark}a failover would strand the consumers of these slots: feed;",
+                    "archiver keeps failing", "default_transaction_read_only", "waits for 2 replicas",
                     "would not start again")
 
     def test_only_a_line_that_would_stop_a_start_is_reported(self) -> None:
