@@ -48,6 +48,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "The disk of {{ $labels.instance }} hangs, or it cannot commit or apply entries; its log says which."}
+  # An item's own gauges ignore `conclave silence add`, so each rule that reads one leaves out the silenced items.
   - name: conclave-recipes
     rules:
       - alert: ConclaveConsoleDown
@@ -67,47 +68,71 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Something needs attention; see conclave status."}
       - alert: ConclaveElectionWithoutLeader
-        expr: conclave_election_has_leader == 0
+        expr: >-
+          conclave_election_has_leader == 0
+          unless ignoring (section, kind) conclave_silenced{section="elections", kind="no_leader"}
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "Nobody leads {{ $labels.name }}."}
       - alert: ConclaveServiceWithoutInstance
-        expr: conclave_service_available_instances == 0
+        expr: >-
+          conclave_service_available_instances == 0
+          unless ignoring (section, kind) conclave_silenced{section="services", kind="no_instance"}
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "No instance of {{ $labels.name }} gets requests."}
+      - record: conclave:service_instances_with_silenced
+        expr: >-
+          conclave_service_available_instances
+          + sum without (section, kind) (conclave_silenced{section="services", kind=~"left_drained|missing"})
       # A crashed instance is no target any more, so `up == 0` misses it. The quantile ignores a deploy's extra instances.
-      # While a rollout makes progress, some host may always be away.
+      # While a rollout makes progress, some host may always be away. Instances that a silence covers count as present.
       - alert: ConclaveServiceShrunk
         expr: >-
           0 < conclave_service_available_instances < floor(quantile_over_time(0.9, conclave_service_available_instances[6h]))
           unless on (job, instance) delta(conclave_rollout_done_hosts[5m]) > 0
+          unless (conclave:service_instances_with_silenced >= floor(quantile_over_time(0.9, conclave_service_available_instances[6h]))
+          and conclave:service_instances_with_silenced >= floor(quantile_over_time(0.9, conclave:service_instances_with_silenced[6h])))
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} has shrunk to {{ $value }} instances; see conclave discover."}
       - alert: ConclaveRolloutStopped
-        expr: conclave_rollout_stopped == 1
+        expr: >-
+          conclave_rollout_stopped == 1
+          unless ignoring (section, kind) conclave_silenced{section="rollouts", kind="stopped"}
         labels: {severity: warning}
         annotations: {summary: "Failures have stopped {{ $labels.name }}; see conclave rollout status."}
       - alert: ConclaveRolloutHostSilent
-        expr: conclave_rollout_silent_hosts > 0
+        expr: >-
+          conclave_rollout_silent_hosts > 0
+          unless ignoring (section, kind) conclave_silenced{section="rollouts", kind="silent"}
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "A host of {{ $labels.name }} has stopped asking; see conclave rollout status."}
       - alert: ConclaveHolderOverdue
-        expr: conclave_rollout_overdue_holders > 0 or conclave_semaphore_overdue_holders > 0
+        expr: >-
+          (conclave_rollout_overdue_holders > 0
+          unless ignoring (section, kind) conclave_silenced{section="rollouts", kind="overdue"})
+          or (conclave_semaphore_overdue_holders > 0
+          unless ignoring (section, kind) conclave_silenced{section="semaphores", kind="overdue"})
         labels: {severity: warning}
         annotations: {summary: "A holder of {{ $labels.name }} is past its deadline."}
       - alert: ConclaveSemaphoreFrozen
-        expr: conclave_semaphore_frozen == 1
+        expr: >-
+          conclave_semaphore_frozen == 1
+          unless ignoring (section, kind) conclave_silenced{section="semaphores", kind="frozen"}
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} gives no permits until --unfreeze."}
-      # A weekend or a month without a run may be part of the schedule.
+      # A weekend or a month without a run may be part of the schedule. While a job whose last run
+      # has failed runs again, it has no problem, and its allowed pause is 0.
       - alert: ConclaveJobLate
         expr: >-
           time() - conclave_job_last_success_timestamp_seconds > 26 * 3600
           unless time() - conclave_job_last_success_timestamp_seconds < conclave_job_allowed_pause_seconds
+          unless ignoring (section, kind) conclave_silenced{section="jobs", kind=~"failed|missed|overdue"} > 0
+          unless (conclave_job_allowed_pause_seconds == 0
+          and ignoring (section, kind) conclave_silenced{section="jobs", kind="failed"})
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} has not succeeded for over a day."}

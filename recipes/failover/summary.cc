@@ -61,6 +61,23 @@ std::string subject_and(const CandidateList& all, const char* of_one, const char
   return summary::first_and_more(all.front()->contender.value, std::ssize(all), of_one, of_many);
 }
 
+void add_subjects(summary::Summary& out, const CandidateList& all) {
+  for (const CandidateStatus* one : all) out.add_subject(one->contender.value);
+}
+
+// For a finding that stands in for these troubles, so that its silence does not hide a new one.
+void add_troubles(summary::Summary& out, const CandidateList& all) {
+  using enum election::Reason;
+  for (const CandidateStatus* one : all) {
+    const election::Reason reason = reason_of(*one);
+    const std::string& value = one->contender.value;
+    if (reason == unhealthy) out.add_subject("the failing check of " + value);
+    if (reason == demotion_fails || reason == cannot_demote)
+      out.add_subject("the demotion of " + value);
+    if (reason == may_lack_writes || one->has_lost_data) out.add_subject("the data of " + value);
+  }
+}
+
 // For example: "b:1 (300 behind, out of sync)".
 std::string described(const ElectionStatus& status, const CandidateStatus& candidate) {
   return candidate.contender.value + " (" + condition_text(status, candidate) + ")";
@@ -104,8 +121,18 @@ std::string causes_text(const ElectionStatus& status) {
   return text;
 }
 
+// A hook may end its warning with a fixed word, such as "[disk_full]". The other words may change.
+std::string warning_name(const std::string& text) {
+  const std::size_t kind = text.rfind(" [");
+  const bool has_kind =
+      kind != std::string::npos && text.ends_with(']') &&
+      text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", kind + 2) == text.size() - 1;
+  return has_kind ? "the warning" + text.substr(kind) : "a warning";
+}
+
 void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   std::vector<std::string> warnings;
+  std::vector<std::string> subjects;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
     // A note is a marked warning, because earlier releases refuse a new kind of report line.
     constexpr std::string_view kNoteMark = "note: ";
@@ -119,14 +146,19 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
       }
     }
     if (!own.empty()) warnings.push_back(one->contender.value + ": " + joined(own, "; "));
+    for (const std::string& text : own)
+      subjects.push_back(warning_name(text) + " of " + one->contender.value);
   }
-  if (!warnings.empty())
+  if (!warnings.empty()) {
     out.problem("hook_warning", "has a warning from " + joined(warnings, "; and from "));
+    out.findings.back().subjects = std::move(subjects);
+  }
   const CandidateList cut_off = running_with(status, &CandidateStatus::cannot_reach_leader);
   if (status.leader_acts && !cut_off.empty()) {
     out.problem("leader_unreachable",
                 "has a leader that is out of reach: " + subject_and(cut_off, "cannot", "cannot") +
                     " connect to " + status.candidates.front().contender.value);
+    add_subjects(out, cut_off);
   }
 }
 
@@ -142,11 +174,12 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
   if (!absent.empty()) {
     // An absent candidate is a problem only if it has data. Other candidates, such as containers,
     // often come back under a new name.
-    const bool has_data = std::ranges::any_of(
-        status.absent, [](const CandidateStatus& one) { return one.position || one.max_lag; });
-    add(has_data, "absent",
+    CandidateList with_data = absent;
+    std::erase_if(with_data, [](const auto* one) { return !one->position && !one->max_lag; });
+    add(!with_data.empty(), "absent",
         "lacks a candidate: " + subject_and(absent, "is", "are") +
             " not running; use --forget for one that is gone for good");
+    add_subjects(out, with_data);
   }
   const CandidateList unfit = running_with(status, [&status](const CandidateStatus& one) {
     using enum election::Reason;
@@ -160,6 +193,8 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
         unfit.size() > 1 ? " and " + std::to_string(unfit.size() - 1) + " more" : "";
     add(true, "unfit",
         "has a candidate that is not ready: " + described(status, *unfit.front()) + others);
+    add_subjects(out, unfit);
+    add_troubles(out, unfit);
   }
   if (const CandidateList all = running_with(status, is_bystander); !all.empty()) {
     add(false, "no_service",
@@ -180,6 +215,7 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
   if (leader.has_lost_data) {
     out.problem("paused_leader_fails",
                 "is paused, and its leader " + leader.contender.value + " has lost data");
+    out.add_subject("the loss of data");
   } else if (reason_of(leader) == election::Reason::unhealthy) {
     out.problem("paused_leader_fails",
                 "is paused, and the check of its leader " + leader.contender.value + " fails");
@@ -210,6 +246,7 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
     out.problem("too_few_copies", text + "only " + std::to_string(*status.acknowledgers) +
                                       " of its replicas can acknowledge writes; check which "
                                       "replicas the leader's service waits for");
+    out.add_subject("the lack of acknowledgements");
   }
 }
 
@@ -228,11 +265,13 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
                     " without " + flag +
                     ", or with an earlier release or another client; that flag protects writes "
                     "only if all candidates have it");
+    add_subjects(out, others);
   }
   add_waiting_writes_findings(out, status, flag);
   if (status.leader_acts && status.unreplicated_on) {
     out.problem("alone", "has no failover: " + unreplicated_text(status) +
                              "; only a replica that is known to have every write could take over");
+    out.add_subject(status.is_alone ? "--go-alone" : "writes with too few copies");
     return;
   }
   if (!status.lacks_successor) return;
@@ -267,6 +306,8 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
         "lock_in_queue",
         "has " + stray_lock_text(locks.front()->contender) +
             " in its queue, which blocks a failover; end that lock, and give it another name");
+    for (const CandidateStatus* one : locks)
+      out.add_subject("a lock of " + one->contender.info.value_or(HolderInfo()).host);
   }
   add_paused_leader_findings(out, status);
   add_copies_findings(out, status);
@@ -278,6 +319,8 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
                 "has a failing follower: " + subject_and(all, "fails", "fail") +
                     " to follow the leader" +
                     (all.front()->hook_error.empty() ? "" : " (" + all.front()->hook_error + ")"));
+    add_subjects(out, all);
+    add_troubles(out, all);
   }
   add_hook_findings(out, status);
   if (!status.max_lag) return;
@@ -290,6 +333,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
     out.problem("ignores_max_lag",
                 "may promote a stale candidate: " + subject_and(unbound, "campaigns", "campaign") +
                     " without --max-lag, or with an earlier release or another client");
+    add_subjects(out, unbound);
   }
   const CandidateList held = running_with(status, &CandidateStatus::held_by_max_lag);
   if (status.leader_acts && !held.empty()) {
@@ -444,6 +488,8 @@ summary::Summary summarize(ElectionRecord election) {
     out.line = {"no leader"};
     out.fields = {{"leader", std::monostate()}, {"fence", 0}};
     out.problem("no_leader", "has no leader: " + vacancy_text(status), election.vacant_since_ms);
+    out.add_subject("");
+    add_troubles(out, running_with(status, &CandidateStatus::takes_part));
   }
   if (status.pause) out.line.emplace_back(std::string(", paused"));
   out.fields.insert(out.fields.end(), {{"candidates", std::ssize(status.candidates)},

@@ -65,6 +65,7 @@ inline summary::Summary summarize(JobRecord job) {
                 JobRecord::end_ms(run));
   } else if (run.state == State::died) {
     out.problem("failed", "has died" + where, run.info.since_ms);
+    out.add_subject("a run that died");
   } else if (is_running && run.left_out > 0) {
     out.problem("overdue", "runs for longer than its period" + where, run.info.since_ms);
   } else if (!run.terminated.empty()) {

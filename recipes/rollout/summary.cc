@@ -1,5 +1,6 @@
 #include "conclave/rollout/summary.h"
 
+#include <functional>
 #include <utility>
 
 #include "conclave/base/text/display.h"
@@ -25,10 +26,17 @@ std::string remedy_for_stop(const RolloutState& state) {
          remedy("to start a better version", "start", state) + " --version VERSION";
 }
 
-// If any host matches, calls `report` with the first such host and with their number.
-void if_any_host(const RolloutState& state, const auto& matches, const auto& report) {
+// If any host matches, calls `report` with the first such host and with their number. That
+// must add one finding, which gets all those hosts and the version as its subjects.
+void if_any_host(summary::Summary& out, const RolloutState& state, const auto& matches,
+                 const auto& report) {
   const auto first = std::ranges::find_if(state.hosts, matches);
-  if (first != state.hosts.end()) report(*first, std::ranges::count_if(state.hosts, matches));
+  if (first == state.hosts.end()) return;
+  report(*first, std::ranges::count_if(state.hosts, matches));
+  for (const RolloutHost& host : state.hosts) {
+    if (std::invoke(matches, host)) out.add_subject(host.id);
+  }
+  if (!state.plan.version.empty()) out.add_subject("version " + state.plan.version);
 }
 
 bool is_silent(const RolloutHost& host) {
@@ -42,7 +50,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
     return host.state == RolloutHost::State::running && host.deadline_ms == 0 &&
            now_ms - host.since_ms >= kLongPermitMs;
   };
-  if_any_host(state, holds_long, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(out, state, holds_long, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("held_long",
                 summary::first_and_more(host.id, count, "has", "have") +
                     " held a permit for more than a day" +
@@ -54,7 +62,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
            (host.activity == name_of(RolloutReason::group_short) ||
             host.activity == name_of(RolloutReason::no_drain_host));
   };
-  if_any_host(state, is_blocked, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(out, state, is_blocked, [&](const RolloutHost& host, std::int64_t count) {
     // Report a notice instead of a problem during the first minute, because a machine that has just
     // been upgraded may need time to catch up.
     const std::string who = host.is_reason_current
@@ -63,7 +71,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
     out.findings.push_back({now_ms - host.activity_since_ms >= kClockToleranceMs, "blocked",
                             who + " " + host.note, host.activity_since_ms});
   });
-  if_any_host(state, is_silent, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(out, state, is_silent, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("silent",
                 summary::first_and_more(host.id, count, "has", "have") + " stopped asking" +
                     remedy("if it is gone for good", "retire", state, host.id),
@@ -76,7 +84,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   const auto postpones = [](const RolloutHost& host) {
     return host.postponed_since_ms != 0 && host.state < RolloutHost::State::skipped;
   };
-  if_any_host(state, postpones, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(out, state, postpones, [&](const RolloutHost& host, std::int64_t count) {
     out.notice(
         "postponed",
         summary::first_and_more(host.id, count, "has put its turn off", "have put their turns off"),
@@ -96,6 +104,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
   for (const RolloutRefusal& obstacle : state.obstacles) {
     if (obstacle.reason == RolloutReason::stopped) {
       out.problem("stopped", obstacle.text + remedy_for_stop(state));
+      out.add_subject(state.plan.version);
     }
     if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
@@ -111,50 +120,51 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     if (obstacle.reason == RolloutReason::keep_up && state.shortage && state.shortage->blocks) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
+      out.add_subject("--keep-up " + state.shortage->service);
     }
   }
-  if_any_host(state, &RolloutHost::recheck_overdue, [&](const RolloutHost& host, auto count) {
+  if_any_host(out, state, &RolloutHost::recheck_overdue, [&](const RolloutHost& host, auto count) {
     out.problem("recheck_overdue",
                 first_and_more(host.id, count, "has not reported its recheck",
                                "have not reported their rechecks") +
                     remedy("to do without it", "skip", state, host.id),
                 host.deadline_ms);
   });
-  const auto late = std::ranges::find(state.hosts, State::overdue, &RolloutHost::state);
-  if (late != state.hosts.end()) {
+  const auto is_overdue = [](const RolloutHost& host) { return host.state == State::overdue; };
+  if_any_host(out, state, is_overdue, [&](const RolloutHost& host, auto count) {
     out.problem(
         "overdue",
-        first_and_more(late->id, rollout.overdue(), "is overdue", "are overdue") +
-            (late->activity == rollout::kRebootingActivity ? ", and waits for a reboot" : "") +
-            remedy("if it is gone for good", "retire", state, late->id),
-        late->deadline_ms);
-  }
+        first_and_more(host.id, count, "is overdue", "are overdue") +
+            (host.activity == rollout::kRebootingActivity ? ", and waits for a reboot" : "") +
+            remedy("if it is gone for good", "retire", state, host.id),
+        host.deadline_ms);
+  });
   // Also check deadlines against the wall clock. etcd restarts lease TTLs when its Raft leader
   // changes, which extends the store's timers, and a single read cannot detect that.
-  const auto slow = std::ranges::find_if(state.hosts, [now_ms](const RolloutHost& host) {
+  const auto is_slow = [now_ms](const RolloutHost& host) {
     return host.state == State::running && host.deadline_ms != 0 &&
            now_ms >= host.deadline_ms + kClockToleranceMs;
-  });
-  if (slow != state.hosts.end()) {
+  };
+  if_any_host(out, state, is_slow, [&](const RolloutHost& host, auto /*count*/) {
     out.problem("late",
-                slow->id + " is past its deadline by the clocks, but the store's timer still runs",
-                slow->deadline_ms);
-  }
-  const auto failed = std::ranges::find(state.hosts, State::failed, &RolloutHost::state);
-  if (failed != state.hosts.end()) {
+                host.id + " is past its deadline by the clocks, but the store's timer still runs",
+                host.deadline_ms);
+  });
+  const auto has_failed = [](const RolloutHost& host) { return host.state == State::failed; };
+  if_any_host(out, state, has_failed, [&](const RolloutHost& host, auto /*count*/) {
     out.problem("failed",
-                first_and_more(failed->id, state.failed, "has failed", "have failed") +
-                    remedy("after its repair", "retry", state, failed->id),
-                failed->since_ms);
-  }
-  if_any_host(state, &RolloutHost::uncovered, [&](const RolloutHost& host, auto count) {
+                first_and_more(host.id, state.failed, "has failed", "have failed") +
+                    remedy("after its repair", "retry", state, host.id),
+                host.since_ms);
+  });
+  if_any_host(out, state, &RolloutHost::uncovered, [&](const RolloutHost& host, auto count) {
     out.problem("uncovered",
                 first_and_more(host.id, count, "is", "are") +
                     " exempt from --keep-up, because --drain-host matches no instance",
                 host.since_ms);
   });
   add_host_findings(out, state, now_ms);
-  if_any_host(state, &RolloutHost::never_asked, [&](const RolloutHost& host, auto count) {
+  if_any_host(out, state, &RolloutHost::never_asked, [&](const RolloutHost& host, auto count) {
     out.notice("never_asked",
                first_and_more(host.id, count, "has never asked", "have never asked"));
   });
@@ -206,7 +216,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
   const auto is_unlisted = [&plan](const RolloutHost& host) {
     return !plan.hosts.empty() && !host.held && host.activity == name_of(RolloutReason::not_listed);
   };
-  if_any_host(state, is_unlisted, [&](const RolloutHost& host, std::int64_t count) {
+  if_any_host(out, state, is_unlisted, [&](const RolloutHost& host, std::int64_t count) {
     out.notice("not_listed",
                summary::first_and_more(host.id, count, "is", "are") + " not in the list of hosts" +
                    (plan.is_standing() ? "" : ", and will not get " + plan.version) +
@@ -219,6 +229,9 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                 summary::first_and_more(first.host, std::ssize(state.warnings), "warns", "warn") +
                     " that " + first.text + remedy("to dismiss that", "forgive", state),
                 first.since_ms);
+    // These warnings have no kinds, so that of each run counts as another one.
+    for (const RolloutState::Warning& one : state.warnings)
+      out.add_subject("run " + std::to_string(one.since_ms) + " of " + one.host);
   }
   out.changes_at(rollout.find_windows(now_ms), now_ms);
   for (const RolloutHost& host : state.hosts) out.changes_at(host.deadline_ms, now_ms);

@@ -32,11 +32,15 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
     const auto late = std::ranges::find(state.holders, true, &PermitHolder::overdue);
     out.problem("overdue", first_and_more(late->id, overdue, "is overdue", "are overdue"),
                 late->deadline_ms);
+    for (const PermitHolder& holder : state.holders) {
+      if (holder.overdue) out.add_subject(holder.id);
+    }
   }
   if (!state.unfinished.empty()) {
     out.problem("failed",
                 first_and_more(state.unfinished.front().id, std::ssize(state.unfinished),
                                "has not finished its run", "have not finished their runs"));
+    for (const UnfinishedRun& run : state.unfinished) out.add_subject(run.id);
   }
   for (const PermitHolder& holder : state.holders) out.changes_at(holder.deadline_ms, now_ms);
   out.state = std::move(state);

@@ -15,6 +15,7 @@ inline constexpr std::string_view kRollouts = "+rollout/";
 inline constexpr std::string_view kSemaphores = "+sem/";
 inline constexpr std::string_view kServices = "+svc/";
 inline constexpr std::string_view kShards = "+shards/";
+inline constexpr std::string_view kSilences = "+silence/";
 
 struct Root {
   std::string_view prefix;
@@ -34,6 +35,7 @@ inline constexpr Root kAll[] = {
     {.prefix = kSemaphores},
     {.prefix = kServices},
     {.prefix = kShards, .is_always_leased = true},
+    {.prefix = kSilences, .is_always_leased = true},
 };
 
 }  // namespace conclave::roots

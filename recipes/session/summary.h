@@ -49,6 +49,11 @@ struct Finding {
   std::string kind{};      // a fixed word for scripts, such as "overdue" or "no_leader"
   std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
+  // What tells apart the problems of one item that share this kind: for example all hosts that have
+  // failed, although `text` names only the first. A silence covers the subjects that the problem
+  // had when it was silenced, so they must stay the same while the problem does. A subject that is
+  // affected twice is listed twice. Empty: the item can have only one problem of this kind.
+  std::vector<std::string> subjects{};
 };
 
 // The state of one item, such as one lock or one rollout.
@@ -71,6 +76,8 @@ struct Summary {
   void notice(std::string kind, std::string text, std::int64_t since_ms = 0) {
     findings.push_back({false, std::move(kind), std::move(text), since_ms});
   }
+  // Adds a subject to the finding that was added last.
+  void add_subject(std::string subject) { findings.back().subjects.push_back(std::move(subject)); }
   void changes_at(std::int64_t time_ms, std::int64_t now_ms) {
     if (time_ms > now_ms && (next_change_ms == 0 || time_ms < next_change_ms)) {
       next_change_ms = time_ms;

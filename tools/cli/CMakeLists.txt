@@ -27,7 +27,7 @@ cli_folder(sources rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_o
   rollout_status.cc rollout_text.cc group_survey.cc member_survey.cc registry_survey.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
-cli_folder(sources status status.cc)
+cli_folder(sources status silence.cc silence_text.cc status.cc)
 cli_folder(sources console console.cc)
 cli_folder(sources setup setup.cc setup_restore.cc)
 

@@ -7,7 +7,8 @@ add_custom_command(OUTPUT ${embedded}
   COMMENT "embedding the console's page" VERBATIM)
 
 conclave_room(console
-  SOURCES acting/action.cc acting/carry_out.cc reading/cluster_reading.cc reading/findings.cc reading/informer.cc
+  SOURCES acting/action.cc acting/carry_out.cc acting/silencing.cc
+          reading/silence.cc reading/silence_rules.cc reading/cluster_reading.cc reading/findings.cc reading/informer.cc
           reading/key_cache.cc reading/left_drains.cc reading/member_link.cc reading/rights.cc reading/state_cache.cc
           reading/planned_absences.cc reading/status.cc reading/store_reading.cc reading/unprotected_hosts.cc
           serving/access.cc serving/fleet_pages.cc serving/key_pages.cc serving/logins.cc

@@ -80,3 +80,57 @@ tests:
       - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
         eval_time: 2h
         exp_samples: [{labels: '{alertname="ConclaveJobLate",name="daily"}', value: 1}]
+  # A silence mutes the alerts of its own item and kind. "other" has silences of another kind or section.
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_election_has_leader{name="accepted"}', values: 0x120}
+      - {series: 'conclave_election_has_leader{name="other"}', values: 0x120}
+      - {series: 'conclave_silenced{section="elections",name="accepted",kind="no_leader"}', values: 1x120}
+      - {series: 'conclave_service_available_instances{name="accepted"}', values: 0x120}
+      - {series: 'conclave_service_available_instances{name="other"}', values: 0x120}
+      - {series: 'conclave_silenced{section="services",name="accepted",kind="no_instance"}', values: 1x120}
+      - {series: 'conclave_rollout_stopped{name="accepted"}', values: 1x120}
+      - {series: 'conclave_rollout_stopped{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="rollouts",name="accepted",kind="stopped"}', values: 1x120}
+      - {series: 'conclave_rollout_silent_hosts{name="accepted"}', values: 1x120}
+      - {series: 'conclave_rollout_silent_hosts{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="rollouts",name="accepted",kind="silent"}', values: 1x120}
+      - {series: 'conclave_rollout_overdue_holders{name="accepted"}', values: 1x120}
+      - {series: 'conclave_rollout_overdue_holders{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="rollouts",name="accepted",kind="overdue"}', values: 1x120}
+      - {series: 'conclave_semaphore_frozen{name="accepted"}', values: 1x120}
+      - {series: 'conclave_semaphore_frozen{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="semaphores",name="accepted",kind="frozen"}', values: 1x120}
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="accepted"}', values: -200000x120}
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="other"}', values: -200000x120}
+      - {series: 'conclave_silenced{section="jobs",name="accepted",kind="failed"}', values: 1x120}
+      - {series: 'conclave_semaphore_overdue_holders{name="late"}', values: 1x120}
+      - {series: 'conclave_silenced{section="semaphores",name="late",kind="overdue"}', values: 1x120}
+      - {series: 'conclave_silenced{section="semaphores",name="other",kind="overdue"}', values: 1x120}
+      - {series: 'conclave_silenced{section="rollouts",name="other",kind="failed"}', values: 1x120}
+      - {series: 'conclave_service_available_instances{name="drained"}', values: 4x60 3x60}
+      - {series: 'conclave_silenced{section="services",name="drained",kind="left_drained"}', values: 1x120}
+      - {series: 'conclave_service_available_instances{name="drained and crashed"}', values: 4x60 2x60}
+      - {series: 'conclave_silenced{section="services",name="drained and crashed",kind="left_drained"}', values: 1x120}
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 2h
+        exp_samples: [{labels: '{name="other"}', value: 7}, {labels: '{name="drained and crashed"}', value: 1}]
+  # Hours after a silence began, a crash still counts. So does a job that stops after its silenced problem has ended.
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_service_available_instances{name="crashed"}', values: 4x60 3x420 2x60}
+      - {series: 'conclave_silenced{section="services",name="crashed",kind="left_drained"}', values: _x65 1x480}
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="stopped"}', values: -200000x540}
+      - {series: 'conclave_job_allowed_pause_seconds{name="stopped"}', values: 96000x540}
+      - {series: 'conclave_silenced{section="jobs",name="stopped",kind="failed"}', values: 0x540}
+      - {series: 'conclave_job_last_success_timestamp_seconds{name="retrying"}', values: -200000x540}
+      - {series: 'conclave_job_allowed_pause_seconds{name="retrying"}', values: 0x540}
+      - {series: 'conclave_silenced{section="jobs",name="retrying",kind="failed"}', values: 0x540}
+    promql_expr_test:
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 3h
+        exp_samples: [{labels: '{name="stopped"}', value: 1}]
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 510m
+        exp_samples: [{labels: '{name="stopped"}', value: 1}, {labels: '{name="crashed"}', value: 1}]

@@ -77,6 +77,8 @@ struct Completions {
   const summary::Recipe* recipe = nullptr;  // whose items' names may follow
   std::string before_name{};                // "--service=", or a list's earlier items
   std::vector<std::string> global_flags{};  // those on the line, which say how to reach the store
+  const Verb* silence_verb = nullptr;       // set if a word of a problem may follow
+  std::vector<std::string> operands{};      // the words of that problem so far
 };
 
 enum class Shell : std::uint8_t { bash, zsh, fish };
@@ -94,7 +96,7 @@ const Flag* typed_flag(std::span<const Flag> flags, std::string_view word) {
 struct LineSoFar {
   const Verb* verb = nullptr;
   std::string group{};  // "lease ", until the verb is known
-  std::size_t operands = 0;
+  std::vector<std::string> operands{};
   const Flag* awaits_value = nullptr;
   bool is_in_command = false;
   std::vector<std::string> global_words{};
@@ -124,7 +126,7 @@ LineSoFar read_so_far(const std::vector<std::string>& words, std::span<const Ver
         read.awaits_value = flag;
       }
     } else if (read.verb != nullptr) {
-      ++read.operands;
+      read.operands.push_back(word);
     } else if (word != "help") {
       const auto found = std::ranges::find(verbs, read.group + word, &Verb::name);
       if (found != verbs.end()) read.verb = &*found;
@@ -222,7 +224,10 @@ Completions completions_of(const TypedLine& line, std::span<const Verb> verbs) {
     }
   } else if (read.verb == nullptr) {
     next.completions = verb_completions(verbs, read.group);
-  } else if (read.operands == 0) {
+  } else if (read.verb->name.starts_with("silence ") && !read.verb->operands.empty()) {
+    next.silence_verb = read.verb;
+    next.operands = read.operands;
+  } else if (read.operands.empty()) {
     next.recipe = read.verb->recipe;
     if (read.verb->name == "completion") next.completions = {{"bash"}, {"zsh"}, {"fish"}};
   }
@@ -273,16 +278,33 @@ Result<Client> connect_as_typed(const Arguments& own, std::vector<std::string> w
   return connect(*typed);
 }
 
+// The words that follow the operands in those problems which begin with them.
+Result<std::vector<std::string>> next_problem_words(Client client, const Completions& next) {
+  const auto ids = console::read_problem_ids(
+      std::move(client), next.silence_verb->name != "silence add", kCompletionTimeout);
+  if (!ids) return ids.error();
+  std::vector<std::string> found;
+  for (const console::ProblemId& id : *ids) {
+    const std::vector<std::string> words = id.words();
+    const auto [typed, word] = std::ranges::mismatch(next.operands, words);
+    if (typed != next.operands.end() || word == words.end()) continue;
+    if (found.empty() || found.back() != *word) found.push_back(*word);
+  }
+  return found;
+}
+
 int answer_shell(const Arguments& arguments, Shell shell) {
   const auto text = all_of_standard_input();
   if (!text) return fail(text.error());
   const TypedLine line = typed_line(*text);
   Completions next = completions_of(line, all_verbs());
-  if (next.recipe != nullptr) {
+  if (next.recipe != nullptr || next.silence_verb != nullptr) {
     auto client = connect_as_typed(arguments, next.global_flags);
     if (!client) return fail(client.error());
     const auto names =
-        console::read_item_names(*std::move(client), *next.recipe, kCompletionTimeout);
+        next.recipe == nullptr
+            ? next_problem_words(*std::move(client), next)
+            : console::read_item_names(*std::move(client), *next.recipe, kCompletionTimeout);
     if (!names && names.error().code == Errc::timed_out) std::_Exit(fail(names.error()));
     if (!names) return fail(names.error());
     for (const std::string& name : *names) next.completions.push_back({next.before_name + name});

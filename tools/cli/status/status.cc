@@ -4,7 +4,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -14,12 +16,14 @@
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
+#include "conclave/cli/status/silence_text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
 #include "conclave/client/settings/variables.h"
 #include "conclave/console/reading/model.h"
+#include "conclave/console/reading/silence_rules.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::cli {
@@ -152,10 +156,34 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
       name = finding.section == Section::cluster ? "member" : name.substr(0, name.size() - 1);
       name.append(" ").append(finding.name);
     }
+    std::string detail = for_how_long(finding.since_ms, now_ms);
+    if (finding.silence) detail += " (" + silence_text(*finding.silence) + ")";
+    if (!finding.not_silenced.empty())
+      detail += " (its silence does not cover " + finding.not_silenced + ")";
     part.rows.emplace_back((finding.is_problem ? "! " : "  ") + name,
-                           with_detail(finding.text, for_how_long(finding.since_ms, now_ms)));
+                           with_detail(finding.text, detail));
   }
   return part;
+}
+
+// The command that silences the first problem which this user may silence. Empty: there is none.
+std::string silence_hint(const Model& model, const console::Names& expected) {
+  std::vector<console::ProblemId> ids;
+  for (const Finding& one : model.cache.findings()) {
+    if (one.is_problem && can_be_silenced(one) && model.rights.may_change(one.id().key()))
+      ids.push_back(one.id());
+  }
+  if (ids.empty() || model.error()) return "";
+  const console::ProblemId& id = ids.front();
+  std::string flag;
+  const bool is_service = id.section == Section::services;
+  if (std::ranges::count(is_service ? expected.services : expected.elections, id.name) > 0) {
+    flag = dashed(is_service ? kExpectServicesFlag : kExpectElectionsFlag) + "=" +
+           shell_word(printable(id.name)) + " ";
+  }
+  return std::string(ids.size() == 1 ? "To accept it" : "To accept one, for example") +
+         with_namespace(": conclave silence add --duration 7d --reason TEXT ") + flag +
+         problem_text(id);
 }
 
 std::string count_text(std::size_t items, const std::string& why_incomplete) {
@@ -170,10 +198,13 @@ StatusPart section_part(const Model& model, Section section, std::int64_t now_ms
                   count_text(items.size(), model.cache.why_incomplete(section))};
   part.heading.front() = static_cast<char>(part.heading.front() - 'a' + 'A');
   part.rows.reserve(items.size());
+  std::set<std::string_view> troubled;
+  for (const Finding& finding : model.cache.findings()) {
+    if (finding.is_problem && finding.section == section) troubled.insert(finding.name);
+  }
   for (const bool with_problem : {true, false}) {
     for (const auto& [name, item] : items) {
-      if (std::ranges::any_of(item.findings, &summary::Finding::is_problem) != with_problem)
-        continue;
+      if (troubled.contains(name) != with_problem) continue;
       part.rows.emplace_back(name, row_text(item, now_ms));
       if (with_problem) ++part.problem_rows;
     }
@@ -216,6 +247,8 @@ std::string status_text(const StatusFlags& flags, const Model& model, std::int64
   // A store that cannot be read is a problem, and its members may tell why.
   if (model.is_loaded || model.error()) parts.push_back(attention_part(model, now_ms));
   if (model.is_loaded) {
+    if (std::string hint = silence_hint(model, flags.source.expected); !hint.empty())
+      parts.push_back({std::move(hint)});
     for (const console::RecipeSection& each : console::kRecipes) {
       parts.push_back(section_part(model, each.section, now_ms));
     }
@@ -260,7 +293,10 @@ Json status_of_member(const console::MemberState& member) {
 Json status_of_finding(const console::Finding& finding) {
   Json out = Json::object().add("problem", finding.is_problem);
   out.add("section", name_of(finding.section)).add("name", finding.name).add("kind", finding.kind);
-  return std::move(out).add("text", finding.text).add("since_ms", finding.since_ms);
+  out.add("text", finding.text).add("since_ms", finding.since_ms);
+  if (finding.silence) out.add("silence", with_silence(Json::object(), *finding.silence));
+  if (!finding.not_silenced.empty()) out.add("not_silenced", finding.not_silenced);
+  return out;
 }
 
 Json with_fields(Json out, const std::vector<summary::Field>& fields) {
@@ -372,7 +408,8 @@ constexpr std::string_view kOverallStatusDetails =
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
     "A state that an operator asked for, such as a paused rollout, is only a notice. So is a "
-    "member that is away while a rollout reboots its machine. Whatever "
+    "member that is away while a rollout reboots its machine, and a problem that an operator has "
+    "accepted with conclave silence add. Whatever "
     "you may not read is shown as unknown, with the right that you lack.\n"
     "\n"
     "An election without candidates has no keys, and neither has a service without instances. "

@@ -129,6 +129,10 @@ void needs_of_range(Needs& needs) {
   add_right(needs.rights, {true, needs.command.verb->name == "del", range.key, range.range_end});
 }
 
+void needs_of_monitor(Needs& needs) {
+  needs.read(std::string(roots::kSilences));
+}
+
 struct RightsRow {
   std::string_view verb;  // if it ends with a blank, the remaining verbs of that group
   void (*collect)(Needs& needs);
@@ -167,8 +171,10 @@ constexpr RightsRow kRightsTable[] = {
      [](Needs& needs) {
        add_right(needs.rights, {true, true, needs.name()});
      }},
-    {"status", [](Needs&) {}},
-    {"console", [](Needs&) {}},
+    {"status", needs_of_monitor},
+    {"console", needs_of_monitor},
+    {"silence list", needs_of_monitor},
+    {"silence ", [](Needs& needs) { needs.use(std::string(roots::kSilences)); }},
 };
 
 const RightsRow* rights_row_of(const Verb& verb) {
@@ -183,7 +189,7 @@ Result<Arguments> parse_loosely(std::vector<std::string> words) {
   if (!words.empty() && words.front() == "conclave") words.erase(words.begin());
   words.erase(std::ranges::find(words, "--"), words.end());
   Result<Arguments> as_given = parse_arguments(words, all_verbs(), none);
-  for (int omitted = 0; !as_given && omitted < 2; ++omitted) {
+  for (int omitted = 0; !as_given && omitted < 3; ++omitted) {
     words.emplace_back(kOmittedOperand);
     Result<Arguments> completed = parse_arguments(words, all_verbs(), none);
     // Otherwise the word has become the value of a flag that had none.

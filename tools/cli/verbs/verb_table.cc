@@ -25,6 +25,7 @@ std::span<const Verb> render_verbs();
 std::span<const Verb> dns_verbs();
 std::span<const Verb> xds_verbs();
 std::span<const Verb> status_verbs();
+std::span<const Verb> silence_verbs();
 std::span<const Verb> console_verbs();
 std::span<const Verb> kv_and_txn_verbs();
 std::span<const Verb> watch_verbs();
@@ -58,7 +59,7 @@ std::span<const Verb> all_verbs() {
          semaphore_verbs(), checkpoint_verbs(), fleetlock_verbs()});
     add("Services and gateways", {register_verbs(), discover_verbs(), override_verbs(),
                                   catalog_verbs(), render_verbs(), dns_verbs(), xds_verbs()});
-    add("Seeing what is going on", {status_verbs(), console_verbs()});
+    add("Seeing what is going on", {status_verbs(), silence_verbs(), console_verbs()});
     add("Keys and leases",
         {kv_and_txn_verbs(), watch_verbs(), lease_verbs(), compaction_verbs(), mirror_verbs()});
     add("The cluster", {setup_verbs(), setup_restore_verbs(), endpoint_verbs(), member_verbs(),

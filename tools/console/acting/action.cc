@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "conclave/base/text/numbers.h"
+#include "conclave/console/acting/silencing.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
@@ -17,11 +18,11 @@ namespace {
 using ActionKind = Action::Kind;
 
 // In the order of Action::Kind.
-constexpr std::array<std::string_view, 22> kActionNames{
+constexpr std::array<std::string_view, 24> kActionNames{
     "break_lock", "hand_over", "release",    "forget",       "set_limit", "freeze",
     "unfreeze",   "pause",     "abort",      "resume",       "forgive",   "hold",
     "unhold",     "skip",      "retry",      "release_host", "retire",    "drain",
-    "set_weight", "clear",     "drain_host", "clear_host"};
+    "set_weight", "clear",     "drain_host", "clear_host",   "silence",   "unsilence"};
 
 // A holder or a leader stays the same while its key exists, whatever it writes there.
 bool is_about_turn(const Action& action) {
@@ -62,7 +63,14 @@ struct CommandParts {
   std::optional<std::string> value{};
 };
 
+CommandParts silence_command_parts(const Action& action) {
+  const std::vector<std::string> words = ProblemId::of_key(action.key).value().words();
+  if (action.kind == ActionKind::unsilence) return {{"silence", "expire"}, words};
+  return {{"silence", "add"}, words, "--duration", action.value};
+}
+
 CommandParts command_parts(const Action& action) {
+  if (action.is_about_silence()) return silence_command_parts(action);
   const std::string& name = action.name;
   switch (action.kind) {
     case ActionKind::break_lock:
@@ -108,6 +116,7 @@ std::optional<Action::Kind> action_kind(std::string_view name) {
 }
 
 std::vector<std::string> prefixes_of(const Action& action) {
+  if (action.is_about_silence()) return {action.key};
   if (action.kind == ActionKind::break_lock) return kLockRecipe.prefixes_of(action.name);
   if (action.kind == ActionKind::hand_over) return kElectionRecipe.prefixes_of(action.name);
   if (action.kind <= ActionKind::unfreeze) return kSemaphoreRecipe.prefixes_of(action.name);
@@ -152,6 +161,10 @@ std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
   return {static_cast<std::int64_t>(std::hash<std::string>()(all) >> 1)};
 }
 
+std::vector<std::int64_t> seen_of_problem(const Finding& finding) {
+  return {static_cast<std::int64_t>(finding.subjects_digest >> 1)};
+}
+
 std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host) {
   std::vector<InstancePointer> found;
   for (const auto& [name, item] : state[Section::services]) {
@@ -184,6 +197,13 @@ std::string warning_for(const StoreState& state, const KeyCache& cached, const A
 }
 
 Result<std::vector<Compare>> guard_of(const Action& action) {
+  if (action.is_about_silence()) {
+    if (!ProblemId::of_key(action.key))
+      return Error{Errc::invalid_argument, "the action names no problem that can be silenced"};
+    const auto duration = silence_duration(action.value);
+    if (action.kind == ActionKind::silence && !duration) return duration.error();
+    return std::vector<Compare>();
+  }
   if (action.name.empty()) return Error{Errc::invalid_argument, "the action names nothing"};
   if (Result<void> good = check_action_value(action); !good) return good.error();
   const std::vector<std::string> keys = guarded_keys(action);
@@ -215,6 +235,11 @@ std::vector<std::string> command_of(const Action& action) {
   if (!are_operands_last) words.insert(words.end(), parts.operands.begin(), parts.operands.end());
   if (!parts.flag.empty()) add_flag(parts.flag, parts.value);
   if (action.kind == ActionKind::clear_host) add_flag("--clear", std::nullopt);
+  if (action.kind == ActionKind::silence) {
+    // The console remembers an item that has vanished, but the command has to be told of it.
+    if (action.key.ends_with("/no_leader")) add_flag("--expect-elections", parts.operands.at(1));
+    if (action.key.ends_with("/no_instance")) add_flag("--expect-services", parts.operands.at(1));
+  }
   if (!action.reason.empty()) add_flag("--reason", action.reason);
   if (are_operands_last) {
     words.emplace_back("--");

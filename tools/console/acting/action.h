@@ -39,17 +39,20 @@ struct Action {
     clear,
     drain_host,
     clear_host,
+    silence,
+    unsilence,
   };
   Kind kind = Kind::pause;
   std::string name{};  // of the lock, election, semaphore, rollout, service or host
   std::string
       target{};       // the successor's value, or the id of a permit, a run, a host or an instance
-  std::string key{};  // of the holder or leader that the page showed
-  std::string value{};  // the limit or the weight
+  std::string key{};  // of the holder or leader that the page showed, or of a silence
+  std::string value{};  // the limit, the weight or a silence's duration
   std::string reason{};
   std::vector<std::int64_t> seen{};  // what seen_in() gave when the page was made
 
-  bool is_about_host() const { return kind >= Kind::drain_host; }
+  bool is_about_host() const { return kind == Kind::drain_host || kind == Kind::clear_host; }
+  bool is_about_silence() const { return kind >= Kind::silence; }
 };
 
 // From the enumerator's name.
@@ -67,10 +70,12 @@ std::vector<Compare> guard_of_host(const KeyCache& cached,
 // As seen_in() for an action on a host, whose revisions are too many to send: one digest of them.
 std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances);
+// As seen_in() for an action on the silence of this problem: one digest of its subjects.
+std::vector<std::int64_t> seen_of_problem(const Finding& finding);
 std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
 
-// The compares that hold while those keys are as `seen` has them. None for an action on a host.
-// Errors: invalid_argument: the action is incomplete, or its value is wrong.
+// The compares that hold while those keys are as `seen` has them. None for an action on a host or a
+// silence. Errors: invalid_argument: the action is incomplete, or its value is wrong.
 Result<std::vector<Compare>> guard_of(const Action& action);
 
 // What the operator should know before confirming: that a service would be left without an instance

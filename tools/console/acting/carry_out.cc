@@ -201,6 +201,9 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return Registry::undecide(store, name, action.target);
     case Kind::drain_host:
       return without_value(decide_host(store, name, draining));
+    case Kind::silence:
+    case Kind::unsilence:
+      return Error{Errc::invalid_argument, "a silence is no order to a recipe"};
     case Kind::clear_host:
       break;
   }

@@ -27,15 +27,16 @@ function outcomeOf(error) {
 
 /** @param {Question} question */
 function ask(question) {
-  const { action, field } = question;
-  const form = { value: field?.value ?? "", command: "", warning: "", error: "", isBusy: false };
-  const body = () => ({ ...action, ...(field && { [field.name]: form.value.trim() }) });
+  const fields = [question.field ?? []].flat();
+  const values = Object.fromEntries(fields.map((field) => [field.name, field.value ?? ""]));
+  const form = { command: "", warning: "", error: "", isBusy: false };
+  const body = () => ({ ...question.action, ...Object.fromEntries(fields.map(({ name }) => [name, values[name].trim()])) });
   const isOpen = () => asked === question && dialog.open;
 
   async function preview() {
-    const value = form.value;
+    const typed = JSON.stringify(values);
     const answer = await call("command", body()).catch((error) => ({ error: `${capital(messageOf(error))}.` }));
-    if (value !== form.value) return;
+    if (typed !== JSON.stringify(values)) return;
     form.command = answer.command ?? "";
     form.warning = answer.warning ?? "";
     form.error = answer.error ?? "";
@@ -65,7 +66,7 @@ function ask(question) {
 
   /** @param {InputEvent & {target: HTMLInputElement}} event */
   function oninput(event) {
-    form.value = event.target.value;
+    values[event.target.name] = event.target.value;
     preview();
   }
 
@@ -73,13 +74,13 @@ function ask(question) {
     draw("ask", h("form", { key: question, onsubmit },
       h("h2", { id: "ask-title" }, question.title),
       h("p", null, question.text),
-      field && h("label.field", null, field.label,
-        h("input", { value: form.value, oninput, autofocus: true, autocomplete: "off", maxlength: 256 })),
+      fields.map(({ name, label, required }, i) => h("label.field", null, label,
+        h("input", { name, value: values[name], oninput, required, autofocus: i === 0, autocomplete: "off", maxlength: 256 }))),
       h(".field", null, "The same in a terminal", commandLine(form.command)),
       form.warning && h("p.alert.warn", { role: "alert" }, icon("warn"), h("span", null, form.warning)),
       form.error && h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, form.error)),
       h("footer", null,
-        h("button", { type: "button", autofocus: !field, onclick: () => dialog.close() }, "Cancel"),
+        h("button", { type: "button", autofocus: fields.length === 0, onclick: () => dialog.close() }, "Cancel"),
         h("button", { type: "submit", class: question.dangerous || form.warning ? "danger" : "primary",
           "aria-busy": String(form.isBusy) }, question.verb))));
   }
@@ -100,5 +101,21 @@ export function actionButton(may, question) {
   }, question.verb);
 }
 
-/** @type {Question["field"]} */
+/** Nothing for a finding that cannot be silenced. @param {Finding} finding */
+export function silenceButton({ key, seen = "", may = false, section, name, text, silence }) {
+  if (!key) return null;
+  const item = name || `the ${section}`;
+  const action = { kind: silence ? "unsilence" : "silence", name, key, seen };
+  return actionButton(may, silence ? {
+    action, verb: "Unsilence", title: `End this silence of ${item}?`, done: "The silence has ended",
+    text: "The problem counts again, for the status and for the alerts.",
+  } : {
+    action, verb: "Silence", title: `Silence this problem of ${item}?`, done: "Silenced",
+    text: `For a time, “${text}” becomes a note and raises no alert. Other problems still count.`,
+    field: [{ name: "reason", label: "Reason, for others to see", required: true },
+      { name: "value", label: "For how long, such as 12h or 30d", value: "7d", required: true }],
+  });
+}
+
+/** @type {Field} */
 export const REASON = { name: "reason", label: "Reason, for others to see (optional)" };

@@ -1,20 +1,23 @@
+import { silenceButton } from "./actions.js";
 import { chart } from "./charts.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
-import { badge, bar, card, heading, more, stacked, table, time } from "./parts.js";
+import { badge, bar, card, heading, more, silenceRemark, stacked, table, time } from "./parts.js";
 import { link, state } from "./state.js";
 import { bytes, capital, counted, number } from "./text.js";
 
 /** @param {Finding} finding */
-function findingRow({ problem, section, name, text, since_ms }) {
+function findingRow(finding) {
+  const { problem, section, name, text, since_ms } = finding;
   const noun = section !== "cluster" ? section.slice(0, -1) : name ? "member" : "cluster";
   const view = name && (section === "rollouts" || section === "services") ? noun : section;
-  return h(section === "cluster" ? ".finding" : "a.finding", { href: section !== "cluster" && link({ view, name }) },
+  const row = h(section === "cluster" ? ".finding" : "a.finding", { href: section !== "cluster" && link({ view, name }) },
     h("span.sign", { class: problem ? "bad" : "warn", role: "img", "aria-label": problem ? "Problem" : "Notice" },
       icon(problem ? "warn" : "info")),
-    h("span.what", null, h("b", null, name || capital(section)), " ", h("span", null, text)),
+    h("span.what", null, h("b", null, name || capital(section)), " ", h("span", null, text), silenceRemark(finding)),
     h("span.kind", null, icon(section), capital(noun)),
     h("span.when", null, since_ms > 0 && time(since_ms)));
+  return h(".finding-row", null, row, silenceButton(finding));
 }
 
 /** @param {Overview} page @param {number} problems */

@@ -1,5 +1,6 @@
 // The pieces that several pages are made of.
 
+import { silenceButton } from "./actions.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { here, link, now, state } from "./state.js";
@@ -108,12 +109,18 @@ export function empty(shape, title, text, command) {
     h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(command));
 }
 
+/** @param {Finding} finding */
+export function silenceRemark({ silence, not_silenced }) {
+  if (silence) return h("small", null, `Silenced by ${silence.author} until ${moment(silence.until_ms)}: ${silence.reason}`);
+  return not_silenced && h("small", null, `Its silence does not cover ${not_silenced}.`);
+}
+
 /** @param {Finding[]} findings */
 export function alerts(findings) {
   return h(".alerts", null, findings.map((finding) =>
     h("p.alert", { class: finding.problem ? "bad" : "warn" }, icon(finding.problem ? "warn" : "info"),
-      h("span", null, finding.text.replace(/^(is|has|runs|stopped|paused)\b/, capital)),
-      finding.since_ms > 0 && time(finding.since_ms))));
+      h("span", null, finding.text.replace(/^(is|has|runs|stopped|paused)\b/, capital), silenceRemark(finding)),
+      finding.since_ms > 0 && time(finding.since_ms), silenceButton(finding))));
 }
 
 /**

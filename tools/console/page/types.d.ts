@@ -5,7 +5,10 @@ interface Frame {
   title: string; color: string; user: string; refusal: string; loaded: boolean; limited: boolean;
   trouble: string; trouble_since_ms: number; problems: Record<string, number>; unknown: Record<string, string>;
 }
-interface Finding { problem: boolean; section: string; name: string; kind: string; text: string; since_ms: number }
+interface Finding {
+  problem: boolean; section: string; name: string; kind: string; text: string; since_ms: number;
+  key?: string; seen?: string; may?: boolean; not_silenced?: string; silence?: { author: string; reason: string; until_ms: number };
+}
 interface Item { name: string; findings: Finding[] }
 interface List<T> { all: number; total: number; findings: Finding[]; items: T[] }
 interface Process { host: string; pid: number; label: string; since_ms: number }
@@ -84,9 +87,10 @@ interface Version {
 interface Versions { versions: Version[]; end: "more" | "first" | "compacted"; next: string }
 
 interface Action { kind: string; name: string; target?: string; key?: string; seen: string }
+interface Field { name: "value" | "reason"; label: string; value?: string; required?: boolean }
 interface Question {
   action: Action; verb: string; title: string; text: string; done: string; dangerous?: boolean;
-  field?: { name: "value" | "reason"; label: string; value?: string };
+  field?: Field | Field[];
 }
 
 interface VNode { tag: string; props: Record<string, unknown>; children: (VNode | string)[] }

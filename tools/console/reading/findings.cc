@@ -5,6 +5,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/console/reading/planned_absences.h"
+#include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/reading/store_state.h"
 
 namespace conclave::console {
@@ -70,6 +71,30 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
   if (percent >= kNoticeableSpacePercent) {
     found.findings.push_back({percent >= kCriticalSpacePercent, "space",
                               "has used " + std::to_string(percent) + " % of its quota"});
+  }
+  return found.findings;
+}
+
+std::vector<summary::Finding> findings_of_quorum(const StoreState& state) {
+  summary::Summary found;
+  const std::vector<MemberState>& members = state.cluster.members;
+  const bool answers = std::ranges::any_of(
+      members, [](const MemberState& one) { return one.role < MemberState::Role::unreachable; });
+  if (state.error) {
+    found.problem("unavailable", "cannot be read", state.error_since_ms);
+  }
+  if (answers && !state.cluster.has_leader) {
+    found.problem("no_leader", "has no leader");
+  }
+  if (std::ranges::count(members, MemberState::Role::leader, &MemberState::role) > 1) {
+    found.problem("several_leaders", "has more than one Raft leader");
+  }
+  if (const auto& foreign = state.cluster.foreign_endpoints; !foreign.empty()) {
+    found.problem("split",
+                  "is split, so two clients can hold the same lock: " + joined(foreign, ", ") +
+                      (foreign.size() == 1 ? " is" : " are") + " not in the same cluster as " +
+                      state.cluster.own_endpoint +
+                      "; delete no data directory before you have a snapshot of each side");
   }
   return found.findings;
 }
@@ -140,29 +165,11 @@ std::vector<Finding> findings_of(const StoreState& state) {
     }
     all.push_back({std::move(finding), section, name});
   };
-  const std::vector<MemberState>& members = state.cluster.members;
-  const bool answers = std::ranges::any_of(
-      members, [](const MemberState& one) { return one.role < MemberState::Role::unreachable; });
-  if (state.error) {
-    add(Section::cluster, "", {true, "unavailable", "cannot be read", state.error_since_ms});
-  }
-  if (answers && !state.cluster.has_leader) {
-    add(Section::cluster, "", {true, "no_leader", "has no leader"});
-  }
-  if (std::ranges::count(members, MemberState::Role::leader, &MemberState::role) > 1) {
-    add(Section::cluster, "", {true, "several_leaders", "has more than one Raft leader"});
-  }
-  if (const auto& foreign = state.cluster.foreign_endpoints; !foreign.empty()) {
-    add(Section::cluster, "",
-        {true, "split",
-         "is split, so two clients can hold the same lock: " + joined(foreign, ", ") +
-             (foreign.size() == 1 ? " is" : " are") + " not in the same cluster as " +
-             state.cluster.own_endpoint +
-             "; delete no data directory before you have a snapshot of each side"});
-  }
+  for (const summary::Finding& finding : findings_of_quorum(state))
+    add(Section::cluster, "", finding);
   for (const summary::Finding& finding : findings_of_age(state.cluster))
     add(Section::cluster, "", finding);
-  for (const MemberState& member : members) {
+  for (const MemberState& member : state.cluster.members) {
     for (const summary::Finding& finding : member_findings(member, state.cluster)) {
       if (!is_replaced(finding, Section::cluster, member.name, state.left_drains))
         add(Section::cluster, member.name, finding);
@@ -181,8 +188,14 @@ std::vector<Finding> findings_of(const StoreState& state) {
     if (!text.empty()) add(Section::services, name, {false, "other_version", std::move(text)});
   }
   for (const auto& [name, text] : state.bridges.stuck) {
+    // The report names the host and the file before its colon, and the changing cause after it.
+    const std::string gateway = text.substr(0, text.find(": "));
     add(Section::services, name,
-        {true, "stuck_gateway", "may get requests at drained instances: " + printable(text)});
+        {true,
+         "stuck_gateway",
+         "may get requests at drained instances: " + printable(text),
+         0,
+         {gateway}});
   }
   for (const auto& [name, listed] : state.bridges.missing) {
     const auto* const service = state.find<ServiceRecord>(Section::services, name);
@@ -190,6 +203,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
         service == nullptr ? listed : registry::still_missing(listed, *service->view);
     if (missing.empty()) continue;
     add(Section::services, name, {true, "missing", "has " + registry::missing_text(missing)});
+    for (const auto& [id, address] : missing) all.back().subjects.push_back(id);
   }
   for (const Finding& finding : state.left_drains) add(finding.section, finding.name, finding);
   // Only notices: the history has no times, so these may have been given up long ago.
@@ -203,6 +217,7 @@ std::vector<Finding> findings_of(const StoreState& state) {
     add(item.first, item.second, {true, Finding::kUnreadable, why});
   }
   for (const auto& [item, finding] : state.unknown) add(item.first, item.second, finding);
+  apply_silences(state.silences, all);
   std::ranges::stable_sort(all, [](const Finding& one, const Finding& other) {
     return std::tie(other.is_problem, one.section, one.name) <
            std::tie(one.is_problem, other.section, other.name);

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {
@@ -28,6 +29,7 @@ Executor& immediate_executor() {
 }  // namespace
 
 std::optional<Owner> owner_by_root(std::string_view key) {
+  if (key.starts_with(roots::kSilences)) return Owner{Section::cluster};
   for (const auto& [section, recipe] : kRecipes) {
     if (recipe.root.empty() || !key.starts_with(recipe.root)) continue;
     key.remove_prefix(recipe.root.size());

@@ -14,7 +14,7 @@
 namespace conclave::console {
 
 // The lock, rollout or the like that a key is part of. Locks and elections are both `locks` here:
-// only their whole queue tells them apart.
+// only their whole queue tells them apart. All silences belong to the section `cluster`.
 struct Owner {
   Section section = Section::locks;
   std::string name{};

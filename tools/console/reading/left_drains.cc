@@ -79,7 +79,8 @@ class UnattendedDrains {
       const std::string permit = drain.permit_key();
       if (drain.is_attended(keys_.entry(permit))) continue;
       Group& group = keys_.visibility.shows(permit) ? left_ : unknown_;
-      if (group.count++ == 0) group = {subject, drain, 1};
+      if (group.subjects.empty()) group.drain = drain;
+      group.subjects.push_back(subject);
       return;
     }
   }
@@ -87,16 +88,17 @@ class UnattendedDrains {
   // `left_text` begins the text of the problem.
   void report(Section section, const std::string& name, const std::string& left_text,
               std::vector<Finding>& found) const {
-    if (left_.count > 0) {
+    if (!left_.subjects.empty()) {
       const std::string text = left_text +
-                               summary::first_and_more(left_.subject, left_.count, "was", "were") +
+                               summary::first_and_more(left_.subjects.front(),
+                                                       std::ssize(left_.subjects), "was", "were") +
                                " left drained by the rollout " + left_.drain.rollout + "; " +
                                how_to_end(keys_, state_, left_.drain);
-      found.push_back({{true, "left_drained", text}, section, name});
+      found.push_back({{true, "left_drained", text, 0, left_.subjects}, section, name});
     }
-    if (unknown_.count > 0) {
+    if (!unknown_.subjects.empty()) {
       const std::string text =
-          "has " + unknown_.subject +
+          "has " + unknown_.subjects.front() +
           " drained by a rollout; whether that is still at work is unknown, because " +
           keys_.visibility.why_hidden(rollout::Keys(unknown_.drain.rollout).root);
       found.push_back({{false, Finding::kUnknown, text}, section, name});
@@ -105,9 +107,8 @@ class UnattendedDrains {
 
  private:
   struct Group {
-    std::string subject{};  // of the first drain
-    rollout::Drain drain{};
-    std::int64_t count = 0;
+    std::vector<std::string> subjects{};
+    rollout::Drain drain{};  // of the first subject
   };
 
   const KeyCache& keys_;
@@ -203,6 +204,8 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
     const std::string text = failed->id + " has failed; if the later rollout " + later +
                              " replaces this one, run conclave rollout delete " + shell_word(name);
     found.push_back({{true, "failed", text, failed->since_ms}, Section::rollouts, name});
+    const auto own = std::ranges::find(item.findings, "failed", &summary::Finding::kind);
+    if (own != item.findings.end()) found.back().subjects = own->subjects;
   }
   find_absent_instances(keys, std::move(troubled), found);
   return found;

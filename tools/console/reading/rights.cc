@@ -53,8 +53,12 @@ bool covers(const KeyRanges& ranges, const KeyRange& wanted) {
       ranges, [&wanted](const KeyRange& range) { return range.intersection(wanted) == wanted; });
 }
 
+KeyRanges silence_keys() {
+  return {KeyRange::of_prefix(std::string(roots::kSilences))};
+}
+
 KeyRanges recipe_roots() {
-  std::vector<KeyRange> all;
+  std::vector<KeyRange> all = silence_keys();
   for (const auto& [section, recipe] : kRecipes) {
     if (!recipe.root.empty()) all.push_back(KeyRange::of_prefix(std::string(recipe.root)));
   }

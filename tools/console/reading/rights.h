@@ -35,7 +35,9 @@ bool covers(const KeyRanges& ranges, const KeyRange& wanted);
 inline KeyRanges all_keys() {
   return {KeyRange{}};
 }
-// The roots of the recipes that have a summary, which are all that `status` must be able to read.
+// The keys of all silences.
+KeyRanges silence_keys();
+// The roots of the silences and of the recipes that have a summary, which `status` reads in full.
 KeyRanges recipe_roots();
 
 // What the operator lets `conclave status` or the console read, whatever the user may do.

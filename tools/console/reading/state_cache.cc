@@ -11,6 +11,7 @@
 #include "conclave/lock/lock_list.h"
 #include "conclave/registry/following/directory_state.h"
 #include "conclave/rollout/status/kept_services.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {
@@ -22,6 +23,15 @@ constexpr std::size_t kCandidatesFollowedClosely = 50;
 constexpr std::size_t kTimersForVacancies = 10'000;
 // The store tells the rest of a lease in whole seconds, so a smaller difference is no renewal.
 constexpr std::int64_t kExpiryPrecisionMs = 2'000;
+
+constexpr std::int64_t kClockMarginMs = 3'600'000;
+
+// etcd restarts all leases when its Raft leader changes, so a long silence might never end there.
+bool may_restart_leases(const ClusterState& cluster) {
+  return std::ranges::none_of(cluster.members, [](const MemberState& one) {
+    return one.role < MemberState::Role::unreachable && !one.is_etcd;
+  });
+}
 
 std::unique_ptr<registry::DirectoryState> empty_directory() {
   // Gateways keep instances that have vanished together. An operator must see that they are gone.
@@ -85,6 +95,10 @@ void StateCache::forget() {
   state_ = {.error = state_.error, .error_since_ms = state_.error_since_ms};
   lost_instances_.clear();
   due_ms_.clear();
+  touch_all();
+}
+
+void StateCache::touch_all() {
   for (std::size_t section = 0; section < kSections; ++section) {
     touch(static_cast<Section>(section));
   }
@@ -136,6 +150,8 @@ void StateCache::set_error(const Error& error, std::int64_t now_ms) {
 
 void StateCache::set_cluster(ClusterState cluster) {
   if (cluster == state_.cluster) return;
+  if (may_restart_leases(cluster) != may_restart_leases(state_.cluster))
+    decode_at(Section::cluster, "", 0);
   state_.cluster = std::move(cluster);
   touch(Section::cluster);
 }
@@ -220,7 +236,7 @@ bool StateCache::refresh(std::int64_t now_ms) {
     const std::vector<Finding> before = std::exchange(findings_, findings_of(state_));
     // Findings cross sections: the end of a permit changes the pages of services and elections, and
     // an override those of rollouts.
-    const auto text = [](const Finding& one) { return std::tie(one.name, one.text); };
+    const auto text = [](const Finding& one) { return std::tie(one.name, one.text, one.subjects); };
     if (!std::ranges::equal(before, findings_, {}, text, text)) {
       ++generations_.at(static_cast<std::size_t>(Section::services));
       ++generations_.at(static_cast<std::size_t>(Section::elections));
@@ -256,6 +272,7 @@ void StateCache::hide(Section section, const std::string& name, const std::strin
 
 void StateCache::decode(Section section, const std::string& name, std::int64_t now_ms) {
   touch(section);
+  if (section == Section::cluster) return decode_silences(now_ms);
   if (section == Section::locks) return decode_queue(name, now_ms);
   if (const std::string prefix = recipe_of(section).prefixes_of(name).front();
       !keys_.visibility.shows(prefix)) {
@@ -273,6 +290,22 @@ void StateCache::decode(Section section, const std::string& name, std::int64_t n
     state_[section][name] = *std::move(item);
   } else if (item.error().code != Errc::not_found) {
     state_.unreadable[{section, name}] = item.error().message;
+  }
+}
+
+void StateCache::decode_silences(std::int64_t now_ms) {
+  touch_all();
+  state_.silences.clear();
+  for (auto each = keys_.values.lower_bound(roots::kSilences);
+       each != keys_.values.end() && each->first.starts_with(roots::kSilences); ++each) {
+    const std::optional<ProblemId> id = ProblemId::of_key(each->first);
+    const std::optional<Silence> silence = Silence::decode(each->second);
+    if (!id || !silence) continue;
+    if (may_restart_leases(state_.cluster)) {
+      if (now_ms >= silence->until_ms + kClockMarginMs) continue;
+      decode_at(Section::cluster, "", silence->until_ms + kClockMarginMs);
+    }
+    state_.silences.emplace(*id, *silence);
   }
 }
 

@@ -64,6 +64,8 @@ class StateCache {
   void touch(Section section);
   void decode_at(Section section, const std::string& name, std::int64_t time_ms);
   void decode(Section section, const std::string& name, std::int64_t now_ms);
+  void touch_all();
+  void decode_silences(std::int64_t now_ms);
   void decode_queue(const std::string& name, std::int64_t now_ms);
   void decode_election(const std::string& name, std::int64_t now_ms);
   void note_departure(const KeyValue& last);

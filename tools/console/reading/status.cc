@@ -12,6 +12,7 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/client/client.h"
 #include "conclave/console/reading/model.h"
+#include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/failover/stored/entries.h"
 #include "conclave/registry/entries.h"
@@ -128,6 +129,33 @@ Result<std::vector<std::string>> item_names(Client& client, const summary::Recip
   return lacks_right ? read_visible_names(client, recipe) : names;
 }
 
+Result<std::vector<ProblemId>> problem_ids(Client& client, bool of_silences) {
+  Model model({});
+  if (Result<void> loaded = load_once(client, {}, model); !loaded) return loaded.error();
+  model.cache.set_bridges(read_bridges_within(client, model.rights.reads));
+  model.cache.refresh(session::wall_clock_ms());
+  std::vector<ProblemId> ids;
+  if (of_silences) {
+    for (const auto& one : model.cache.state().silences) ids.push_back(one.first);
+  } else {
+    for (const auto& one : problems_in(model.cache.findings())) ids.push_back(one.first);
+  }
+  return ids;
+}
+
+template <class Item, class Read>
+Result<std::vector<Item>> read_within(Duration timeout, Read read) {
+  std::packaged_task<Result<std::vector<Item>>()> task(std::move(read));
+  auto items = task.get_future();
+  std::thread reading(std::move(task));
+  if (items.wait_for(timeout) == std::future_status::timeout) {
+    reading.detach();
+    return Error{Errc::timed_out, "the cluster does not answer"};
+  }
+  reading.join();
+  return items.get();
+}
+
 }  // namespace
 
 Result<std::vector<std::string>> read_visible_names(Client& client, const summary::Recipe& recipe) {
@@ -180,16 +208,14 @@ Result<void> watch_status(Client& client, const InformerOptions& options,
 
 Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
                                                  Duration timeout) {
-  std::packaged_task<Result<std::vector<std::string>>()> task(
-      [own = std::move(client), &recipe]() mutable { return item_names(own, recipe); });
-  auto names = task.get_future();
-  std::thread reading(std::move(task));
-  if (names.wait_for(timeout) == std::future_status::timeout) {
-    reading.detach();
-    return Error{Errc::timed_out, "the cluster does not answer"};
-  }
-  reading.join();
-  return names.get();
+  return read_within<std::string>(
+      timeout, [own = std::move(client), &recipe]() mutable { return item_names(own, recipe); });
+}
+
+Result<std::vector<ProblemId>> read_problem_ids(Client client, bool of_silences, Duration timeout) {
+  return read_within<ProblemId>(timeout, [own = std::move(client), of_silences]() mutable {
+    return problem_ids(own, of_silences);
+  });
 }
 
 }  // namespace conclave::console

@@ -31,5 +31,7 @@ Result<std::vector<std::string>> read_visible_names(Client& client, const summar
 // stopped, so the process must end with std::_Exit(). Errors: also those of a read.
 Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
                                                  Duration timeout);
+// In the same way, the problems that can be silenced, or with `of_silences` those that are.
+Result<std::vector<ProblemId>> read_problem_ids(Client client, bool of_silences, Duration timeout);
 
 }  // namespace conclave::console

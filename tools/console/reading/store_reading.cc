@@ -76,12 +76,14 @@ Result<Rights> rights_by_roles(Client& client, const std::string& user_name,
 // client can then only try.
 Result<Rights> rights_by_certificate(Client& client, const Scope& scope,
                                      const CallOptions& options) {
-  if (const std::string name = common_name_in(client.options().tls.cert_file); !name.empty()) {
+  if (const std::string name = user_name_of(client); !name.empty()) {
     Result<Rights> by_roles = rights_by_roles(client, name, options);
     if (by_roles || machine::is_transient(by_roles.error().code)) return by_roles;
   }
   Rights rights;
-  for (const KeyRange& range : scope.prefixes.empty() ? recipe_roots() : scope.ranges()) {
+  KeyRanges wanted = scope.prefixes.empty() ? recipe_roots() : scope.ranges();
+  wanted.push_back(silence_keys().front());
+  for (const KeyRange& range : merged(std::move(wanted))) {
     const auto probed = probe_ranges(client, {range}, options);
     if (probed) rights.reads.push_back(range);
     if (!probed && !lacks_right(probed.error())) return probed.error();
@@ -268,6 +270,11 @@ Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
   }
 }
 
+std::string user_name_of(const Client& client) {
+  const ClientOptions& options = client.options();
+  return options.user.empty() ? common_name_in(options.tls.cert_file) : options.user;
+}
+
 Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
   const KeyRanges wanted = scope.ranges();
@@ -281,8 +288,12 @@ Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_t
   if (all && !is_by_roles) rights = Rights{all_keys(), all_keys()};
   if (!all && !has_user) rights = rights_by_certificate(client, scope, options);
   if (!rights) return rights;
-  return Rights{intersection(rights->reads, wanted), intersection(rights->writes, wanted),
-                is_by_roles ? wanted : scope.browsable_without_login(), wanted};
+  // Silences apply whatever the prefixes are. A user who may not read them is not told of a lack.
+  KeyRanges within = intersection(rights->reads, silence_keys());
+  within.insert(within.end(), wanted.begin(), wanted.end());
+  within = merged(std::move(within));
+  return Rights{intersection(rights->reads, within), intersection(rights->writes, within),
+                is_by_roles ? wanted : scope.browsable_without_login(), within};
 }
 
 Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,

@@ -17,6 +17,8 @@ namespace conclave::console {
 // The requests by which `conclave status` and the console learn what a store has. All block, and
 // have the errors of a read.
 
+// The name with which the client logs in, or else that in its certificate. Empty: it has neither.
+std::string user_name_of(const Client& client);
 // What the client's user may do within the scope.
 Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop = {});
 // The store's revision, from a linearizable request that needs the right to read these ranges but

@@ -14,6 +14,7 @@
 #include "conclave/base/error.h"
 #include "conclave/client/member_errors.h"
 #include "conclave/console/reading/recipes.h"
+#include "conclave/console/reading/silence.h"
 #include "conclave/registry/following/missing_report.h"
 
 namespace conclave::console {
@@ -99,6 +100,12 @@ struct Finding : summary::Finding {
 
   Section section = Section::cluster;
   std::string name{};  // of the member, the rollout and so on; empty: the whole section
+  // These are set by apply_silences().
+  std::optional<Silence> silence{};  // which has made a note of this problem
+  std::string not_silenced{};        // the first subject that the problem's silence does not cover
+  std::size_t subjects_digest = 0;   // changes with what a new silence would cover
+
+  ProblemId id() const { return {section, name, kind}; }
 };
 
 struct StoreState {
@@ -112,6 +119,7 @@ struct StoreState {
   std::vector<Finding> left_drains{};
   Names vanished{};  // that only the store's history has
   registry::BridgeReport bridges{};
+  Silences silences{};
   // Why the store cannot be read. Everything else is then the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;
@@ -128,7 +136,7 @@ struct StoreState {
   }
 };
 
-// Problems first, then by section and name. Pure.
+// Problems first, then by section and name. A silenced problem is a note. Pure.
 std::vector<Finding> findings_of(const StoreState& state);
 
 }  // namespace conclave::console

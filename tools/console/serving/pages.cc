@@ -2,11 +2,13 @@
 
 #include <array>
 #include <charconv>
+#include <functional>
 #include <set>
 #include <tuple>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/semaphore/entries.h"
 
@@ -31,10 +33,23 @@ std::optional<PageQuery> query_of_view(std::string_view view) {
   return std::nullopt;
 }
 
-Json finding_json(const Finding& finding) {
-  return {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
-          {"name", page_text(finding.name)}, {"kind", finding.kind},
-          {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
+Json finding_json(const Model& model, const Finding& finding) {
+  Json out = {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
+              {"name", page_text(finding.name)}, {"kind", finding.kind},
+              {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
+  // A visitor who may not read the silences could not see what became of one.
+  const std::string key = finding.id().key();
+  if (!can_be_silenced(finding) || !model.cache.keys().visibility.shows(key)) return out;
+  out["key"] = page_text(key);
+  out["seen"] = seen_json(seen_of_problem(finding));
+  out["may"] = may_do(model, {.kind = Action::Kind::silence, .key = key});
+  out["not_silenced"] = label_text(finding.not_silenced);
+  if (const std::optional<Silence>& silence = finding.silence) {
+    out["silence"] = {{"author", label_text(silence->author)},
+                      {"reason", label_text(silence->reason)},
+                      {"until_ms", silence->until_ms}};
+  }
+  return out;
 }
 
 Json process_json(const HolderInfo& info) {
@@ -217,7 +232,7 @@ Json list_page(const Model& model, const PageQuery& query) {
     if ((finding.kind == Finding::kUnreadable ||
          (finding.kind == Finding::kUnknown && !items.contains(finding.name))) &&
         unreadable.size() < kRowsInList) {
-      unreadable.push_back(finding_json(finding));
+      unreadable.push_back(finding_json(model, finding));
     }
   }
   std::vector<const Items::value_type*> chosen;
@@ -256,7 +271,8 @@ Json overview_page(const Model& model, const PageQuery& query) {
   for (const auto& [section, recipe] : kRecipes) {
     out["counts"][std::string(recipe.plural)] = now[section].size();
   }
-  out["findings"] = first_of(model.cache.findings(), query.limit, finding_json);
+  out["findings"] = first_of(model.cache.findings(), query.limit,
+                             std::bind_front(finding_json, std::cref(model)));
   out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
   const Sample* before = nullptr;
   out["samples"] = first_of(model.samples, kLargestLimit, [&before](const Sample& sample) {
@@ -329,7 +345,7 @@ Json findings_json(const Model& model, Section section, const std::string& name)
   for (const bool is_notice : {false, true}) {
     for (const Finding& finding : std::ranges::equal_range(
              model.cache.findings(), Place(is_notice, section, name), {}, place_of)) {
-      list.push_back(finding_json(finding));
+      list.push_back(finding_json(model, finding));
     }
   }
   return list;

@@ -15,6 +15,8 @@
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/console/acting/carry_out.h"
+#include "conclave/console/acting/silencing.h"
+#include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/reading/store_reading.h"
 #include "conclave/console/serving/logins.h"
 #include "conclave/console/serving/page_files.h"
@@ -135,13 +137,37 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
   });
 }
 
+// The visitor must see the problem, so the console acts only within its prefixes.
+Result<void> change_silence(Viewer& viewer, const Action& action) {
+  const ProblemId id = ProblemId::of_key(action.key).value();
+  const auto shown =
+      viewer.informer.with_model([&](const Model& model) -> Result<std::vector<Finding>> {
+        if (const auto& error = model.error())
+          return Error{Errc::unavailable, error->message, error->reason};
+        std::vector<Finding> found;
+        for (const Finding& one : model.cache.findings()) {
+          if (can_be_silenced(one) && one.id() == id) found.push_back(one);
+        }
+        if (found.empty() || seen_of_problem(found.front()) != action.seen)
+          return changed_meanwhile();
+        return found;
+      });
+  if (!shown) return shown.error();
+  if (action.kind == Action::Kind::unsilence) return expire_silence(viewer.client, id);
+  const std::string author = viewer.user().empty() ? "a visitor of the console" : viewer.user();
+  const Result<Silence> added = add_silence(viewer.client, *shown, id, {author, action.reason},
+                                            silence_duration(action.value).value());
+  return added ? Result<void>() : added.error();
+}
+
 Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
                     const std::stop_token& stop) {
   if (Result<void> open = check_still_open(viewer, stop); !open) return open;
+  viewer.informer.wait_for_first_read(stop);
+  if (action.is_about_silence()) return change_silence(viewer, action);
   for (const std::string& prefix : prefixes_of(action)) {
     if (!covers(scope.ranges(), KeyRange::of_prefix(prefix))) return not_shown();
   }
-  viewer.informer.wait_for_first_read(stop);
   const auto host_guard =
       viewer.informer.with_model([&action](const Model& model) -> Result<std::vector<Compare>> {
         if (const auto& error = model.error())
@@ -168,6 +194,16 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
       std::max<std::int64_t>(model.cache.problems(), model.is_loaded ? 0 : 1);
   text.gauge("conclave_problems", "Problems that `conclave status` would list.",
              static_cast<double>(problems));
+  text.begin(
+      "conclave_silenced", "gauge",
+      "For each silence that mutes alerts: how much it covers now; 0: the problem is absent.");
+  for (const auto& [id, count] :
+       muting_silences(model.cache.state().silences, model.cache.findings())) {
+    text.add({{"section", name_of(id.section)},
+              {"name", page_text(id.name)},
+              {"kind", page_text(id.kind)}},
+             static_cast<double>(count));
+  }
   for (const auto& [section, recipe] : kRecipes) {
     for (std::size_t index = 0; index < recipe.gauges.size(); ++index) {
       text.begin(recipe.gauges[index].name, "gauge", recipe.gauges[index].help);

@@ -1,0 +1,17 @@
+#pragma once
+
+#include <string>
+
+#include "conclave/cli/format/json_value.h"
+#include "conclave/console/reading/silence.h"
+
+namespace conclave::cli {
+
+// The operands of `conclave silence` that name the problem, quoted for a shell.
+std::string problem_text(const console::ProblemId& id);
+// "silenced by ann@web-1 until 2027-01-11 03:23 UTC: the disks are ordered"
+std::string silence_text(const console::Silence& silence);
+// Adds the silence's fields to an object.
+Json with_silence(Json out, const console::Silence& silence);
+
+}  // namespace conclave::cli
