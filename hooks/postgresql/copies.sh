@@ -21,7 +21,7 @@ judge_copies() {
   ((copies < $1)) || return 0
   if ((named_replicas < $1 - 1)); then cure="set synchronous_standby_names to ANY $(($1 - 1)) (...)"; fi
   # Where no number of copies is reported, release 0.7 recognizes too few copies by the first words of this warning.
-  echo "warning as the primary, it acknowledges commits that fewer servers have than --copies $1 says; $cure"
+  echo "warning as the primary, it acknowledges commits that fewer servers have than --copies $1 says; $cure [few_copies]"
   echo last-resort
 }
 
@@ -42,6 +42,6 @@ judge_replicas() {
   (($1 > 1)) || return 0
   echo "acknowledgers $2"
   if (($3 > 0)) && { (($2 < $1 - 1)) || [[ $2 -lt $1 && $4 == yes ]]; }; then
-    echo "warning synchronous_standby_names leaves out a replica that is connected, so commits may hang; name every machine"
+    echo "warning synchronous_standby_names leaves out a replica that is connected, so commits may hang; name every machine [replica_left_out]"
   fi
 }

@@ -73,9 +73,9 @@ judge_disks() {
   elif (($2 >= DISK_TIMEOUT_S && $3 >= DISK_WARNING_S)); then
     echo "error its disk hangs, and has completed no write for $DISK_TIMEOUT_S s"
   elif (($2 >= DISK_WARNING_S)); then
-    echo "warning its disk hangs or is very slow"
+    echo "warning its disk hangs or is very slow [disk_slow]"
   elif [[ $1 == full* ]]; then
-    echo "warning the disk of ${1#* } is full; free some space"
+    echo "warning the disk of ${1#* } is full; free some space [disk_full]"
   fi
 }
 

@@ -128,7 +128,7 @@ list_copies() {
   count_copies "$level" "$names"
   if [[ $role == leader && -n ${commit_level:-} ]] && ((copies > 1)) && is_order_undone "$names"; then
     echo "warning does not go on alone any more, because synchronous_standby_names has been set again; commits wait for a replica" \
-      "unless you repeat --go-alone"
+      "unless you repeat --go-alone [not_alone]"
   fi
   if is_alone "$names"; then
     copies=1
@@ -139,9 +139,9 @@ list_copies() {
     # Such sessions have chosen to risk their last commits. But while replicas are missing, the setting is a way to go on alone.
     if lacks_acknowledgers; then
       copies=1
-      echo "warning too few replicas are connected, and commits go on without them, because synchronous_commit is off for $exempted"
+      echo "warning [commits_alone] too few replicas are connected, and commits go on without them, because synchronous_commit is off for $exempted"
     elif [[ $is_exempt == t ]]; then
-      echo "warning a failover can lose the last commits, because synchronous_commit is off for $exempted"
+      echo "warning [async_commits] a failover can lose the last commits, because synchronous_commit is off for $exempted"
     fi
   fi
   if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
@@ -206,41 +206,43 @@ find_obstacles() {
   obstacles=()
   if ((${CONCLAVE_COPIES:-1} > 1)); then changed+=(synchronous_standby_names); fi
   for name in "${changed[@]}"; do
-    if is_on_command_line "$name"; then obstacles+=("$name is on the server's command line, where the hooks cannot change it; move it to a file"); fi
+    if is_on_command_line "$name"; then obstacles+=("$name is on the server's command line, where the hooks cannot change it; move it to a file [command_line]"); fi
   done
   # For root, only an immutable file or a read-only mount fails this test.
   if ((EUID == 0)) && [[ -e $data/postgresql.auto.conf && ! -w $data/postgresql.auto.conf ]]; then
-    obstacles+=("the hooks cannot change $data/postgresql.auto.conf; make it writable")
+    obstacles+=("the hooks cannot change $data/postgresql.auto.conf; make it writable [read_only_settings]")
   fi
   [[ -n $cluster ]] || return 0
   if [[ -r ${config%/*}/start.conf ]]; then
     while read -r line _; do
-      if [[ $line == disabled ]]; then obstacles+=("the hooks cannot start the server; write manual or auto into ${config%/*}/start.conf"); fi
+      if [[ $line == disabled ]]; then obstacles+=("the hooks cannot start the server; write manual or auto into ${config%/*}/start.conf [start_disabled]"); fi
     done < "${config%/*}/start.conf"
   fi
   if ((EUID == 0)) && [[ /etc/systemd/system/$unit -ef /dev/null || /run/systemd/system/$unit -ef /dev/null ]]; then
-    obstacles+=("the hooks cannot start the server; run systemctl unmask $unit")
+    obstacles+=("the hooks cannot start the server; run systemctl unmask $unit [unit_masked]")
   fi
 }
 
 # Passes the report line of each warning to the command $@.
 list_warnings() {
-  local note text borrowed
+  local note kind text borrowed
   if [[ -n ${idle_slots:-} ]]; then
-    "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot()"
+    "$@" "warning unused replication slots keep WAL on this server: $idle_slots; drop them with pg_drop_replication_slot() [idle_slots]"
   fi
   if [[ -n ${pid:-} ]] && has_borrowed_settings; then
-    "$@" "warning runs with $borrowed, as the primary did; give all servers the same value, and restart the primary first"
+    "$@" "warning runs with $borrowed, as the primary did; give all servers the same value, and restart the primary first [borrowed_settings]"
   fi
   if [[ -n ${is_replaced:-} ]]; then
-    "$@" "warning runs a program that has been replaced; restart the server, or use --step-down if it is the primary"
+    "$@" "warning runs a program that has been replaced; restart the server, or use --step-down if it is the primary [program_replaced]"
   fi
   if [[ -n ${settings_error:-} ]]; then
-    "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start"
+    "$@" "warning $settings_error; correct that, or the server may ignore a reload and fail to start [bad_settings]"
   fi
   for text in "${obstacles[@]}"; do "$@" "warning $text"; done
   for note in "$state"/{left-out,lost-slots,archive-gap,archive-doubt-*}; do
     # Root would follow a link, and publish the first line of any file.
-    if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning $text"; fi
+    kind=${note##*/}
+    kind=${kind/#archive-doubt-*/archive-doubt}
+    if [[ -f $note && ! -L $note ]] && read -r text < "$note"; then "$@" "warning [${kind//-/_}] $text"; fi
   done
 }

@@ -31,12 +31,12 @@ test_primary() {
   # Conclave itself reports fewer replicas than --copies needs.
   if ((replicas < copies - 1 && replicas >= ${CONCLAVE_COPIES:-1} - 1)); then
     finding 15 "takes no writes, because synchronous_standby_names waits for $named_replicas replicas, and $replicas of those are connected;" \
-      "bring a replica back, or correct that setting"
+      "bring a replica back, or correct that setting [writes_wait]"
   fi
   [[ -e ${slots[0]} ]] && row=$(sql "$SLOTS_IN_USE" 2> /dev/null) || return 0
   IFS='|' read -r mark stranded failover_slots <<< "$row"
   [[ -z $stranded ]] || finding 0 "${mark}a failover would strand the consumers of these slots: $stranded; use the failover slots of" \
-    "PostgreSQL 17, or be ready to create the slots again on the next primary"
+    "PostgreSQL 17, or be ready to create the slots again on the next primary [stranded_consumers]"
 }
 
 test_slot_copies() {
@@ -47,7 +47,7 @@ test_slot_copies() {
                              AND current_setting('sync_replication_slots', true) = 'on' AND current_setting('hot_standby_feedback') = 'on')" 2> /dev/null) || return 0
   for each in $failover_slots; do
     [[ " $copied " == *" $each "* ]] || finding 30 "a failover to $1 would strand the slot $each; for a logical slot, set sync_replication_slots," \
-      "hot_standby_feedback and primary_slot_name there; create a physical one there too"
+      "hot_standby_feedback and primary_slot_name there; create a physical one there too [stranded_slot]"
   done
 }
 
@@ -57,19 +57,19 @@ test_peer() {
   if ! try_replication "$1" "$3"; then
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
-    if is_passing_error "$problem"; then finding 20 "$problem"; else finding 5 "$problem"; fi
+    if is_passing_error "$problem"; then finding 20 "$problem [peer_unreachable]"; else finding 5 "$problem [cannot_follow]"; fi
     return 0
   fi
   find_own_name "$cluster_name"
   # A replica is left out on purpose if it is delayed, or if it has been given a name that its own list lacks too.
   if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
     { [[ -z ${PGAPPNAME:-} ]] || names_replica "${standby_names:-}" "$own_name"; }; then
-    finding 5 "could acknowledge no commit of $1; add \"$own_name\" to synchronous_standby_names there"
+    finding 5 "could acknowledge no commit of $1; add \"$own_name\" to synchronous_standby_names there [not_named]"
   elif [[ $is_standby == f ]] && { [[ $peer_names != "${standby_names:-}" ]] || ! names_replica "$peer_names" "$own_name"; }; then
-    would_get_acknowledgers "$1" || finding 15 "$problem"
+    would_get_acknowledgers "$1" || finding 15 "$problem [few_acknowledgers]"
   fi
   if [[ $is_standby == f && $archive_mode != off && $peer_archive_mode == off ]]; then
-    finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server"
+    finding 5 "a failover to $1 would end the archiving; set archive_mode and archive_command there, and restart that server [no_archiving]"
   fi
   [[ -z $failover_slots ]] || test_slot_copies "$1"
 }
@@ -97,22 +97,22 @@ test_readiness() {
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
-    finding 15 "refuses a new connection of the hooks; check max_connections, and the local lines of pg_hba.conf: ${row%%$'\n'*}"
+    finding 15 "refuses a new connection of the hooks; check max_connections, and the local lines of pg_hba.conf: ${row%%$'\n'*} [hooks_refused]"
     return
   fi
   IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name <<< "${row##*$'\n'}"
-  [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off"
-  [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf"
+  [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off [read_only]"
+  [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf [bad_hba]"
   [[ ! -d $state ]] || run test -w "$data" -a -w "$state" -a -w "${data%/*}" ||
-    finding 5 "could not change its role; let $owner write in $data, $state and ${data%/*}"
+    finding 5 "could not change its role; let $owner write in $data, $state and ${data%/*} [not_writable]"
   if [[ -n $waiting && ($archive_mode == always || $archive_mode$is_standby == onf) ]]; then
     if [[ $waiting == "$failed" ]]; then each=15; else each=40; fi
-    finding "$each" "its archiver keeps failing or hangs at $waiting; see the server's log, and mend archive_command"
+    finding "$each" "its archiver keeps failing or hangs at $waiting; see the server's log, and mend archive_command [archiver_fails]"
   fi
   if [[ $is_standby == f ]]; then
     test_primary
   elif [[ $1 == none && -z $2 && -e $state/has-led ]]; then
-    finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume"
+    finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume [runs_as_standby]"
   fi
   for each in "${!peers[@]}"; do test_peer "${peers[each]}" "$1" "${answers[each]:-}"; done
 }

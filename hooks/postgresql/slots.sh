@@ -4,7 +4,7 @@
 
 stream_without_slot() {
   say "streams without the slot $slot, because $1"
-  report warning "streams without the slot $slot, because $1"
+  report warning "streams without the slot $slot, because $1 [no_slot]"
   write_file "$state/without-slot" < /dev/null
   edit_settings '' "primary_slot_name = ''"
   slot=

@@ -85,11 +85,11 @@ report_refused_writes() {
   if [[ ${ours[role]} == master ]]; then refuses="refuses writes"; fi
   if [[ ${ours[role]} == master && -n ${ours[min_slaves_good_slaves]:-} ]] && read_setting min-replicas-to-write &&
     ((ours[min_slaves_good_slaves] < value)) && [[ ${CONCLAVE_ROLE:-} == leader || $value -lt $NO_WRITES ]]; then
-    report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value"
+    report "warning refuses writes, because fewer replicas are connected than min-replicas-to-write, which is $value [few_replicas]"
   fi
   if [[ ${ours[aof_last_write_status]} != ok ]] || { [[ ${ours[rdb_last_bgsave_status]} != ok ]] &&
     read_setting stop-writes-on-bgsave-error && [[ $value == yes ]] && read_setting save && [[ -n $value ]]; }; then
-    report "warning $refuses, because it cannot save its data; see Redis's log"
+    report "warning $refuses, because it cannot save its data; see Redis's log [cannot_save]"
   fi
 }
 
@@ -110,7 +110,7 @@ examine_leader() {
     fi
   fi
   if writes_alone_unasked; then
-    report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0"
+    report "warning would accept writes without a replica, because min-replicas-to-write or min-replicas-max-lag was set to 0 [writes_alone]"
   fi
 }
 
@@ -131,7 +131,7 @@ examine_follower() {
   # After lost packets, a link can stay up and carry nothing until repl-timeout. A master sends at least its pings.
   if ((${ours[master_last_io_seconds_ago]:-0} >= 10)) && read_setting repl-ping-replica-period &&
     ((ours[master_last_io_seconds_ago] > value + 3)); then
-    report "warning receives nothing from $CONCLAVE_LEADER, although its link seems to be up"
+    report "warning receives nothing from $CONCLAVE_LEADER, although its link seems to be up [link_silent]"
   fi
   if [[ ${ours[master_link_status]} == up ]] && { [[ ${1:-} != thoroughly ]] || is_listening; }; then return 0; fi
   if ! read_theirs 1 replication; then

@@ -9,23 +9,23 @@ test_readiness() {
   said=$(timeout --foreground 10 "${local_cli[@]}" --csv 2>&1 <<< "$LOGIN_QUESTIONS"$'\nconfig get tls-replication\ninfo memory') || true
   if ! find_login "$said"; then
     # The monitor itself reports a Redis that is full.
-    [[ $said != *AUTH* && $said != *NOPERM* ]] || finding 5 "refuses a new connection of the hooks; check REDISCLI_AUTH, and their user's rights"
+    [[ $said != *AUTH* && $said != *NOPERM* ]] || finding 5 "refuses a new connection of the hooks; check REDISCLI_AUTH, and their user's rights [hooks_refused]"
     return
   fi
   parse_info memory "$said"
   if [[ ${memory[maxmemory_policy]:-} == noeviction ]] &&
     ((memory[maxmemory] > 0 && memory[used_memory] - memory[mem_not_counted_for_evict] > memory[maxmemory])); then
-    finding 5 "refuses writes as the master, because it has reached maxmemory; raise that setting, or delete keys"
+    finding 5 "refuses writes as the master, because it has reached maxmemory; raise that setting, or delete keys [maxmemory]"
   fi
   if [[ ${REDIS_CLI_ARGS:-} == *--tls* && $said == *'"tls-replication","no"'* ]]; then
-    finding 5 "could follow no other server; set tls-replication yes"
+    finding 5 "could follow no other server; set tls-replication yes [no_tls_replication]"
   fi
   if [[ $1 == none && -e $notes.promoted && ! -e $notes.upstream ]] && follows 127.0.0.1 0; then
-    finding 15 "was the master, but has restarted as a replica and takes no writes; if the election is paused, use --resume"
+    finding 15 "was the master, but has restarted as a replica and takes no writes; if the election is paused, use --resume [runs_as_replica]"
   fi
   for each in "${peers[@]}"; do
     try_replication "$each" "$login" && continue
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
-    if [[ $problem != *firewall* ]]; then finding 5 "$problem"; elif [[ $1 != none || $problem != *'nothing listens'* ]]; then finding 20 "$problem"; fi
+    if [[ $problem != *firewall* ]]; then finding 5 "$problem [cannot_follow]"; elif [[ $1 != none || $problem != *'nothing listens'* ]]; then finding 20 "$problem [peer_unreachable]"; fi
   done
 }

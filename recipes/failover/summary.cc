@@ -121,13 +121,14 @@ std::string causes_text(const ElectionStatus& status) {
   return text;
 }
 
-// A hook may end its warning with a fixed word, such as "[disk_full]". The other words may change.
+// A hook may put a fixed word into its warning, such as "[disk_full]". The other words may change.
 std::string warning_name(const std::string& text) {
-  const std::size_t kind = text.rfind(" [");
-  const bool has_kind =
-      kind != std::string::npos && text.ends_with(']') &&
-      text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", kind + 2) == text.size() - 1;
-  return has_kind ? "the warning" + text.substr(kind) : "a warning";
+  for (auto open = text.find('['); open != std::string::npos; open = text.find('[', open + 1)) {
+    const std::size_t end = text.find_first_not_of("abcdefghijklmnopqrstuvwxyz_", open + 1);
+    if (end != std::string::npos && end > open + 1 && text[end] == ']')
+      return "the warning " + text.substr(open, end + 1 - open);
+  }
+  return "a warning";
 }
 
 void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {

@@ -109,7 +109,7 @@ tests:
       - {series: 'conclave_silenced{section="semaphores",name="other",kind="overdue"}', values: 1x120}
       - {series: 'conclave_silenced{section="rollouts",name="other",kind="failed"}', values: 1x120}
       - {series: 'conclave_service_available_instances{name="drained"}', values: 4x60 3x60}
-      - {series: 'conclave_silenced{section="services",name="drained",kind="left_drained"}', values: 1x120}
+      - {series: 'conclave_silenced{section="services",name="drained",kind="left_drained"}', values: _x65 1x55}
       - {series: 'conclave_service_available_instances{name="drained and crashed"}', values: 4x60 2x60}
       - {series: 'conclave_silenced{section="services",name="drained and crashed",kind="left_drained"}', values: 1x120}
     promql_expr_test:

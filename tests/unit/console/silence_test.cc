@@ -130,7 +130,7 @@ TEST(Silences, KnowAHooksWarningsByTheirKindsOrElseByTheirNumber) {
   EXPECT_THAT(counting(now), ElementsAre("db hook_warning: a warning of b"));
   warn({"1 slot is idle [idle_slots]"}, {});
   silence_now(now, {Section::elections, "db", "hook_warning"});
-  warn({"2 slots are idle [idle_slots]"}, {});
+  warn({"[::1] has 2 slots [idle_slots] that are idle"}, {});
   EXPECT_THAT(counting(now), IsEmpty());
   warn({"the disk is full [disk_full]"}, {});
   EXPECT_THAT(counting(now), ElementsAre("db hook_warning: the warning [disk_full] of a"));

@@ -26,8 +26,8 @@ Problems problems_in(const std::vector<Finding>& findings);
 // Turns a problem into a note if a silence has its item, its kind and all of its subjects.
 void apply_silences(const Silences& silences, std::vector<Finding>& findings);
 
-// The silences whose item has no problem of their kind that counts, each with the number of subjects
-// that it covers now. `findings` have been through apply_silences().
+// The silences whose item has no problem of their kind that counts, each with the number of
+// subjects that it covers now. `findings` have been through apply_silences().
 std::map<ProblemId, std::int64_t> muting_silences(const Silences& silences,
                                                   const std::vector<Finding>& findings);
 
