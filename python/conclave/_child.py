@@ -223,12 +223,14 @@ class Child:
             ticket.give_answer(self._ended)
         self._wake_thread()
 
-    def release(self, ticket: Ticket) -> Ticket:
+    def release(self, ticket: Ticket, outcome: str | None = None) -> Ticket:
         """Ends what the ticket waits for or holds, and returns the ticket of that request."""
         release = self.ticket()
         release.ends = ticket
         ticket.over._set()
-        self.send(release, {"op": "release", "of": ticket.id})
+        # An earlier `conclave` refuses the fields that it does not know.
+        ending = {"outcome": outcome} if outcome else {}
+        self.send(release, {"op": "release", "of": ticket.id, **ending})
         ticket.is_released = True
         return release
 

@@ -1,15 +1,13 @@
 from __future__ import annotations
 
-import base64
 import os
 from collections.abc import Iterable, Mapping
 
 from . import _programs
 from ._cache import Cache
-from ._child import Message
 from ._election import Election
 from ._errors import InvalidArgument
-from ._holds import Lock, Semaphore, put_request
+from ._holds import Lock, Semaphore, put_request, value_of
 from ._link import Link, milliseconds
 from ._monitoring import Counters, counters_of
 from ._registry import Registration, Service, Status
@@ -59,10 +57,6 @@ def connect(
     return Connection(Link(command, environment))
 
 
-def _value_of(answer: Message) -> bytes | None:
-    return None if answer["value"] is None else base64.b64decode(answer["value"])
-
-
 def _tags_of(tags: Iterable[str]) -> list[str]:
     return [tags] if isinstance(tags, str) else list(tags)
 
@@ -107,6 +101,7 @@ class Connection:
         timeout: float | None = None,
         label: str | None = None,
         heartbeat: float | None = None,
+        id: str | None = None,
     ) -> Semaphore:
         """Admits holders whose weights add up to `limit` at most. It is used like a lock.
 
@@ -115,6 +110,7 @@ class Connection:
 
         initial_limit: like `limit`, but a stored limit replaces it, so an operator can change it.
         transient: do not store the limit, so that the semaphore is gone when nobody uses it.
+        id: names a run, the same on every attempt. It has a checkpoint, and one holder at a time.
         """
         request = {
             "op": "semaphore",
@@ -128,6 +124,8 @@ class Connection:
             request["initial_limit"] = initial_limit
         if transient:
             request["transient"] = True
+        if id is not None:
+            request["run"] = id
         return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat)
 
     def election(self, name: str) -> Election:
@@ -191,10 +189,10 @@ class Connection:
 
     def get(self, key: str) -> bytes | None:
         """The key's value, or None if the key does not exist."""
-        return _value_of(self._link.call({"op": "get", "key": key}).answer)
+        return value_of(self._link.call({"op": "get", "key": key}).answer)
 
     async def get_async(self, key: str) -> bytes | None:
-        return _value_of((await self._link.call_async({"op": "get", "key": key})).answer)
+        return value_of((await self._link.call_async({"op": "get", "key": key})).answer)
 
     def put(self, key: str, value: str | bytes) -> None:
         """Writes the key. To write only while a lock is held, use the put() of the lock."""

@@ -25,9 +25,16 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 H = TypeVar("H", bound="Hold")
 
 
+def _encoded(value: str | bytes) -> str:
+    return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
+
+
 def put_request(key: str, value: str | bytes) -> Message:
-    data = value.encode() if isinstance(value, str) else value
-    return {"op": "put", "key": key, "value": base64.b64encode(data).decode()}
+    return {"op": "put", "key": key, "value": _encoded(value)}
+
+
+def value_of(answer: Message) -> bytes | None:
+    return None if answer["value"] is None else base64.b64decode(answer["value"])
 
 
 def _has_ended(owner: Any) -> bool:
@@ -41,6 +48,7 @@ class Hold:
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
+    _outcome: str | None = "finished"  # what a release does with the run; None leaves it unfinished
 
     def __init__(self, ticket: Ticket, subject: str) -> None:
         ticket.subject = subject
@@ -149,7 +157,7 @@ class Hold:
                 if value is None:
                     request["delete"].append(key)
                 else:
-                    request["put"][key] = put_request(key, value)["value"]
+                    request["put"][key] = _encoded(value)
             ticket = held.child.ticket()
             held.over._set()
             held.child.send(ticket, request)
@@ -180,7 +188,9 @@ class Hold:
         try:
             ticket.child.catch_up()
         finally:
-            release = None if ticket.is_released or ticket.loss else ticket.child.release(ticket)
+            outcome = self._outcome if "taken_up" in ticket.answer else None
+            is_over = ticket.is_released or ticket.loss
+            release = None if is_over else ticket.child.release(ticket, outcome)
         return release
 
     def _finish_release(self, release: Ticket | None) -> None:
@@ -202,10 +212,51 @@ class HeldLock(Hold):
 
 
 class Permit(Hold):
+    """With an id, release() and the end of a `with` block finish the run and delete its checkpoint.
+
+    After a loss, or an exception that leaves the block, both stay, and the run counts as failed.
+    """
+
     @property
     def slot(self) -> int:
         """A number from 0 on, below the limit, that no other holder has."""
         return int(self._ticket.answer["slot"])
+
+    @property
+    def taken_up(self) -> bool:
+        """Whether an earlier holder of this id has left the run unfinished."""
+        return bool(self._ticket.answer.get("taken_up"))
+
+    def checkpoint(self) -> bytes | None:
+        """What this or an earlier holder of the id has saved last. Raises as put()."""
+        ticket = self._send_guarded({"op": "get_checkpoint"})
+        ticket.wait()
+        return value_of(self._finish_guarded(ticket, "get"))
+
+    async def checkpoint_async(self) -> bytes | None:
+        ticket = self._send_guarded({"op": "get_checkpoint"})
+        await ticket.answered
+        return value_of(self._finish_guarded(ticket, "get"))
+
+    def save_checkpoint(self, value: str | bytes) -> None:
+        """Stores up to 1 MiB of progress for the next holder of the id. Raises as put()."""
+        ticket = self._send_guarded({"op": "put_checkpoint", "value": _encoded(value)})
+        ticket.wait()
+        self._finish_guarded(ticket, "put")
+
+    async def save_checkpoint_async(self, value: str | bytes) -> None:
+        ticket = self._send_guarded({"op": "put_checkpoint", "value": _encoded(value)})
+        await ticket.answered
+        self._finish_guarded(ticket, "put")
+
+    def release_paused(self) -> None:
+        """Like release(), but keeps the run and its checkpoint, and counts no failure."""
+        self._outcome = "paused"
+        self.release()
+
+    async def release_paused_async(self) -> None:
+        self._outcome = "paused"
+        await self.release_async()
 
 
 def _statement() -> object:
@@ -353,7 +404,7 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        hold = self._leave(_statement(), threading.get_ident()).hold
+        hold = self._leave(_statement(), threading.get_ident(), kind).hold
         try:
             hold.release()
         except Lost:
@@ -382,7 +433,7 @@ class Contender(Generic[H]):
             task = asyncio.current_task()
         except RuntimeError:
             task = None
-        block = self._leave(_statement(), task)
+        block = self._leave(_statement(), task, kind)
         if task is None:
             # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
             block.hold._send_release()
@@ -395,7 +446,7 @@ class Contender(Generic[H]):
             if _may_replace(error) or (isinstance(error, asyncio.CancelledError) and others <= 0):
                 raise
 
-    def _leave(self, statement: object, owner: object) -> _Block[H]:
+    def _leave(self, statement: object, owner: object, raised: object) -> _Block[H]:
         # A generator can be resumed by another thread or task, so the `with` statement decides.
         # ExitStack has none.
         while True:
@@ -411,6 +462,8 @@ class Contender(Generic[H]):
             with suppress(ValueError):  # Another thread has taken it.
                 self._blocks.remove(block)
                 block.is_left = True
+                if raised:
+                    block.hold._outcome = None
                 return block
 
     def __call__(self, function: Function) -> Function:

@@ -105,7 +105,7 @@ class Link:
                 ticket.child.send(ticket, sent)
                 ticket.wait()
             except BaseException:
-                ticket.child.release(ticket)
+                ticket.child.release(ticket, "unused" if "run" in request else None)
                 raise
         answer_of(ticket, request["op"])
         return ticket
@@ -116,7 +116,7 @@ class Link:
                 ticket.child.send(ticket, sent)
                 await ticket.answered
             except BaseException:
-                ticket.child.release(ticket)
+                ticket.child.release(ticket, "unused" if "run" in request else None)
                 raise
         answer_of(ticket, request["op"])
         return ticket

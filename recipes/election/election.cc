@@ -1,20 +1,24 @@
 #include "conclave/election/election.h"
 
+#include <chrono>
+#include <memory>
 #include <utility>
 
 #include "conclave/election/campaign.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/turn.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave {
 
+Leadership::Leadership(std::shared_ptr<session::Claim> turn)
+    : Holding(std::move(turn)), proclamations_(std::make_shared<session::WriteOrder>(revision())) {}
+
 Result<void> Leadership::proclaim(std::string value) {
   GuardedTxn txn = this->txn();
-  Put put;
-  put.key = key();
-  put.value = std::move(value);
-  put.lease = lease();
-  const Result<TxnResult> done = txn.then(std::move(put)).commit();
+  txn.then(Put{.key = key(), .value = std::move(value), .lease = lease()});
+  const Result<TxnResult> done =
+      txn.read(proclamations_->commit(store(), txn.build(), key(), std::chrono::seconds(5)));
   if (!done) return done.error();
   return {};
 }

@@ -30,7 +30,8 @@ class ObserverCore;
 }  // namespace election
 namespace session {
 struct TurnConfig;
-}
+class WriteOrder;
+}  // namespace session
 
 // One term as leader. session/holding.h documents fence(), valid(), lost(), guard() and txn(), and
 // their limit: a paused leader may not know that it was replaced. To keep it from writing, use
@@ -39,7 +40,8 @@ class [[nodiscard]] Leadership : public Holding {
  public:
   // Replaces the value that others see, if we still lead. Errors: not_held: we no longer lead, and
   // nothing was written. unavailable, unknown_outcome and the like: the leadership itself is
-  // untouched. On a handle that was moved from it ends the process.
+  // untouched. After unknown_outcome the value may still be stored, but never in place of one that
+  // you have proclaimed since. On a handle that was moved from it ends the process.
   Result<void> proclaim(std::string value);
 
   // Ends the term. Whatever it returns, this handle no longer leads. Errors: those of
@@ -59,9 +61,10 @@ class [[nodiscard]] Leadership : public Holding {
  private:
   friend class Election;
   friend class election::CandidateThread;
-  explicit Leadership(std::shared_ptr<session::Claim> turn) : Holding(std::move(turn)) {}
+  explicit Leadership(std::shared_ptr<session::Claim> turn);
 
   std::shared_ptr<election::Campaign> campaign_;  // set only for a term from stand()
+  std::shared_ptr<session::WriteOrder> proclamations_;
 };
 
 // The leader, if any, from `revision` on.

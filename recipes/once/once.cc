@@ -13,6 +13,7 @@
 #include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/wall_clock.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave {
 namespace {
@@ -109,7 +110,8 @@ ActiveRun::ActiveRun(Store& store, Lock lock, JobRun run, KeyValue stored)
       lock_(std::move(lock)),
       run_(std::move(run)),
       stored_(std::move(stored)),
-      began_(store.executor().now()) {}
+      began_(store.executor().now()),
+      results_(std::make_shared<session::WriteOrder>(stored_.create_revision)) {}
 
 Result<void> ActiveRun::finish(int status, Timeout timeout) {
   const Executor& executor = store_->executor();
@@ -126,7 +128,8 @@ Result<void> ActiveRun::finish(int status, Timeout timeout) {
   txn.success.emplace_back(Put{.key = stored_.key, .value = once::encode(run_)});
   for (;;) {
     const Duration left = std::max(deadline - executor.now(), Duration(kPause));
-    const Result<TxnResult> answer = session::commit(*store_, txn, std::min(left, kFinishTry));
+    const Result<TxnResult> answer =
+        results_->commit(*store_, txn, stored_.key, std::min(left, kFinishTry));
     if (answer) {
       // Should this fail, the session goes on removing the lock.
       static_cast<void>(lock_.release(left));

@@ -23,6 +23,9 @@ namespace conclave {
 namespace once {
 struct Newest;
 }
+namespace session {
+class WriteOrder;
+}
 
 struct OnceOptions {
   // The period between ticks, which is how often the machines call begin(). At least 1 s. All
@@ -59,6 +62,8 @@ class [[nodiscard]] ActiveRun {
   // somebody has deleted the record. unavailable, unknown_outcome: no response; another machine may
   // consider the run dead and repeat it. resource_exhausted: the store stayed full. After these
   // three the lock is kept, and you may call it again.
+  //
+  // Give status 0 only if the work is complete, and not if you left it because the lock was lost.
   Result<void> finish(int status, Timeout timeout = std::chrono::seconds(5));
 
  private:
@@ -70,6 +75,7 @@ class [[nodiscard]] ActiveRun {
   JobRun run_;
   KeyValue stored_;  // the record's key, as it was made
   Instant began_;
+  std::shared_ptr<session::WriteOrder> results_;
 };
 
 // The answer to begin().

@@ -227,8 +227,9 @@ std::optional<Txn> RegistrationMachine::withdrawal() {
 
 // Requires that the key is unchanged. The revision alone is not enough: after a restore another
 // process may have written a different value at the same revision.
-void RegistrationMachine::compare_own(Txn& txn) const {
-  txn.compares.push_back(modified_at(key_, own_ ? own_->mod_revision : 0));
+void RegistrationMachine::compare_own(Txn& txn) {
+  compared_ = own_ ? own_->mod_revision : 0;
+  txn.compares.push_back(modified_at(key_, *compared_));
   if (own_) txn.compares.push_back(value_is(key_, own_->value));
 }
 
@@ -277,6 +278,8 @@ Txn RegistrationMachine::look() {
 // Deletes only keys on our lease: a process that replaced us may have written the same keys.
 Txn RegistrationMachine::remove_other_forms() {
   Txn txn;
+  compare_own(txn);
+  txn.failure.emplace_back(Get{.key = key_});
   for (const OtherForm& form : other_forms(wanted_, forms_)) {
     Txn ours;
     ours.compares.push_back({.key = form.key, .target = Compare::Target::lease, .number = lease_});
@@ -313,6 +316,7 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
                                  const Result<TxnResult>& answer) {
   if (request != request_ || !asking_) return;
   asking_ = false;
+  const std::optional<std::int64_t> compared = std::exchange(compared_, std::nullopt);
   // A user whose role covers only this id goes on without the drain.
   if (inheritance_ && (answer || !machine::is_transient(answer.error().code))) {
     const auto* read = answer ? std::get_if<GetResult>(&answer->results.at(0)) : nullptr;
@@ -325,6 +329,7 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
       own_in_doubt_ = true;
       forms_in_doubt_ = !other_forms(wanted_, forms_).empty();
       if (writes_key_) may_come_back_ = true;
+      if (compared && machine::is_transient(answer.error().code)) unanswered_over_ = compared;
     }
     problem_ = answer.error();
     retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
@@ -372,6 +377,7 @@ bool RegistrationMachine::is_replaced() const {
 bool RegistrationMachine::is_registered() const {
   if (!own_ || own_->value != encode(wanted_, me_, origin_)) return false;
   if (own_->lease != lease_) return false;
+  if (own_->mod_revision == compared_ || own_->mod_revision == unanswered_over_) return false;
   return !forms_in_doubt_ && shown_forms_ == forms_to_show();
 }
 

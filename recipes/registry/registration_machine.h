@@ -35,7 +35,8 @@ struct RegistrationStatus {
 //
 // Each write compares the key's mod revision, so a delayed write succeeds only if the key is
 // unchanged or absent again. It could therefore recreate a withdrawn instance. So if a write got no
-// response, the machine watches the key after the withdrawal until the lease ends.
+// response, the machine watches the key after the withdrawal until the lease ends. A delayed write
+// could also replace a value that is wanted again, so the machine then writes that value anew.
 class RegistrationMachine final
     : public machine::FollowingMachine<machine::SendTxn, RegistrationStatus> {
  public:
@@ -76,7 +77,7 @@ class RegistrationMachine final
   std::optional<Txn> withdrawal();
   Txn write(const Instance& instance, LeaseId lease, std::vector<OtherForm> forms);
   Txn erase();
-  void compare_own(Txn& txn) const;
+  void compare_own(Txn& txn);
   Txn look();
   Txn remove_other_forms();
   void erase_other_forms(Txn& txn);
@@ -114,7 +115,8 @@ class RegistrationMachine final
   // The transaction under way.
   bool asking_ = false;
   std::uint64_t request_ = 0;
-  std::int64_t asked_at_ = 0;  // own_revision_ when it was sent
+  std::int64_t asked_at_ = 0;             // own_revision_ when it was sent
+  std::optional<std::int64_t> compared_;  // the key's mod revision that it requires
   bool writes_key_ = false;
   std::optional<KeyValue> next_own_;  // the new own_ if the transaction succeeds
   std::vector<OtherForm> next_forms_;
@@ -124,6 +126,8 @@ class RegistrationMachine final
   bool forms_in_doubt_ = false;  // some write of them was never answered
   // A transaction that writes the key was never answered.
   bool may_come_back_ = false;
+  // `compared_` of the last write without an answer, which applies while the key has that revision.
+  std::optional<std::int64_t> unanswered_over_;
 
   Instant retry_at_ = Instant::max();
   Backoff backoff_ = machine::kRetryBackoff;

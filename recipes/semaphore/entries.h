@@ -118,7 +118,8 @@ struct Run {
     running,  // if the run has no holder, its holder has died
     failed,   // its holder reported a failure
   };
-  static constexpr std::string_view kHolderDied = "its holder died";  // stored as a `reason`
+  static constexpr std::string_view kHolderDied = "its holder died";   // stored as a `reason`
+  static constexpr std::string_view kPaused = "paused by its holder";  // likewise
 
   std::string id{};
   std::int64_t mod_revision = 0;
@@ -126,6 +127,12 @@ struct Run {
   std::string reason{};  // of a failure
   bool counted = false;  // as a failure, towards the budget
   HolderInfo info{};
+
+  // A pause has no field of its own, because earlier releases drop fields that they do not know.
+  static Run paused(const HolderInfo& info) {
+    return {.reason = std::string(kPaused), .counted = true, .info = info};
+  }
+  bool is_paused() const { return state == State::running && reason == kPaused; }
 
   std::string encode() const;
   static std::optional<Run> decode(const Keys& keys, const KeyValue& kv);

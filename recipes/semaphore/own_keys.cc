@@ -76,6 +76,11 @@ void OwnKeys::remove_holder(RunEnd run_end) {
   const bool may_have_run = terms.has_run || !terms.checkpoint_key.empty();
   if (terms.has_run && run_end == RunEnd::unused && terms.replaced_run) {
     removal.with.emplace_back(Put{.key = terms.run_key, .value = terms.replaced_run->encode()});
+  } else if (run_end == RunEnd::paused && !terms.checkpoint_key.empty()) {
+    const Put paused{.key = terms.run_key, .value = Run::paused(config_.demand.info).encode()};
+    Txn in_time{.compares = {exists(terms.run_key)}, .success = {paused}};
+    if (!terms.own.timer.empty()) in_time.compares.push_back(exists(timer));
+    removal.with.emplace_back(std::move(in_time));
   } else if (may_have_run && run_end != RunEnd::unfinished) {
     Txn in_time{.compares = {exists(timer)}};
     auto& deletes = run_end == RunEnd::finished_if_in_time ? in_time.success : removal.with;

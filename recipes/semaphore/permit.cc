@@ -8,6 +8,7 @@
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/claim.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave {
 namespace {
@@ -22,24 +23,23 @@ std::string run_key_of(std::string checkpoint_key) {
 
 // The holder of a transient semaphore may have no stored run yet. Its checkpoint needs one, by
 // which the next holder takes it up, and an operator can remove it.
-Result<void> put_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
-                            const std::optional<HolderInfo>& transient_holder, Duration timeout) {
-  if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
+GuardedTxn with_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
+                           const std::optional<HolderInfo>& transient_holder) {
   txn.then(Put{.key = key, .value = std::move(bytes)});
   if (transient_holder) {
     const Put run{.key = run_key_of(key),
                   .value = semaphore::Run{.info = *transient_holder}.encode()};
     txn.then(Txn{.compares = {absent(run.key)}, .success = {run}});
   }
-  const Result<TxnResult> answer = txn.commit(timeout);
-  if (!answer) return answer.error();
-  return {};
+  return txn;
 }
 
 }  // namespace
 
 Permit::Permit(std::shared_ptr<session::Claim> claim, std::shared_ptr<semaphore::PermitTerms> terms)
-    : Holding(std::move(claim)), terms_(std::move(terms)) {}
+    : Holding(std::move(claim)), terms_(std::move(terms)) {
+  terms_->checkpoints.note_revision(revision());
+}
 
 Permit& Permit::operator=(Permit&& other) noexcept {
   if (this != &other) {
@@ -56,22 +56,48 @@ Permit::~Permit() {
 
 void Permit::leave_unfinished() {
   if (!terms_ || is_releasing()) return;
+  static_cast<void>(keep_run_if_lost());
   // No later holder can resume a run that has no id.
   if (!terms_->checkpoint_key.empty()) terms_->run_end = RunEnd::unfinished;
   if (valid() && terms_->demand.durable) let_go();
 }
 
+// The loss may be why the holder has stopped. Its key can still exist, so the guard does not help.
+Result<void> Permit::keep_run_if_lost() {
+  if (!terms_ || valid() || is_releasing()) return {};
+  terms_->run_end = RunEnd::unfinished;
+  const std::optional<Error> loss = why_lost();
+  return loss ? *loss : Result<void>();
+}
+
+Result<void> Permit::end(Timeout timeout) {
+  const Result<void> held = keep_run_if_lost();
+  const Result<void> released = give_back(timeout);
+  return released ? held : released;
+}
+
+void Permit::async_end(Handler<void> done) {
+  Holding::async_release([held = keep_run_if_lost(), done = std::move(done)](
+                             const Result<void>& released) { done(released ? held : released); });
+}
+
+void Permit::pause_run() {
+  if (!terms_ || is_releasing() || terms_->run_end != RunEnd::finished) return;
+  const bool is_good = valid() && !terms_->has_failed(store().executor().wall_clock_ms());
+  terms_->run_end = is_good ? RunEnd::paused : RunEnd::unfinished;
+}
+
 Result<void> Permit::release(Timeout timeout) {
-  if (!valid() || terms_->run_end != RunEnd::finished) return give_back(timeout);
+  if (!valid() || terms_->run_end != RunEnd::finished) return end(timeout);
   const Executor& executor = store().executor();
   const bool has_failed = terms_->has_failed(executor.wall_clock_ms());
-  if (!has_failed && terms_->own.timer.empty()) return give_back(timeout);
+  if (!has_failed && terms_->own.timer.empty()) return end(timeout);
   const Instant began = executor.now();
   // If it cannot be counted now, the run stays, and counts as that of a holder that has died.
   if (!semaphore::count_failures(store(), terms_->demand.name, timeout.length() / 2)) {
     terms_->run_end = has_failed ? RunEnd::unfinished : RunEnd::finished_if_in_time;
   }
-  return give_back(timeout.deadline_from(began) - executor.now());
+  return end(timeout.deadline_from(began) - executor.now());
 }
 
 void Permit::async_release(Handler<void> done) {
@@ -83,7 +109,17 @@ void Permit::async_release(Handler<void> done) {
       terms_->run_end = RunEnd::finished_if_in_time;
     }
   }
-  Holding::async_release(std::move(done));
+  async_end(std::move(done));
+}
+
+Result<void> Permit::release_paused(Timeout timeout) {
+  pause_run();
+  return end(timeout);
+}
+
+void Permit::async_release_paused(Handler<void> done) {
+  pause_run();
+  async_end(std::move(done));
 }
 
 Result<void> Permit::release_unused(Timeout timeout) {
@@ -91,8 +127,8 @@ Result<void> Permit::release_unused(Timeout timeout) {
     let_go();
     return {};
   }
-  terms_->run_end = RunEnd::unused;
-  return give_back(timeout);
+  if (valid()) terms_->run_end = RunEnd::unused;
+  return end(timeout);
 }
 
 void Permit::heartbeat(Timeout within) const {
@@ -122,10 +158,14 @@ Result<void> Permit::save_checkpoint(std::string bytes) {
   if (terms_->checkpoint_key.empty()) {
     return Error{Errc::invalid_argument, "id must be given to a permit that has a checkpoint"};
   }
+  if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   std::optional<HolderInfo> transient_holder;
   if (!terms_->own.transient_limit.empty()) transient_holder = terms_->demand.info;
-  return put_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes), transient_holder,
-                        std::chrono::seconds(5));
+  const std::string& key = terms_->checkpoint_key;
+  const GuardedTxn put = with_checkpoint(txn(), key, std::move(bytes), transient_holder);
+  const Result<TxnResult> written =
+      put.read(terms_->checkpoints.commit(store(), put.build(), key, std::chrono::seconds(5)));
+  return written ? Result<void>() : written.error();
 }
 
 Result<void> Permit::fail(const std::string& reason) {
@@ -175,20 +215,27 @@ Result<void> check_checkpoint(const std::string& bytes) {
   return {};
 }
 
-Result<void> write_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
-                              Duration timeout) {
+Result<void> write_checkpoint(const GuardedTxn& txn, const std::string& key,
+                              const std::string& bytes, Duration timeout) {
+  if (Result<void> good = check_checkpoint(bytes); !good) return good;
   const Instant deadline = Timeout(timeout).deadline_from(BootClock::now());
   // Only the holder's key tells whether the semaphore is transient.
   const std::string holder_key = txn.build().compares.front().key;
-  const Result<TxnResult> read = GuardedTxn(txn).then(Get{.key = holder_key}).commit(timeout);
-  if (!read) return read.error();
-  std::optional<HolderInfo> transient_holder;
-  for (const KeyValue& holder : std::get<GetResult>(read->results.at(0)).kvs) {
-    if (!session::Fields::of(holder.value).has("transient_limit")) continue;
-    transient_holder = HolderInfo::decode(holder.value).value_or(HolderInfo());
+  for (;;) {
+    const auto read =
+        GuardedTxn(txn).then(Get{.key = holder_key}).commit(deadline - BootClock::now());
+    if (!read) return read.error();
+    std::optional<HolderInfo> transient_holder;
+    for (const KeyValue& holder : std::get<GetResult>(read->results.at(0)).kvs) {
+      if (!session::Fields::of(holder.value).has("transient_limit")) continue;
+      transient_holder = HolderInfo::decode(holder.value).value_or(HolderInfo());
+    }
+    const auto written = with_checkpoint(txn, key, bytes, transient_holder)
+                             .when(session::unchanged_since(key, read->revision))
+                             .commit(deadline - BootClock::now());
+    if (written) return {};
+    if (written.error().code != Errc::mismatch) return written.error();
   }
-  return put_checkpoint(std::move(txn), key, std::move(bytes), transient_holder,
-                        deadline - BootClock::now());
 }
 
 }  // namespace conclave::semaphore

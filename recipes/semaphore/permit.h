@@ -19,9 +19,9 @@ struct PermitTerms;
 }
 
 // A permit that is held until it is released, taken away, or lost with the session. Move-only. Only
-// release() marks the work as done. The destructor returns the permit and waits up to a second for
-// the store, but acts as if this process had died: a run with an id stays unfinished, and a durable
-// permit stays held.
+// release() marks the work as done, and only if valid() is still true. The destructor returns the
+// permit and waits up to a second for the store, but acts as if this process had died: a run with
+// an id stays unfinished, and a durable permit stays held.
 //
 // Caveats. A process that is paused for longer than its session's TTL loses its permit without
 // noticing, and works on beside the one that got it next: see session/holding.h. There are several
@@ -63,7 +63,8 @@ class [[nodiscard]] Permit : private Holding {
   // Read and save the run's progress, in a format of your choice. The store keeps the checkpoint
   // when the holder dies or fails, for the next holder of the same id. Both calls wait up to 5 s.
   // Errors: not_held: the permit is lost, and nothing was written. invalid_argument: the permit has
-  // no id, or the checkpoint exceeds 1 MiB. Others: as for txn().
+  // no id, or the checkpoint exceeds 1 MiB. Others: as for txn(). After unknown_outcome the
+  // checkpoint may still be stored, but never in place of one that you have saved since.
   Result<std::optional<std::string>> checkpoint() const;  // nullopt: there is none
   Result<void> save_checkpoint(std::string bytes);
 
@@ -75,17 +76,33 @@ class [[nodiscard]] Permit : private Holding {
   // Waits until the store has acknowledged, `timeout` at most. A second call does nothing and
   // succeeds. A run that is overdue counts as a failure all the same. Errors: as of
   // Lock::release().
+  //
+  // Once valid() is false, every form of release fails. The run stays unfinished, with its
+  // checkpoint, and counts like that of a holder that has died.
   Result<void> release(Timeout timeout = std::chrono::seconds(5));
   // release() with a handler (session/handler.h). A run that is overdue stays unfinished.
   void async_release(Handler<void> done);
+  // Call this instead of release() for an orderly stop in mid-work. It frees the permit, even a
+  // durable one, and keeps the run and its checkpoint for the next holder of this id. The pause is
+  // no failure, but a run that has failed or is overdue still counts as one. A transient semaphore
+  // keeps the run only if it has a checkpoint. Waits and fails as release() does. A full store
+  // cannot record the pause, so the permit stays taken until there is room or its session ends.
+  Result<void> release_paused(Timeout timeout = std::chrono::seconds(5));
+  void async_release_paused(Handler<void> done);
   // Call this instead of release() if the work has not begun. It leaves an earlier holder's run,
-  // checkpoint and durable permit in place.
+  // checkpoint and durable permit in place. If there was no earlier run, it removes this one with
+  // its checkpoint, so use release_paused() once you have saved one.
   Result<void> release_unused(Timeout timeout = std::chrono::seconds(5));
 
  private:
   friend class Semaphore;
   // Keeps the run, and a durable permit, for the next holder with the same id.
   void leave_unfinished();
+  void pause_run();
+  Result<void> keep_run_if_lost();
+  // Every release ends with one of these.
+  Result<void> end(Timeout timeout);
+  void async_end(Handler<void> done);
   Permit(std::shared_ptr<session::Claim> claim, std::shared_ptr<semaphore::PermitTerms> terms);
 
   std::shared_ptr<semaphore::PermitTerms> terms_;

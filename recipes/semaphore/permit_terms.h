@@ -9,6 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/session_cache.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave::semaphore {
 
@@ -17,6 +18,7 @@ enum class RunEnd : std::uint8_t {
   finished,             // the release deletes the run and its checkpoint
   finished_if_in_time,  // `finished` before the deadline, and `unfinished` after the deadline
   unfinished,           // the run and its checkpoint stay for the next holder with this id
+  paused,               // like `unfinished`, but before the deadline it is no failure
   unused,               // the job has not begun, so a previous holder's record is restored
 };
 
@@ -37,6 +39,7 @@ struct PermitTerms {
   std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
   std::atomic<bool> store_full = false;           // only a full store delays the admission
   std::atomic<RunEnd> run_end = RunEnd::finished;
+  session::WriteOrder checkpoints{};  // only the handle uses it
 
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {

@@ -25,8 +25,8 @@ Result<void> count_failures(Store& store, const std::string& name,
 // errors are those of Permit::save_checkpoint().
 Result<std::optional<std::string>> read_checkpoint(GuardedTxn txn, const std::string& key,
                                                    Duration timeout = std::chrono::seconds(5));
-Result<void> write_checkpoint(GuardedTxn txn, const std::string& key, std::string bytes,
-                              Duration timeout = std::chrono::seconds(5));
+Result<void> write_checkpoint(const GuardedTxn& txn, const std::string& key,
+                              const std::string& bytes, Duration timeout = std::chrono::seconds(5));
 
 // Fails with Errc::invalid_argument if the checkpoint is larger than 1 MiB.
 Result<void> check_checkpoint(const std::string& bytes);

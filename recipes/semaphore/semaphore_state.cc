@@ -92,7 +92,8 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
     const bool has_no_result = run.reason.empty() || run.reason == Run::kHolderDied;
     const std::string reason =
         has_no_result ? "its holder died, or could not store its result" : run.reason;
-    state.unfinished.push_back({.id = run.id, .reason = reason, .info = std::move(run.info)});
+    state.unfinished.push_back(
+        {.id = run.id, .reason = reason, .info = run.info, .paused = run.is_paused()});
   }
   Waiters waiters;
   for (const KeyValue& kv : read->kvs) {

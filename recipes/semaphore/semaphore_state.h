@@ -48,7 +48,8 @@ struct PermitWaiter {
 struct UnfinishedRun {
   std::string id{};
   std::string reason{};
-  HolderInfo info{};  // of its last holder
+  HolderInfo info{};    // of its last holder
+  bool paused = false;  // by Permit::release_paused(), so it has not failed
 };
 
 // A semaphore at one revision.

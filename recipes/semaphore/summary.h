@@ -36,11 +36,18 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
       if (holder.overdue) out.add_subject(holder.id);
     }
   }
-  if (!state.unfinished.empty()) {
+  const auto& runs = state.unfinished;
+  const std::int64_t paused = std::ranges::count(runs, true, &UnfinishedRun::paused);
+  if (paused < std::ssize(runs)) {
+    const auto failed = std::ranges::find(runs, false, &UnfinishedRun::paused);
     out.problem("failed",
-                first_and_more(state.unfinished.front().id, std::ssize(state.unfinished),
-                               "has not finished its run", "have not finished their runs"));
-    for (const UnfinishedRun& run : state.unfinished) out.add_subject(run.id);
+                first_and_more(failed->id, std::ssize(runs) - paused, "has not finished its run",
+                               "have not finished their runs"));
+  }
+  if (paused > 0) {
+    const auto first = std::ranges::find(runs, true, &UnfinishedRun::paused);
+    out.notice("paused",
+               first_and_more(first->id, paused, "has paused its run", "have paused their runs"));
   }
   for (const PermitHolder& holder : state.holders) out.changes_at(holder.deadline_ms, now_ms);
   out.state = std::move(state);

@@ -459,4 +459,13 @@ auto async_release(Held& held, Token&& token) {
       std::forward<Token>(token));
 }
 
+// The same for Permit::release_paused().
+template <class Held, class Token>
+auto async_release_paused(Held& permit, Token&& token) {
+  return asio_detail::initiate<Result<void>>(
+      AsyncOptions(),
+      [&permit](const auto&, auto done) { permit.async_release_paused(std::move(done)); },
+      std::forward<Token>(token));
+}
+
 }  // namespace conclave

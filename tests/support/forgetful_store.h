@@ -1,9 +1,11 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -11,14 +13,17 @@
 
 #include "conclave/base/check.h"
 #include "conclave/session/await.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/store/store.h"
 
 namespace conclave::test {
 
-// Forwards requests to another store, and can drop the responses to transactions.
+// Forwards requests to another store, and can drop the responses to transactions, or delay one.
 class ForgetfulStore final : public Store {
  public:
-  explicit ForgetfulStore(Store& store) : store_(store) {}
+  explicit ForgetfulStore(Store& store) : ForgetfulStore(store, store.executor()) {}
+  // `executor` must run its tasks on that of `store`.
+  ForgetfulStore(Store& store, Executor& executor) : store_(store), executor_(executor) {}
   // Waits for the tasks that recipes have left on the executor; they still use this store.
   ~ForgetfulStore() override {
     CONCLAVE_CHECK(session::await<Result<void>>(executor(), [](auto set) { set(Result<void>()); }),
@@ -30,12 +35,24 @@ class ForgetfulStore final : public Store {
     const std::lock_guard lock(mutex_);
     prefix_ = std::move(prefix);
     left_ = count;
+    delays_ = false;
   }
+  // The next such transaction ends with unknown_outcome, and arrives only at deliver_delayed().
+  void delay_next(std::string prefix) {
+    lose_answers(std::move(prefix));
+    delays_ = true;
+  }
+  void deliver_delayed() {
+    static_cast<void>(session::commit(store_, std::exchange(delayed_, std::nullopt).value()));
+  }
+  int writes_sent() const { return writes_sent_; }
 
-  Executor& executor() override { return store_.executor(); }
+  Executor& executor() override { return executor_; }
   std::uint64_t cluster_id() const override { return store_.cluster_id(); }
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
+    if (!is_read_only(txn)) ++writes_sent_;
     if (loses(txn)) {
+      if (delays_) delayed_ = std::exchange(txn, {});
       done = [done = std::move(done)](const Result<TxnResult>&) {
         done(Error{Errc::unknown_outcome, "the answer was lost"});
       };
@@ -92,6 +109,10 @@ class ForgetfulStore final : public Store {
   }
 
   Store& store_;
+  Executor& executor_;
+  std::atomic<int> writes_sent_ = 0;
+  std::atomic<bool> delays_ = false;
+  std::optional<Txn> delayed_;
   std::mutex mutex_;
   std::string prefix_;  // under mutex_, like left_
   int left_ = 0;

@@ -20,11 +20,11 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
   // Even the first write includes the deletions, so that a missing permission is noticed before the
   // candidate campaigns.
   if (!is_published()) add_removals(txn);
+  txn.compares.push_back(modified_at(entry_key_, entry_revision_));
+  txn.failure.emplace_back(Get{.key = entry_key_});
   if (!only_removes_) {
-    txn.compares.push_back(modified_at(entry_key_, entry_revision_));
     txn.success.emplace_back(Put{.key = entry_key_, .value = entry, .lease = lease_});
     if (!record_key.empty()) txn.success.emplace_back(Put{.key = record_key, .value = entry});
-    txn.failure.emplace_back(Get{.key = entry_key_});
     // etcd 3.4 does not check permissions inside nested transactions, where we write the registry
     // keys. So also delete an unused key next to each registry key, which does get checked.
     for (const Announcement* what : {&context_.config.as_leader, &context_.config.as_follower}) {

@@ -12,6 +12,7 @@
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/permit_keeper.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave::rollout {
 namespace {
@@ -309,7 +310,12 @@ bool AcquireMachine::write_note(Clocks clocks, const Reading& reading) {
   if (need) change.put(Keys::of(keys_.needs, request_.id), *need);
   // The caller's time may run out during the write.
   if (need && !refusal_) refusal_ = reading.obstacles.front();
-  send(clocks, Request::note, change.txn());
+  Txn txn = change.txn();
+  for (const std::string& prefix : {keys_.notes, keys_.needs}) {
+    txn.compares.push_back(
+        session::unchanged_since(Keys::of(prefix, request_.id), snapshot.revision));
+  }
+  send(clocks, Request::note, std::move(txn));
   return true;
 }
 

@@ -52,26 +52,36 @@ void CheckIn::describe(session::FieldCodec& codec) {
   codec.always("every_ms", every);
 }
 
+Result<TxnResult> HostReporter::commit(const Txn& txn, const std::string& key,
+                                       Duration timeout) const {
+  Result<TxnResult> answer = order_.commit(store_, txn, key, timeout);
+  if (!answer && answer.error().code == Errc::unknown_outcome) is_in_doubt_ = true;
+  return answer;
+}
+
 bool HostReporter::write(const std::string& prefix, HostReport report, bool keeps_time,
                          LeaseId lease) const {
   const std::string key = Keys::of(prefix, id_);
   report.since_ms = report.repeated_ms = store_.executor().wall_clock_ms();
   if (report.token.empty()) report.boot_id = boot_id_;
+  Txn txn{.compares = {exists(keys_.plan)}};
   if (keeps_time) {
     const Result<GetResult> read = session::read(store_, {.key = key}, kReportTimeout);
     if (!read) return false;
+    order_.note_revision(read->revision);
     for (const KeyValue& kv : read->kvs) {
+      txn.compares.push_back(exists(key));  // a late write must not undo withdraw()
       const auto stored = session::decode_record<HostReport>(session::Fields::of(kv.value));
       if (stored.kind != report.kind || stored.token != report.token) continue;
       if (!stored.boot_id.empty() && stored.boot_id != report.boot_id) continue;
       const bool is_recent = report.repeated_ms - stored.repeated_ms < kRepeatIntervalMs;
-      if (stored.text == report.text && kv.lease == lease && is_recent) return true;
+      if (stored.text == report.text && kv.lease == lease && is_recent && !is_in_doubt_)
+        return true;
       report.since_ms = stored.since_ms;
     }
   }
-  Txn txn{.compares = {exists(keys_.plan)},
-          .success = {Put{key, session::encode_record(report), lease}}};
-  const Result<TxnResult> written = session::commit(store_, std::move(txn), kReportTimeout);
+  txn.success.emplace_back(Put{key, session::encode_record(report), lease});
+  const Result<TxnResult> written = commit(txn, key, kReportTimeout);
   return written && written->succeeded;
 }
 
@@ -93,8 +103,8 @@ void HostReporter::keep_reporting(const HostReport& report, std::chrono::seconds
 }
 
 void HostReporter::withdraw() const {
-  Txn txn{.success = {Delete{Keys::of(keys_.reports, id_)}}};
-  static_cast<void>(session::commit(store_, std::move(txn), kReportTimeout));
+  const std::string key = Keys::of(keys_.reports, id_);
+  static_cast<void>(commit({.success = {Delete{key}}}, key, kReportTimeout));
 }
 
 void HostReporter::withdraw_before_boot(const std::string& boot_id) const {
@@ -127,7 +137,7 @@ Result<void> HostReporter::check_in(std::chrono::milliseconds every, Duration ti
   const Put put{Keys::of(keys_.check_ins, id_),
                 session::encode_record(CheckIn{store_.executor().wall_clock_ms(), every})};
   const Result<TxnResult> written =
-      session::commit(store_, {.compares = {exists(keys_.plan)}, .success = {put}}, timeout);
+      commit({.compares = {exists(keys_.plan)}, .success = {put}}, put.key, timeout);
   if (!written) return written.error();
   return written->succeeded ? Result<void>() : no_such_rollout(keys_);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <stop_token>
@@ -7,6 +8,7 @@
 #include <utility>
 
 #include "conclave/rollout/stored/entries.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave::rollout {
 
@@ -65,11 +67,14 @@ class HostReporter {
   // Returns whether the store has the report.
   bool write(const std::string& prefix, HostReport report, bool keeps_time,
              LeaseId lease = 0) const;
+  Result<TxnResult> commit(const Txn& txn, const std::string& key, Duration timeout) const;
 
   Store& store_;
   Keys keys_;
   std::string id_;
   std::string boot_id_;
+  mutable session::WriteOrder order_;
+  mutable std::atomic<bool> is_in_doubt_ = false;  // a write may still arrive
 };
 
 }  // namespace conclave::rollout

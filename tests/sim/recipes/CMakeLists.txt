@@ -7,7 +7,7 @@ conclave_use_planted_copies()
 conclave_test(recipes_sim_test
   SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
           no_origin.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
-          semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
+          late_writes_sim_test.cc semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
   LINKS bug_switches recipe_process conclave_plain_election
   LABELS sim core
   TIMEOUT 600)

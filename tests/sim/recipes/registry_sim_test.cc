@@ -340,7 +340,6 @@ TEST(RegistrySimulation, FindsEachPlantedBug) {
   expect_bugs_found(1500, run_registry,
                     {{PLANTED_BUG(registry, take_back)},
                      {PLANTED_BUG(registry, withdraw_anybody)},
-                     {PLANTED_BUG(registry, forget_late_requests)},
                      {PLANTED_BUG(registry, stay_on_old_lease)},
                      {PLANTED_BUG(registry, withdraw_in_silence)},
                      {PLANTED_BUG(registry, keep_after_gap)},

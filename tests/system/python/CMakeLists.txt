@@ -3,6 +3,8 @@ conclave_program(lock_counter SOURCES lock_counter.cc LINKS conclave_lock concla
 
 conclave_python_test(python_protocol processes protocol_test)
 conclave_python_test(python_package processes package_test.Package)
+conclave_python_test(python_runs processes runs_test.Runs)
+conclave_python_test(python_runs_on_etcd long runs_test.RunsOnEtcd)
 conclave_python_test(python_wheel processes install_test.Wheel)
 conclave_python_test(python_exclusion processes bad_days_test.Exclusion)
 conclave_python_test(python_bad_days long bad_days_test.BadDays)

@@ -43,6 +43,8 @@ class Protocol(PythonRig):
         with_id = [b'"op":7', b'"op":"fly"', b'"op":"lock"', b'"op":"lock","name":""', b'"op":"lock","name":"a\\r"',
                    b'"op":"lock","name":"b","timout_ms":1', b'"op":"lock","name":"b","timeout_ms":-1',
                    b'"op":"lock","name":"b","shared":1', b'"op":"lock","name":"b","heartbeat_ms":0', b'"op":"release"',
+                   b'"op":"release","of":1,"outcome":"done"', b'"op":"get_checkpoint"', b'"op":"get_checkpoint","while":1',
+                   b'"op":"semaphore","name":"s","limit":1,"run":""', b'"op":"put_checkpoint","while":1',
                    b'"op":"release","of":1,"x":1', b'"op":"put","key":"k","value":"!"', b'"op":"get","key":' + nested,
                    b'"op":"semaphore","name":"s","limit":0', b'"op":"semaphore","name":"s","limit":1,"weight":0',
                    b'"op":"register","service":"web","address":"nowhere"', b'"op":"pick","service":"web","tags":' + nested,

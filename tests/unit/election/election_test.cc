@@ -11,6 +11,7 @@
 
 #include "conclave/lock/mutex.h"
 
+#include "tests/support/forgetful_store.h"
 #include "tests/support/local_store.h"
 
 namespace conclave {
@@ -50,6 +51,26 @@ TEST(Election, ProclaimsUnderItsGuard) {
   EXPECT_EQ(leader->lease, session.lease()) << "the key still goes with its session";
   EXPECT_TRUE(term.resign());
   EXPECT_EQ(term.proclaim("three").error().code, Errc::not_held);
+}
+
+TEST(Election, ALateProclamationNeverReplacesANewerOne) {
+  test::LocalStore store;
+  test::ForgetfulStore network(store);
+  Session session = open(network);
+  Leadership term = Election(session, "e").campaign("one").value();
+  const int before = network.writes_sent();
+  network.delay_next("e/");
+  EXPECT_EQ(term.proclaim("two").error().code, Errc::unknown_outcome);
+  EXPECT_TRUE(term.proclaim("three"));
+  EXPECT_EQ(network.writes_sent() - before, 2);
+  network.deliver_delayed();
+  EXPECT_EQ(Election::leader(store, "e").value().value().value, "three");
+
+  network.delay_next("e/");
+  EXPECT_FALSE(term.proclaim("four"));
+  network.deliver_delayed();
+  EXPECT_TRUE(term.proclaim("five"));
+  EXPECT_EQ(Election::leader(store, "e").value().value().value, "five");
 }
 
 TEST(Election, ObserversSeeEveryTerm) {

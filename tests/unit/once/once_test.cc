@@ -205,6 +205,19 @@ TEST(Once, ALostAnswerCostsNoRun) {
   EXPECT_EQ(newest(store).number, 1);
 }
 
+TEST(Once, ALateResultNeverReplacesANewerOne) {
+  test::LocalStore store;
+  test::ForgetfulStore network(store);
+  Machine machine(network);
+  Result<TickAnswer> answer = machine.ask(hourly());
+  ASSERT_TRUE(answer && answer->run);
+  network.delay_next(once::Keys("job").runs);
+  EXPECT_FALSE(answer->run->finish(0, 50ms));
+  EXPECT_TRUE(answer->run->finish(1));
+  network.deliver_delayed();
+  EXPECT_EQ(newest(store).state, State::failed);
+}
+
 // Whether the job runs for a machine that asks at each of these times.
 std::vector<bool> runs_at(std::chrono::milliseconds every,
                           const std::vector<std::chrono::milliseconds>& times) {

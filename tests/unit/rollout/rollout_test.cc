@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <stop_token>
 #include <thread>
 
 #include <gtest/gtest.h>
@@ -16,6 +17,7 @@
 #include "conclave/rollout/summary.h"
 #include "conclave/session/store_calls.h"
 
+#include "tests/support/forgetful_store.h"
 #include "tests/support/local_store.h"
 
 namespace conclave {
@@ -62,6 +64,61 @@ class RolloutTest : public testing::Test {
   Rollout rollout{store, "r"};
   const rollout::Keys keys{"r"};
 };
+
+TEST_F(RolloutTest, ALateReportNeverReplacesANewerOne) {
+  start({.version = "1", .fleet = 1, .limit = {1}});
+  test::ForgetfulStore network(store);
+  const std::string key = rollout::Keys::of(keys.reports, "a");
+  const rollout::HostReporter reporter(network, "r", "a");
+  reporter.report({"working"});
+  for (const char* newer : {"working", "checking"}) {
+    network.delay_next(key);
+    reporter.report({"rebooting"});
+    reporter.report({newer});
+    network.deliver_delayed();
+    EXPECT_TRUE(stored(key).find(newer) != std::string::npos) << stored(key);
+  }
+  network.delay_next(key);
+  reporter.withdraw();
+  reporter.report({"returning"});
+  network.deliver_delayed();
+  EXPECT_TRUE(stored(key).find("returning") != std::string::npos);
+  network.delay_next(key);
+  reporter.report({"working"});
+  reporter.withdraw();
+  network.deliver_delayed();
+  EXPECT_TRUE(session::read(store, {.key = key}).value().kvs.empty());
+}
+
+TEST_F(RolloutTest, ALateNoteNeverReplacesANewerOne) {
+  start({.version = "1", .limit = {1}, .hosts = {{"a"}, {"b"}}});
+  ASSERT_TRUE(ask("a").permit);
+  test::ForgetfulStore network(store);
+  const std::string key = rollout::Keys::of(keys.notes, "b");
+  network.delay_next(key);
+  for (int request = 0; request < 2; ++request) {
+    std::stop_source stop;
+    const RolloutWait wait{.stop = stop.get_token(),
+                           .on_refusal = [&](const RolloutRefusal&) { stop.request_stop(); }};
+    static_cast<void>(Rollout(network, "r").acquire({.id = "b"}, wait));
+  }
+  const std::int64_t written_at = session::read(store, {.key = key})->kvs.at(0).mod_revision;
+  network.deliver_delayed();
+  EXPECT_EQ(session::read(store, {.key = key})->kvs.at(0).mod_revision, written_at);
+}
+
+TEST_F(RolloutTest, ALateCheckInNeverReplacesThatOfALaterProcess) {
+  start({.version = "1", .fleet = 1, .limit = {1}});
+  test::ForgetfulStore network(store);
+  network.delay_next(keys.check_ins);
+  EXPECT_FALSE(rollout::HostReporter(network, "r", "a").check_in(1s, 1min));
+  EXPECT_TRUE(rollout::HostReporter(network, "r", "a").check_in(2s, 1min));
+  EXPECT_TRUE(rollout::HostReporter(network, "r", "a").check_in(3s, 1min));
+  EXPECT_EQ(network.writes_sent(), 3);
+  network.deliver_delayed();
+  const std::string check_in = stored(rollout::Keys::of(keys.check_ins, "a"));
+  EXPECT_TRUE(check_in.find("every_ms=3000\n") != std::string::npos) << check_in;
+}
 
 TEST_F(RolloutTest, ABadReleaseStopsAtTheCanaryAndTheNextBeginsClean) {
   start(

@@ -1,6 +1,7 @@
 #include "conclave/pipe/holds.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -9,7 +10,9 @@
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/supervisor/wait_machine.h"
+#include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 
 namespace conclave::pipe_bridge {
@@ -38,6 +41,23 @@ Error silence_of(const ClientOptions& client) {
   return with_endpoints({Errc::unavailable, "the cluster does not answer"}, client);
 }
 
+Result<Json> empty_answer(const Result<void>& done) {
+  return done ? Result<Json>(Json::object()) : done.error();
+}
+
+// A package also releases what it has lost or dropped, so a run ends only if the request says so.
+Result<void> end_run(Permit& permit, const std::string& outcome) {
+  if (outcome == "paused") return permit.release_paused();
+  if (outcome == "unused") return permit.release_unused();
+  if (outcome == "finished") return permit.release();
+  {
+    // In an outage, both calls together wait no longer than a plain release.
+    const session::ScopedCallLimit limit(BootClock::now() + std::chrono::seconds(2), {});
+    static_cast<void>(permit.fail("its holder left it unfinished"));
+  }
+  return permit.release(std::chrono::seconds(3));
+}
+
 }  // namespace
 
 SessionOptions session_options(const ServeOptions& options) {
@@ -51,6 +71,7 @@ struct Holds::Wait {
   std::string what;
   Attempt attempt;
   std::optional<Duration> heartbeat;
+  std::vector<std::string> run_keys;
   Instant began;
   runner::WaitMachine machine;  // so that a wait outlasts outages as that of the command does
 };
@@ -93,10 +114,13 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
   }
   options.transient = request.flag("transient");
   const std::int64_t weight = request.number("weight").value_or(1);
-  const auto attempt = [this, name = call.name, options, weight](
+  const std::optional<std::string> run = request.text("run");
+  if (run == "") return Error{Errc::invalid_argument, "the id of a run must not be empty"};
+  const auto attempt = [this, name = call.name, options, weight, run](
                            Session& session, const AsyncOptions& wait, Handler<Handle> done) {
     Semaphore semaphore(session, name, options);
-    const PermitOptions permit{.weight = weight, .stop = wait.stop, .deadline = wait.deadline};
+    const PermitOptions permit{
+        .weight = weight, .id = run.value_or(""), .stop = wait.stop, .deadline = wait.deadline};
     Handler<Permit> admitted = converting<Permit>(std::move(done));
     if (wait.deadline.value_or(Instant::max()) > calls_.executor().now()) {
       return semaphore.async_acquire(permit, std::move(admitted));
@@ -106,10 +130,13 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
       return [got, admitted] { admitted(std::move(*got)); };
     });
   };
-  return acquire(call, request, "a permit of ", attempt);
+  if (!run) return acquire(call, request, "a permit of ", attempt);
+  const semaphore::Keys keys(call.name);
+  return acquire(call, request, "a permit of ", attempt, {keys.run(*run), keys.checkpoint(*run)});
 }
 
-Result<void> Holds::acquire(const Call& call, Request& request, const char* kind, Attempt attempt) {
+Result<void> Holds::acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
+                            std::vector<std::string> run_keys) {
   const std::optional<Duration> timeout = request.duration("timeout_ms");
   const std::optional<Duration> heartbeat = request.duration("heartbeat_ms");
   if (Result<void> good = request.check(); !good) return good;
@@ -117,8 +144,13 @@ Result<void> Holds::acquire(const Call& call, Request& request, const char* kind
   if (Result<void> good = calls_.options().check_name(call.name); !good) return good;
   const std::string what = kind + call.name;
   const Instant now = calls_.executor().now();
-  await_session(std::make_shared<Wait>(Wait{
-      call, what, std::move(attempt), heartbeat, now, {what, calls_.options().ttl, now, timeout}}));
+  await_session(std::make_shared<Wait>(Wait{call,
+                                            what,
+                                            std::move(attempt),
+                                            heartbeat,
+                                            std::move(run_keys),
+                                            now,
+                                            {what, calls_.options().ttl, now, timeout}}));
   return {};
 }
 
@@ -171,10 +203,13 @@ void Holds::queue(const WaitPointer& wait) {
   const auto ended = [this, wait, session = session_](Result<Handle> got) {
     if (wait->call.stop.stop_requested()) {
       // The destructor of a handle that has come too late releases it.
+      if (got && !wait->run_keys.empty())
+        static_cast<void>(std::get<Permit>(*got).release_unused());
       return fail(*wait, {Errc::cancelled, "the wait was cancelled"});
     }
     if (got) {
-      Hold hold{*std::move(got), wait->what, wait->heartbeat};
+      Hold hold{std::make_shared<Handle>(*std::move(got)), wait->what, wait->heartbeat,
+                wait->run_keys};
       if (session == session_ && session->valid()) return keep(*wait, std::move(hold));
       got = Error{Errc::session_lost, "no answer from the cluster in time"};
     }
@@ -217,7 +252,8 @@ void Holds::keep(const Wait& wait, Hold hold) {
                                       [](const auto& turn) {
                                         return Json{{"fence", turn.fence().revision}};
                                       }},
-                           hold.handle);
+                           *hold.handle);
+  if (!hold.run_keys.empty()) answer["taken_up"] = std::get<Permit>(*hold.handle).taken_up();
   answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
   const Hold& kept = held_.emplace(id, std::move(hold)).first->second;
   calls_.answer(wait.call, std::move(answer));
@@ -226,14 +262,15 @@ void Holds::keep(const Wait& wait, Hold hold) {
     // The sender may have used the id again meanwhile.
     const auto found = held_.find(id);
     if (!lost || found == held_.end()) return;
-    if (!std::visit([](const auto& each) { return each.valid(); }, found->second.handle)) lose(id);
+    if (!std::visit([](const auto& each) { return each.valid(); }, *found->second.handle)) lose(id);
   };
-  std::visit([&](const auto& handle) { handle.async_lost({}, on_lost); }, kept.handle);
+  std::visit([&](const auto& handle) { handle.async_lost({}, on_lost); }, *kept.handle);
 }
 
 void Holds::expect_heartbeat(const Hold& hold) {
   if (!hold.heartbeat) return;
-  std::visit([within = *hold.heartbeat](const auto& each) { each.heartbeat(within); }, hold.handle);
+  std::visit([within = *hold.heartbeat](const auto& each) { each.heartbeat(within); },
+             *hold.handle);
 }
 
 Result<void> Holds::heartbeat(Call& call, Request& request) {
@@ -248,7 +285,7 @@ Result<void> Holds::heartbeat(Call& call, Request& request) {
 
 void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
-  const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, hold.handle);
+  const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, *hold.handle);
   const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
       {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});
@@ -256,19 +293,50 @@ void Holds::lose(RequestId id) {
 }
 
 void Holds::give_back(RequestId id, Handler<void> done) {
-  auto entry = held_.extract(id);
   // The handle lives until the answer, so that its destructor has nothing left to do.
-  const auto handle = std::make_shared<Handle>(std::move(entry.mapped().handle));
+  const auto handle = held_.extract(id).mapped().handle;
   const auto released = [handle, done = std::move(done)](Result<void> end) {
     done(std::move(end));
   };
   std::visit([&](auto& each) { each.async_release(released); }, *handle);
 }
 
-void Holds::release(const Call& call, RequestId id) {
-  give_back(id, [this, call](const Result<void>& released) {
-    calls_.answer(call, released ? Result<Json>(Json::object()) : released.error());
+void Holds::use_run(const Call& call, Hold& hold, std::function<Result<Json>(Permit&)> work) {
+  const auto used = std::make_shared<std::promise<void>>();
+  const std::shared_future<void> earlier = std::exchange(hold.last_use, used->get_future().share());
+  calls_.run_blocking([this, call, handle = hold.handle, work = std::move(work), earlier, used] {
+    if (earlier.valid()) earlier.wait();
+    Result<Json> result = work(std::get<Permit>(*handle));
+    used->set_value();
+    return Executor::Task(
+        [this, call, result = std::move(result)] { calls_.answer(call, result); });
   });
+}
+
+Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
+  const RequestId id = request.needed_number("while");
+  std::optional<std::string> bytes;
+  if (call.op == "put_checkpoint") bytes = request.needed_bytes("value");
+  if (Result<void> good = request.check(); !good) return good;
+  if (!has(id)) return Error{Errc::not_held, "the hold has ended; nothing was written"};
+  if (held_.at(id).run_keys.empty()) {
+    return Error{Errc::invalid_argument, "only a permit with the id of a run has a checkpoint"};
+  }
+  use_run(call, held_.at(id), [bytes = std::move(bytes)](Permit& permit) -> Result<Json> {
+    if (bytes) return empty_answer(permit.save_checkpoint(*bytes));
+    const Result<std::optional<std::string>> read = permit.checkpoint();
+    if (!read) return read.error();
+    return Json{{"value", *read ? Json(base64(**read)) : Json()}};
+  });
+  return {};
+}
+
+void Holds::release(const Call& call, RequestId id, const std::string& outcome) {
+  if (!held_.at(id).run_keys.empty()) {
+    return use_run(call, held_.extract(id).mapped(),
+                   [outcome](Permit& permit) { return empty_answer(end_run(permit, outcome)); });
+  }
+  give_back(id, [this, call](const Result<void>& end) { calls_.answer(call, empty_answer(end)); });
 }
 
 Result<void> Holds::commit_and_release(const Call& call, Request& request) {
@@ -287,9 +355,22 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   }
   for (const std::string& key : deletes) last->then(Delete{.key = key});
   keys.insert(keys.end(), deletes.begin(), deletes.end());
-  const auto handle = std::make_shared<Handle>(std::move(held_.extract(id).mapped().handle));
-  const auto answer = [this, call, handle, keys](const Result<TxnResult>& done) {
-    calls_.answer(call, done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error());
+  if (!held_.at(id).run_keys.empty()) {
+    // The run ends together with the write, so no successor repeats that if the release fails.
+    for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});
+    use_run(call, held_.extract(id).mapped(),
+            [this, keys, last = *std::move(last)](Permit& permit) {
+              const Result<TxnResult> done =
+                  permit.valid() ? last.commit()
+                                 : Error{Errc::not_held, "the permit is lost; nothing was written"};
+              static_cast<void>(end_run(permit, done ? "finished" : ""));
+              return done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error();
+            });
+    return {};
+  }
+  const auto handle = held_.extract(id).mapped().handle;
+  const auto answer = [this, call, handle](const Result<TxnResult>& done) {
+    calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
   };
   const AsyncOptions limit{.deadline = calls_.request_deadline()};
   if (Permit* permit = std::get_if<Permit>(handle.get())) {
@@ -309,7 +390,7 @@ std::optional<Error> Holds::refusal() const {
 Result<GuardedTxn> Holds::txn(RequestId id) const {
   const auto found = held_.find(id);
   if (found == held_.end()) return Error{Errc::not_held, "the hold has ended; nothing was written"};
-  return std::visit([](const auto& handle) { return handle.txn(); }, found->second.handle);
+  return std::visit([](const auto& handle) { return handle.txn(); }, *found->second.handle);
 }
 
 std::int64_t Holds::valid_until_ns() {
@@ -317,7 +398,8 @@ std::int64_t Holds::valid_until_ns() {
   const Instant until = session_ ? session_->valid_until() : Instant();
   std::vector<RequestId> lost;
   for (const auto& [id, hold] : held_) {
-    if (!std::visit([](const auto& each) { return each.valid(); }, hold.handle)) lost.push_back(id);
+    if (!std::visit([](const auto& each) { return each.valid(); }, *hold.handle))
+      lost.push_back(id);
   }
   for (const RequestId id : lost) lose(id);
   return std::max(until, Instant()).time_since_epoch().count();

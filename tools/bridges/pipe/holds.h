@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "conclave/election/election.h"
 #include "conclave/lock/shared_mutex.h"
@@ -31,9 +33,12 @@ class Holds {
   Result<void> semaphore(Call& call, Request& request);
   Result<void> heartbeat(Call& call, Request& request);
   Result<void> commit_and_release(const Call& call, Request& request);
+  // The operations get_checkpoint and put_checkpoint.
+  Result<void> access_checkpoint(const Call& call, Request& request);
 
   bool has(RequestId id) const { return held_.contains(id); }
-  void release(const Call& call, RequestId id);
+  // `outcome` is that of the request, or empty. Only a permit with a run looks at it.
+  void release(const Call& call, RequestId id, const std::string& outcome);
   // Errors: not_held.
   Result<GuardedTxn> txn(RequestId id) const;
   // Reports the holds that are lost, and returns until when all others are valid.
@@ -50,12 +55,15 @@ class Holds {
   struct Wait;
   using WaitPointer = std::shared_ptr<Wait>;
   struct Hold {
-    Handle handle;
+    std::shared_ptr<Handle> handle;
     std::string what;  // "the lock deploy"
     std::optional<Duration> heartbeat{};
+    std::vector<std::string> run_keys{};  // of its run and its checkpoint; empty if it has no run
+    std::shared_future<void> last_use{};  // see use_run()
   };
 
-  Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt);
+  Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
+                       std::vector<std::string> run_keys = {});
   void await_session(const WaitPointer& wait);
   void open_session();
   void queue(const WaitPointer& wait);
@@ -65,6 +73,9 @@ class Holds {
   static void expect_heartbeat(const Hold& hold);
   void lose(RequestId id);
   void give_back(RequestId id, Handler<void> done);
+  // Answers `call` with the result of `work`, which may block. The calls of one run take effect in
+  // the order of their requests, so that no checkpoint overtakes a later one.
+  void use_run(const Call& call, Hold& hold, std::function<Result<Json>(Permit&)> work);
 
   Calls& calls_;
   std::shared_ptr<Session> session_;

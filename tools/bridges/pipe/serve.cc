@@ -123,6 +123,8 @@ class Server {
     if (op == "campaign") return holds_.campaign(call, request);
     if (op == "semaphore") return holds_.semaphore(call, request);
     if (op == "heartbeat") return holds_.heartbeat(call, request);
+    if (op == "get_checkpoint" || op == "put_checkpoint")
+      return holds_.access_checkpoint(call, request);
     if (op == "leader") return read_leader(calls_, call, request);
     if (op == "register") return registrations_.announce(call, request);
     if (op == "step_aside") return registrations_.step_aside(call, request);
@@ -143,10 +145,14 @@ class Server {
 
   Result<void> release(const Call& call, Request& request) {
     const RequestId id = request.needed_number("of");
+    const std::optional<std::string> outcome = request.text("outcome");
     if (Result<void> good = request.check(); !good) return good;
+    if (outcome && outcome != "finished" && outcome != "paused" && outcome != "unused") {
+      return Error{Errc::invalid_argument, "outcome must be finished, paused or unused"};
+    }
     const bool was_open = id != call.id && calls_.cancel(id);
     if (holds_.has(id)) {
-      holds_.release(call, id);
+      holds_.release(call, id, outcome.value_or(""));
     } else if (registrations_.has(id)) {
       registrations_.withdraw(call, id);
     } else if (was_open) {

@@ -11,7 +11,7 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore_calls.h"
-#include "conclave/session/store_calls.h"
+#include "conclave/session/write_order.h"
 
 namespace conclave::cli {
 namespace {
@@ -67,8 +67,7 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
   if (options.file.empty()) {
     auto client = connect(arguments);
     if (!client) return client.error();
-    return semaphore::write_checkpoint(options.txn(*client), options.key(), std::move(bytes),
-                                       options.timeout);
+    return semaphore::write_checkpoint(options.txn(*client), options.key(), bytes, options.timeout);
   }
   Result<void> written = runner::write_checkpoint_file(options.file, bytes);
   if (!written || options.run.guards.empty()) return written;
@@ -77,7 +76,8 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
     Txn txn;
     txn.compares.push_back(exists(options.run.guards.front().key()));
     txn.success.emplace_back(Put{.key = options.key(), .value = std::move(bytes)});
-    static_cast<void>(session::commit(*client, std::move(txn), std::chrono::seconds(1)));
+    static_cast<void>(
+        session::WriteOrder().commit(*client, txn, options.key(), std::chrono::seconds(1)));
   }
   return {};
 }

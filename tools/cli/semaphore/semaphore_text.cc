@@ -77,6 +77,7 @@ Json waiter_json(const PermitWaiter& waiter) {
 
 Json unfinished_json(const UnfinishedRun& run) {
   Json out = Json::object().add("id", run.id).add("reason", run.reason);
+  if (run.paused) out.add("paused", true);
   add_process(out, run.info);
   return out;
 }

@@ -73,8 +73,8 @@ function semaphoreCard(semaphore) {
     ...semaphore.holders.map((one) => permitRow(semaphore, one)),
     ...semaphore.queue.map((one) => [waitingBadge(one.position), stacked(who(one), one.weight > 1 && `weight ${one.weight}`),
       one.label, since(one.since_ms), one.zone, null]),
-    ...semaphore.unfinished.map((one) => [badge("failed", "Unfinished"), stacked(one.id, who(one)), one.reason,
-      since(one.since_ms), null, actionButton(may, {
+    ...semaphore.unfinished.map((one) => [one.paused ? badge("paused") : badge("failed", "Unfinished"),
+      stacked(one.id, who(one)), one.reason, since(one.since_ms), null, actionButton(may, {
         action: { kind: "forget", name, target: one.id, seen: one.seen }, verb: "Forget", dangerous: true,
         title: `Forget the run ${one.id}?`, done: `Forgot the run ${one.id}`,
         text: "Its checkpoint is deleted, so another run with this id starts from the beginning.",

@@ -46,7 +46,7 @@ interface Semaphore extends Item {
   may: boolean; seen: string; limit: string; limit_text: string; capacity: number; used: number;
   frozen: boolean; holding: number; count: number; holders: Permit[];
   queue: (Process & { position: number; zone: string; weight: number })[];
-  unfinished: (Process & { id: string; reason: string; seen: string })[];
+  unfinished: (Process & { id: string; reason: string; paused: boolean; seen: string })[];
 }
 interface Run extends Process {
   number: number; attempt: number; state: string; status: number; duration_ms: number; left_out: number;

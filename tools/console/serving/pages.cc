@@ -179,6 +179,7 @@ Json semaphore_json(const Model& model, const std::string& name, const Semaphore
     one["seen"] = seen_json(seen_in(model.cache.keys(), {Action::Kind::forget, name, run.id}));
     one["id"] = page_text(run.id);
     one["reason"] = label_text(run.reason);
+    one["paused"] = run.paused;
     return one;
   });
   return out;

@@ -1,0 +1,48 @@
+#include "conclave/session/write_order.h"
+
+#include <utility>
+#include <variant>
+
+#include "conclave/base/timeout.h"
+#include "conclave/session/store_calls.h"
+
+namespace conclave::session {
+
+Compare unchanged_since(std::string key, std::int64_t revision) {
+  return {.key = std::move(key),
+          .target = Compare::Target::mod_revision,
+          .relation = Compare::Relation::less,
+          .number = revision + 1};
+}
+
+Txn WriteOrder::ordered(Txn txn, const std::string& key) const {
+  txn.compares.push_back(unchanged_since(key, revision_));
+  txn.failure.emplace_back(Get{.key = key, .keys_only = true});
+  return txn;
+}
+
+bool WriteOrder::needs_repeat(const Txn& sent, const TxnResult& answer) {
+  note_revision(answer.revision);
+  if (answer.succeeded || answer.results.empty()) return false;
+  const auto* read = std::get_if<GetResult>(&answer.results.back());
+  return read != nullptr && !read->kvs.empty() &&
+         read->kvs.front().mod_revision >= sent.compares.back().number;
+}
+
+Result<TxnResult> WriteOrder::commit(Store& store, const Txn& txn, const std::string& key,
+                                     Duration timeout) {
+  const Instant deadline = Timeout(timeout).deadline_from(store.executor().now());
+  // A read costs less than a write that is bound to fail.
+  if (revision_ == 0) {
+    const Result<GetResult> seen = read(store, {.key = key, .keys_only = true}, timeout);
+    if (!seen) return seen.error();
+    note_revision(seen->revision);
+  }
+  for (;;) {
+    const Txn sent = ordered(txn, key);
+    Result<TxnResult> answer = session::commit(store, sent, deadline - store.executor().now());
+    if (!answer || !needs_repeat(sent, *answer)) return answer;
+  }
+}
+
+}  // namespace conclave::session
