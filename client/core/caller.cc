@@ -342,6 +342,7 @@ void Caller::finish(CallId id, Result<std::string> result) {
   cancel_waits(call);
   if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && !call.authenticates) {
     monitor->count_call(/*has_failed=*/!result);
+    if (!result) monitor->failed(call.request.method, call.request.message, result.error());
   }
   if (!result && credentials_.on_failed) credentials_.on_failed(result.error());
   call.done(std::move(result));

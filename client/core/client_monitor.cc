@@ -1,12 +1,75 @@
 #include "conclave/client/core/client_monitor.h"
 
 #include <algorithm>
+#include <set>
+
+#include "conclave/api/rpc.pb.h"
+#include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
 
 namespace conclave::client {
 namespace {
 
 // After this long without a retry, the next retry belongs to a new fault and is reported at once.
 constexpr Duration kRetryCalm = std::chrono::seconds(10);
+
+// A single refusal goes back to the caller, or is a recipe's test for an optional right.
+constexpr std::int64_t kRefusalsUntilEvent = 3;
+// Each refusal is reported once in a period, and only so many different ones.
+constexpr Duration kRefusalPeriod = std::chrono::minutes(5);
+constexpr std::int64_t kRefusalEventsMax = 10;
+constexpr std::size_t kCountedRefusalsMax = 1000;
+
+bool needs_a_person(const Error& error) {
+  return error.code == Errc::permission_denied || error.code == Errc::resource_exhausted ||
+         error.code == Errc::invalid_argument || error.code == Errc::corrupt ||
+         error.reason == ErrorReason::login_refused;
+}
+
+std::string range_in_words(const std::string& key, const std::string& end) {
+  if (end.empty()) return "the key " + shell_word(key);
+  if (end == prefix_end(key)) return "the prefix " + shell_word(key);
+  return "the keys from " + shell_word(key) + " to " + shell_word(end);
+}
+
+// A recipe may choose new keys for each attempt, so only their prefixes show that it is a retry.
+void add_needed_rights(const etcdserverpb::TxnRequest& txn, std::set<std::string>& rights) {
+  const auto add = [&rights](const char* access, const std::string& key, const std::string& end) {
+    const std::string prefix = key.substr(0, key.rfind('/') + 1);
+    const bool has_prefix = end.empty() && !prefix.empty();
+    rights.insert(access +
+                  (has_prefix ? "keys in " + shell_word(prefix) : range_in_words(key, end)));
+  };
+  for (const auto& compare : txn.compare()) add("read ", compare.key(), compare.range_end());
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const auto& step : *branch) {
+      const auto& read = step.request_range();
+      const auto& erase = step.request_delete_range();
+      if (step.has_request_range()) add("read ", read.key(), read.range_end());
+      if (step.has_request_put()) add("write ", step.request_put().key(), {});
+      if (step.has_request_delete_range()) add("write ", erase.key(), erase.range_end());
+      if (step.has_request_txn()) add_needed_rights(step.request_txn(), rights);
+    }
+  }
+}
+
+// The store does not say which right is missing, so this lists all that the request needs.
+std::set<std::string> needed_rights(std::string_view method, const std::string& request) {
+  std::set<std::string> rights;
+  if (etcdserverpb::RangeRequest read; method == "Range" && read.ParseFromString(request)) {
+    rights.insert("read " + range_in_words(read.key(), read.range_end()));
+  } else if (etcdserverpb::PutRequest put; method == "Put" && put.ParseFromString(request)) {
+    rights.insert("write " + range_in_words(put.key(), {}));
+  } else if (etcdserverpb::DeleteRangeRequest erase;
+             method == "DeleteRange" && erase.ParseFromString(request)) {
+    rights.insert("write " + range_in_words(erase.key(), erase.range_end()));
+  } else if (etcdserverpb::TxnRequest txn; method == "Txn" && txn.ParseFromString(request)) {
+    add_needed_rights(txn, rights);
+  } else if (method == "LeaseKeepAlive" || method == "LeaseRevoke") {
+    rights.insert("write every key that the session holds");
+  }
+  return rights;
+}
 
 // Stops at the largest value that Duration can hold, because the counters must never decrease.
 void add_time(std::atomic<Duration>& total, Duration more) {
@@ -73,6 +136,24 @@ void ClientMonitor::retried(std::string_view method, const std::string& endpoint
     message += " (retries not reported since the last such event: " + std::to_string(others) + ")";
   }
   listener_({.kind = ClientEvent::Kind::retry, .endpoint = endpoint, .message = message});
+}
+
+void ClientMonitor::failed(std::string_view method, const std::string& request,
+                           const Error& error) {
+  if (!listener_ || !needs_a_person(error)) return;
+  if (const Instant now = executor_->now(); now >= refusal_period_ends_at_) {
+    refusal_period_ends_at_ = now + kRefusalPeriod;
+    refusals_.clear();
+    refusal_events_ = 0;
+  }
+  std::string message = "the cluster keeps refusing a request: " + error.message;
+  if (error.reason == ErrorReason::missing_right) {
+    const auto rights = needed_rights(method.substr(method.rfind('/') + 1), request);
+    if (!rights.empty()) message += "; the user needs the right to " + joined(rights, ", and to ");
+  }
+  if (refusals_.size() >= kCountedRefusalsMax && !refusals_.contains(message)) return;
+  if (++refusals_[message] != kRefusalsUntilEvent || ++refusal_events_ > kRefusalEventsMax) return;
+  listener_({.kind = ClientEvent::Kind::refused, .message = printable(std::move(message))});
 }
 
 ClientCounters ClientMonitor::counters() const {

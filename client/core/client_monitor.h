@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,6 +37,9 @@ class ClientMonitor final : public Monitor {
   // Counts every retry. An outage causes thousands, so only some become events: the first, and then
   // one after each pause. The pauses grow from 1 s to 30 s.
   void retried(std::string_view method, const std::string& endpoint, std::string_view why);
+  // For every request, watch and renewal that has failed. A refusal that repeats becomes an event,
+  // so no recipe can retry one in silence. `request` is the wire message of `method`.
+  void failed(std::string_view method, const std::string& request, const Error& error);
 
   ClientCounters counters() const;
 
@@ -49,6 +53,11 @@ class ClientMonitor final : public Monitor {
   Instant next_retry_event_at_{};
   Instant retried_at_{};
   std::int64_t unreported_retries_ = 0;
+
+  // How often each refusal has come, and how many were reported, in the present period.
+  std::map<std::string, std::int64_t> refusals_;
+  std::int64_t refusal_events_ = 0;
+  Instant refusal_period_ends_at_ = Instant::min();
 
   Count calls_ = 0;
   Count failed_calls_ = 0;

@@ -193,6 +193,7 @@ void ReconnectingStream::closed(const CallStatus& status) {
 }
 
 void ReconnectingStream::refuse(const Error& error) {
+  if (monitor() != nullptr) monitor()->failed(method_, {}, error);
   drop();
   owner_.refused(error);
 }

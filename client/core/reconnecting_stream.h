@@ -55,6 +55,7 @@ class ReconnectingStream {
   bool is_open() const { return stream_ != nullptr; }
   Endpoints::Index endpoint() const { return connection_.endpoint; }
   const std::string& token() const { return token_; }
+  ClientMonitor* monitor() const { return dialer_->monitor(); }  // may be null
   Instant opened_at() const { return opened_at_; }
   // Whether its token is a JWT, which has three parts.
   bool has_signed_token() const { return std::ranges::count(token_, '.') == 2; }

@@ -9,6 +9,7 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
+#include "conclave/client/request_encoding.h"
 
 namespace conclave::client {
 
@@ -539,6 +540,10 @@ void WatchHub::deliver(const Entry& entry, const WatchNotice& notice) {
 void WatchHub::finish(WatchId id, const WatchNotice& notice) {
   const Entry& entry = entries_.at(id);
   const std::shared_ptr<Sink> sink = entry.sink;
+  if (stream_.monitor() != nullptr && notice.kind == WatchNotice::Kind::failed) {
+    const Get range{.key = entry.request.key, .range_end = entry.request.range_end};
+    stream_.monitor()->failed(kRangeMethod, encode_request(range), notice.error);
+  }
   // Servers keep a compacted watch until its client cancels it. Until then they answer no request
   // for progress on its stream, and `etcd grpc-proxy` lets new watches join it and get no events.
   if (entry.phase == Phase::standing) cancel_on_stream(entry.server_id);

@@ -19,9 +19,13 @@ struct ClientEvent {
     session_in_jeopardy,  // no renewal has succeeded for half the TTL
     session_safe,         // a renewal has ended the jeopardy
     session_lost,         // not reported for a session that you have closed
+    // The cluster keeps refusing a request, and only a person can mend that: a right is missing,
+    // which the message names, the login is wrong, or the store is full. Recipes such as a
+    // registration wait meanwhile. The event comes at the third refusal, and again every 5 min.
+    refused,
   };
   Kind kind = Kind::connected;
-  std::string endpoint{};  // empty in a session's event
+  std::string endpoint{};  // empty in a session's event, and in `refused`
   LeaseId lease = 0;       // the session's lease; 0 in other events
   // One line for people, which says what has happened and why. Its wording may change.
   std::string message{};

@@ -16,6 +16,7 @@ LOG_THREAD_NAME = "conclave-log"
 # Every other kind of event has the level INFO, also a kind that a later `conclave` adds.
 _LEVELS = {
     "disconnected": logging.WARNING,
+    "refused": logging.WARNING,
     "session_in_jeopardy": logging.WARNING,
     "session_lost": logging.WARNING,
 }
@@ -63,8 +64,10 @@ class LogQueue:
         level = _LEVELS.get(event["kind"], logging.INFO)
         self._dropped += event.get("dropped", 0)
         # Without a handler, Python would print the warnings among the events to standard error.
+        # Only a refusal belongs there, because it lasts until a person acts.
+        is_wanted = log.hasHandlers() or event["kind"] == "refused"
         # Logger.isEnabledFor() is avoided, because it takes a lock that the application may hold.
-        if not log.hasHandlers() or level < log.getEffectiveLevel():
+        if not is_wanted or level < log.getEffectiveLevel():
             return
         if len(self._events) >= _WAITING_EVENTS_MAX:
             self._dropped += 1

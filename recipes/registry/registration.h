@@ -62,7 +62,8 @@ class [[nodiscard]] Registration {
   // Blocks until the store has the instance as it was last set. Errors: timed_out: `deadline` has
   // passed, and the message gives the cause; cancelled: `stop` was requested; not_held: the
   // instance is replaced or withdrawn. After the first two the registry keeps trying to announce
-  // it.
+  // it. It also keeps trying while the cluster refuses, as for a missing right, and
+  // ClientOptions::on_event then gets ClientEvent::Kind::refused.
   Result<void> wait(std::stop_token stop = {}, std::optional<Instant> deadline = {});
   // The same with a handler; see session/handler.h.
   void async_wait(AsyncOptions options, Handler<void> done);

@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/api/rpc.pb.h"
 #include "conclave/client/client.h"
 
 #include "tests/support/process.h"
@@ -97,6 +98,85 @@ TEST_F(ClientMonitorTest, CountsEveryRetryOfAnOutageButReportsFew) {
   get();
   answer(lost());
   EXPECT_EQ(messages(EventKind::retry).size(), 7U) << "a new fault is reported at once";
+}
+
+const CallStatus kPermissionDenied{7, "etcdserver: permission denied", true};
+
+TEST_F(ClientMonitorTest, ReportsARefusalThatRepeatsOnceInFiveMinutes) {
+  open({"a:1"});
+  const auto refuse = [this](int times) {
+    for (int i = 0; i < times; ++i) {
+      get();
+      answer(kPermissionDenied);
+      executor_.advance(kSecond);
+    }
+  };
+  refuse(2);
+  EXPECT_THAT(messages(EventKind::refused), testing::IsEmpty());
+  refuse(200);
+  EXPECT_THAT(messages(EventKind::refused),
+              testing::ElementsAre("the cluster keeps refusing a request: etcdserver: permission "
+                                   "denied; the user needs the right to read the key k"));
+  refuse(100);
+  EXPECT_EQ(messages(EventKind::refused).size(), 2U);
+}
+
+TEST_F(ClientMonitorTest, RecognizesARetryThatChoosesAnotherKey) {
+  open({"a:1"});
+  for (const std::string key : {"db/1", "db/2", "db/3"}) {
+    Txn txn{
+        .success = {Get{.key = "x\n/", .range_end = "x\n0"}, Txn{.success = {Put{.key = key}}}}};
+    core_->txn(std::move(txn), in(5 * kSecond), [](const Result<TxnResult>&) {});
+    executor_.run();
+    answer(kPermissionDenied);
+  }
+  EXPECT_THAT(messages(EventKind::refused),
+              testing::ElementsAre(testing::AllOf(testing::HasSubstr("read the prefix"),
+                                                  testing::EndsWith("write keys in db/"),
+                                                  testing::Not(testing::HasSubstr("\n")))));
+}
+
+TEST_F(ClientMonitorTest, ManyDifferentRefusalsDoNotFloodTheLog) {
+  open({"a:1"});
+  for (int i = 0; i < 150; ++i) {
+    core_->get({.key = std::to_string(i % 50)}, in(kSecond), [](const Result<GetResult>&) {});
+    executor_.run();
+    answer(kPermissionDenied);
+  }
+  EXPECT_EQ(messages(EventKind::refused).size(), 10U);
+}
+
+TEST_F(ClientMonitorTest, ReportsAFullStoreButNoRefusalThatRecipesExpect) {
+  open({"a:1"});
+  for (int i = 0; i < 3; ++i) {
+    for (const char* text : {"required revision has been compacted", "database space exceeded"}) {
+      get();
+      answer({11, std::string("etcdserver: mvcc: ") + text, true});
+    }
+  }
+  EXPECT_THAT(messages(EventKind::refused), testing::ElementsAre(testing::EndsWith("exceeded")));
+}
+
+TEST_F(ClientMonitorTest, ReportsRefusedWatchesAndRenewals) {
+  open({"a:1"});
+  etcdserverpb::WatchResponse denial;
+  denial.set_created(true);
+  denial.set_canceled(true);
+  denial.set_watch_id(-1);
+  denial.set_cancel_reason(kPermissionDenied.message);
+  for (int i = 0; i < 3; ++i) {
+    const auto watch = core_->watch({.key = "a/", .range_end = "a0"}, [](const WatchNotice&) {});
+    executor_.run();
+    network_.stream().reply(denial);
+    executor_.advance(kSecond);
+    core_->renew(7, in(kSecond), [](const Result<Renewal>&) {});
+    executor_.run();
+    network_.stream().close(kPermissionDenied);
+    executor_.advance(kSecond);
+  }
+  EXPECT_THAT(messages(EventKind::refused),
+              testing::ElementsAre(testing::EndsWith("read the prefix a/"),
+                                   testing::EndsWith("every key that the session holds")));
 }
 
 TEST_F(ClientMonitorTest, AddsUpWhatRecipesReport) {

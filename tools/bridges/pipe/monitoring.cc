@@ -26,6 +26,8 @@ const char* word_for_kind(ClientEvent::Kind kind) {
       return "session_in_jeopardy";
     case ClientEvent::Kind::session_safe:
       return "session_safe";
+    case ClientEvent::Kind::refused:
+      return "refused";
     case ClientEvent::Kind::session_lost:
       break;
   }
