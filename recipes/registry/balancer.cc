@@ -4,6 +4,7 @@
 #include <functional>
 #include <iterator>
 #include <map>
+#include <mutex>
 
 #include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
@@ -35,6 +36,27 @@ bool zone_suffices(std::size_t available, std::size_t size) {
 // Returns the part of the sorted `indexes` that is less than `end`.
 std::span<const std::size_t> indexes_below(std::span<const std::size_t> indexes, std::size_t end) {
   return {indexes.begin(), std::ranges::lower_bound(indexes, end)};
+}
+
+// The count of an instance's requests that all least_loaded balancers of this process share. The
+// address tells apart the instances of two clusters or namespaces that use the same names.
+std::shared_ptr<std::atomic<std::int64_t>> shared_load_of(const Instance& instance) {
+  using Load = std::atomic<std::int64_t>;
+  struct Table {
+    std::mutex mutex;
+    std::map<std::tuple<std::string, std::string, std::string>, std::weak_ptr<Load>> loads;
+    std::size_t size_after_sweep = 0;
+  };
+  static Table& table = *new Table;  // never destroyed, because threads may pick during the exit
+  const std::lock_guard lock(table.mutex);
+  if (table.loads.size() > 2 * table.size_after_sweep) {
+    std::erase_if(table.loads, [](const auto& entry) { return entry.second.expired(); });
+    table.size_after_sweep = table.loads.size();
+  }
+  std::weak_ptr<Load>& known = table.loads[{instance.service, instance.id, instance.address}];
+  std::shared_ptr<Load> load = known.lock();
+  if (!load) known = load = std::make_shared<Load>(0);
+  return load;
 }
 
 }  // namespace
@@ -91,14 +113,20 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
   std::vector<Candidate> candidates;
   std::map<std::string_view, std::size_t> index_by_id;
   std::int64_t weights = 0;
+  const auto load_of = [&](const Instance& instance) {
+    const auto found = pool.index_by_id.find(instance.id);
+    const Candidate* old =
+        found == pool.index_by_id.end() ? nullptr : &pool.candidates[found->second];
+    if (options_.policy != BalancePolicy::least_loaded) {
+      return old != nullptr ? old->load : std::make_shared<Pick::Load>(0);
+    }
+    const bool is_same = old != nullptr && old->known->instance.address == instance.address;
+    return is_same ? old->load : shared_load_of(instance);
+  };
   const auto add = [&](const InstancePointer& known) {
-    const auto old = pool.index_by_id.find(known->instance.id);
-    const bool is_new = old == pool.index_by_id.end();
     weights += known->instance.weight;
     index_by_id.emplace(known->instance.id, candidates.size());
-    candidates.push_back(
-        {known, is_new ? std::make_shared<Pick::Load>(0) : pool.candidates[old->second].load,
-         weights});
+    candidates.push_back({known, load_of(known->instance), weights});
   };
   for (const InstancePointer& known : service->available()) {
     if (is_preferred(known)) add(known);
@@ -237,6 +265,20 @@ std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipp
   return static_cast<std::size_t>(found - pool.candidates.begin());
 }
 
+// A canary is mostly idle. If it were compared with a much heavier instance for every request, it
+// would get as many requests as it can answer, whatever its weight.
+std::size_t Balancer::draw_rival(const Pool& pool, const Group& group, Skipped skipped,
+                                 std::size_t first) {
+  const std::int64_t weight = pool.candidates[first].known->instance.weight;
+  if (5 * weight > 4 * pool.total_weight(group, skipped)) {
+    return draw_by_weight(pool, group, skipped);
+  }
+  if (skipped.empty()) return draw_by_weight(pool, group, Skipped(&first, 1));
+  std::vector<std::size_t> with_first(skipped.begin(), skipped.end());
+  with_first.insert(std::ranges::upper_bound(with_first, first), first);
+  return draw_by_weight(pool, group, with_first);
+}
+
 std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) const {
   const auto load_for = [&](std::size_t candidate, std::size_t weight_of) {
     return candidates[candidate].load->load(std::memory_order_relaxed) *
@@ -254,9 +296,10 @@ std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) 
       while (std::ranges::binary_search(skipped, turn % group.size)) ++turn;
       return turn++ % group.size;
     }
-    case BalancePolicy::least_loaded:
-      return pool.less_loaded(draw_by_weight(pool, group, skipped),
-                              draw_by_weight(pool, group, skipped));
+    case BalancePolicy::least_loaded: {
+      const std::size_t first = draw_by_weight(pool, group, skipped);
+      return pool.less_loaded(first, draw_rival(pool, group, skipped, first));
+    }
     case BalancePolicy::consistent_hash:
       if (group.ring.empty()) pool.prepare_ring(group);
       return choose_on_ring(pool, group, key, skipped);

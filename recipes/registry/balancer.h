@@ -23,8 +23,9 @@ namespace conclave {
 enum class BalancePolicy : std::uint8_t {
   round_robin,  // each in its turn, whatever its weight
   weighted,     // at random, in proportion to the weights
-  // Draws two instances in proportion to the weights, and takes the one that has fewer requests
-  // under way for its weight. For requests that take very different times.
+  // Draws two different instances in proportion to the weights, and takes the one that has fewer
+  // requests under way for its weight. For requests that take very different times. An instance
+  // with over four fifths of all weight can be drawn twice, so that a canary keeps a small share.
   least_loaded,
   // The same instance for the same key, as long as it is there; when instances come or go, only
   // their share of the keys moves. If it has too many requests under way, the next one on the ring
@@ -77,8 +78,10 @@ class [[nodiscard]] Pick {
 
 // Chooses the instance for each request. One Balancer can serve any number of services.
 //
-// Not thread-safe: give each thread a Balancer of its own. It counts only the requests that it has
-// placed itself, and knows only the failures that were reported to it.
+// Not thread-safe: give each thread a Balancer of its own. The least_loaded balancers of a process
+// count their requests together, for each instance with the same service, id and address. With
+// consistent_hash, a balancer counts only the requests that it has placed itself. Every balancer
+// knows only the failures that were reported to it.
 //
 //   DirectoryReader reader(directory);
 //   Balancer balancer({.policy = BalancePolicy::least_loaded, .zone = "rack-7"});
@@ -155,6 +158,7 @@ class Balancer {
   void expire_failures(Instant now);
   void find_avoided(Pool& pool) const;
   std::size_t draw_by_weight(const Pool& pool, const Group& group, Skipped skipped);
+  std::size_t draw_rival(const Pool& pool, const Group& group, Skipped skipped, std::size_t first);
   std::size_t choose(Pool& pool, std::string_view key, Skipped skipped);
   std::size_t choose_on_ring(const Pool& pool, const Group& group, std::string_view key,
                              Skipped skipped) const;

@@ -5,6 +5,8 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -75,8 +77,92 @@ TEST(Balancer, LeastLoadedSparesTheSlow) {
       ++fast;
     }
   }
-  // Once it has any, it only gets those for which it was drawn twice.
-  EXPECT_GT(fast, 120);
+  EXPECT_EQ(fast, 199);
+}
+
+// Places one request on the instance, which lasts as long as the result.
+Pick occupy(Balancer& balancer, const std::shared_ptr<const ServiceView>& view,
+            const std::string& id) {
+  for (int i = 0;; ++i) {
+    if (Pick pick = balancer.pick(view, std::to_string(i)); pick->id == id) return pick;
+  }
+}
+
+std::shared_ptr<const ServiceView> web_at(const std::string& host, int second_weight = 100) {
+  return service({{.service = "web", .id = "a", .address = host + ":1"},
+                  {.service = "web", .id = "b", .address = host + ":2", .weight = second_weight}});
+}
+
+constexpr BalancePolicy kLeastLoaded = BalancePolicy::least_loaded;
+
+TEST(Balancer, TheIdleOfTwoInstancesWinsInEveryBalancerOfTheProcess) {
+  for (const int weight : {100, 25, 400}) {
+    Balancer other({.policy = kLeastLoaded, .seed = 7});
+    // The request outlasts its balancer and its view.
+    Pick busy = [weight] {
+      Balancer one({.policy = kLeastLoaded});
+      return occupy(one, web_at("here", weight), "a");
+    }();
+    EXPECT_EQ(shares(other, web_at("here", weight))["b"], 4000) << weight;
+    busy = Pick();
+    EXPECT_NEAR(shares(other, web_at("here", weight))["b"], 4000.0 * weight / (100 + weight), 150);
+  }
+}
+
+TEST(Balancer, ARetryComparesTwoInstancesThatItHasNotTried) {
+  Balancer balancer({.policy = kLeastLoaded});
+  const auto view = three();
+  const Pick busy = occupy(balancer, view, "c");
+  for (const auto& [tried, idle] : {std::pair("a", "b"), std::pair("b", "a")}) {
+    const std::vector<InstancePointer> failed{view->find(tried)};
+    for (int i = 0; i < 100; ++i) ASSERT_EQ(balancer.pick(view, {}, failed)->id, idle);
+  }
+}
+
+TEST(Balancer, AnIdleCanaryKeepsASmallShare) {
+  Balancer balancer({.policy = kLeastLoaded, .seed = 7});
+  const auto view = web_at("here", 1);
+  const Pick busy = occupy(balancer, view, "a");
+  EXPECT_NEAR(shares(balancer, view)["b"], 80, 40);
+}
+
+TEST(Balancer, TheSameNamesAtOtherAddressesAreAnotherService) {
+  Balancer staging({.policy = kLeastLoaded});
+  const Pick busy = occupy(staging, web_at("staging"), "a");
+  Balancer production({.policy = kLeastLoaded, .seed = 7});
+  EXPECT_NEAR(shares(production, web_at("production"))["a"], 2000, 150);
+  EXPECT_EQ(shares(production, web_at("staging"))["a"], 0) << "the instances have moved";
+}
+
+TEST(Balancer, OtherBalancersDoNotMoveAKey) {
+  const auto view = web_at("here");
+  Balancer hashing({.policy = BalancePolicy::consistent_hash});
+  const auto before = shares(hashing, view);
+  std::vector<Pick> under_way;
+  for (const auto policy : {kLeastLoaded, BalancePolicy::consistent_hash}) {
+    Balancer other({.policy = policy});
+    const auto only_a = service({view->find("a")->instance});
+    for (int i = 0; i < 50; ++i) under_way.push_back(other.pick(only_a));
+  }
+  EXPECT_EQ(shares(hashing, view), before);
+}
+
+TEST(Balancer, ThreadsShareTheirCountsWhileInstancesComeAndGo) {
+  Balancer first({.policy = kLeastLoaded});
+  const Pick busy = occupy(first, web_at("here"), "a");
+  std::vector<std::jthread> threads;
+  for (const char* name : {"one", "two", "three"}) {
+    threads.emplace_back([name] {
+      for (int i = 0; i < 300; ++i) {
+        Balancer own({.policy = kLeastLoaded});
+        EXPECT_TRUE(own.pick(web_at(name + std::to_string(i))));
+        EXPECT_TRUE(own.pick(web_at("here")));
+      }
+    });
+  }
+  threads.clear();
+  Balancer last({.policy = kLeastLoaded});
+  EXPECT_EQ(shares(last, web_at("here"))["b"], 4000);
 }
 
 TEST(Balancer, AKeyStaysWhereItIs) {
