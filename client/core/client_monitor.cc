@@ -153,6 +153,8 @@ void ClientMonitor::failed(std::string_view method, const std::string& request,
   }
   if (refusals_.size() >= kCountedRefusalsMax && !refusals_.contains(message)) return;
   if (++refusals_[message] != kRefusalsUntilEvent || ++refusal_events_ > kRefusalEventsMax) return;
+  if (refusal_events_ == kRefusalEventsMax)
+    message += " (further refusals are not reported for up to 5 min)";
   listener_({.kind = ClientEvent::Kind::refused, .message = printable(std::move(message))});
 }
 

@@ -9,7 +9,7 @@ The work is done by a child process, `conclave pipe`, which also renews the sess
 
 from ._cache import Cache, Update, View
 from ._connection import Connection, connect
-from ._election import Campaign, Election, Leader, Term, Terms
+from ._election import Campaign, Election, Leader, LeaderView, Term, Terms
 from ._errors import (
     Closed,
     Error,
@@ -46,6 +46,7 @@ __all__ = [
     "Instance",
     "InvalidArgument",
     "Leader",
+    "LeaderView",
     "Lock",
     "Lost",
     "NoInstance",

@@ -1,10 +1,11 @@
 from __future__ import annotations
 
+import base64
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from ._child import Message
+from ._child import Message, Ticket
 from ._errors import Closed, Lost
 from ._holds import Contender, Hold
 from ._link import Changes, Link
@@ -15,6 +16,16 @@ class Leader(NamedTuple):
     fence: int
 
 
+class LeaderView(NamedTuple):
+    """What this process knows about an election. See Election.view()."""
+
+    leader: Leader | None
+    state: bytes | None  # what this leader has published in this term
+    current: bool  # False from several seconds into an outage, and while the cluster refuses
+    # Why it is not current. In a current view, it names the missing right to read the state.
+    problem: str | None
+
+
 class Term(Hold):
     """One term as leader. `over` is set when it ends, and release() resigns."""
 
@@ -22,6 +33,25 @@ class Term(Hold):
     def fence(self) -> int:
         """Higher than that of every earlier term."""
         return int(self._ticket.answer["fence"])
+
+    def publish(self, state: str | bytes) -> None:
+        """Publishes a short state for Election.view(), until the next call or the end of the term.
+
+        Raises Lost if the term has ended. After Unavailable or UnknownOutcome, call it again. A
+        write that arrives late never replaces the state of a later call.
+        """
+        ticket = self._send_state(state)
+        ticket.wait()
+        self._finish_guarded(ticket, "publish")
+
+    async def publish_async(self, state: str | bytes) -> None:
+        ticket = self._send_state(state)
+        await ticket.answered
+        self._finish_guarded(ticket, "publish")
+
+    def _send_state(self, state: str | bytes) -> Ticket:
+        data = state.encode() if isinstance(state, str) else state
+        return self._send_guarded({"op": "publish", "state": base64.b64encode(data).decode()})
 
 
 class Campaign(Contender[Term]):
@@ -68,6 +98,12 @@ def _leader_of(answer: Message) -> Leader | None:
     return Leader(leader["value"], leader["fence"]) if leader else None
 
 
+def _view_of(answer: Message) -> LeaderView:
+    state = None if answer["state"] is None else base64.b64decode(answer["state"])
+    problem = answer["problem"] and answer["problem"]["message"]
+    return LeaderView(_leader_of(answer), state, answer["current"], problem)
+
+
 class Election:
     """One leader at a time among those who campaign under a name."""
 
@@ -101,3 +137,22 @@ class Election:
     def follow(self) -> Changes[Leader | None]:
         """Yields the present leader, and then each new one."""
         return Changes(self._link, {"op": "leader", "name": self._name}, _leader_of)
+
+    def view(self, *, with_state: bool = True) -> LeaderView:
+        """Who leads now, and its state. Even a current view lags a little.
+
+        The first call waits a few seconds at most for the cluster. The child process then follows
+        the election until the connection is closed, and answers from its memory, also during an
+        outage. For a single question, use leader(). Reading the state needs a right of its own.
+        """
+        return _view_of(self._link.call(self._view_request(with_state)).answer)
+
+    async def view_async(self, *, with_state: bool = True) -> LeaderView:
+        return _view_of((await self._link.call_async(self._view_request(with_state))).answer)
+
+    def views(self, *, with_state: bool = True) -> Changes[LeaderView]:
+        """Yields the present view, and then each new one."""
+        return Changes(self._link, self._view_request(with_state), _view_of)
+
+    def _view_request(self, with_state: bool) -> Message:
+        return {"op": "leader_view", "name": self._name, "without_state": not with_state}

@@ -70,8 +70,13 @@ def error_of(op: str, code: str, message: str) -> Error:
         return ProgramError("a cache needs release 0.7 or later of the program conclave")
     if op == "commit_and_release" and message.startswith("op must name"):
         return ProgramError("commit_and_release needs release 0.8 or later of the program conclave")
-    if op in ("put", "delete", "commit_and_release") and code in ("child_ended", "closed"):
+    if op in ("publish", "leader_view") and message.startswith("op must name"):
+        return ProgramError(
+            "publish() and view() need release 0.9 or later of the program conclave"
+        )
+    is_write = op in ("put", "delete", "commit_and_release", "publish")
+    if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
-    if op in ("get", "put", "delete", "commit_and_release") and code == "timed_out":
+    if (is_write or op == "get") and code == "timed_out":
         return Unavailable(message)
     return _BY_CODE.get(code, Refused)(message)

@@ -44,6 +44,19 @@ class [[nodiscard]] Leadership : public Holding {
   // you have proclaimed since. On a handle that was moved from it ends the process.
   Result<void> proclaim(std::string value);
 
+  // Publishes a state beside the leader's value, such as "ready" or the work's progress, for
+  // LeaderCache (leader_cache.h). It replaces the previous state, and ends with the term. It may be
+  // any bytes, but keep it to a few kB, because every candidate reads it along with the election.
+  //
+  // It waits 5 s at most. Errors: not_held: the term has ended or is paused, and nothing was
+  // written. permission_denied: the user may not read and write "+elect/<name>/". unavailable,
+  // unknown_outcome: call it again. A write that arrives late never replaces a later call's state,
+  // and has no effect after the term. On a handle that was moved from it ends the process.
+  Result<void> publish(std::string state) const;
+  // The same with a handler, like GuardedTxn::async_commit(). Of several pending calls, the last
+  // one's state stays.
+  void async_publish(std::string state, AsyncOptions options, Handler<void> done) const;
+
   // Ends the term. Whatever it returns, this handle no longer leads. Errors: those of
   // Lock::release().
   Result<void> resign(Timeout timeout = std::chrono::seconds(5));
@@ -77,7 +90,7 @@ struct LeaderChange {
 };
 
 // Follows an election: every leader, every proclamation, and every time without a leader, in order
-// and each once.
+// and each once. To ask who leads now, or to read a leader's state, use leader_cache.h.
 //
 // Lifetime: the Client should outlive it. Threads: one at a time; do not destroy it while another
 // thread uses it.

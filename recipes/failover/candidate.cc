@@ -15,15 +15,18 @@
 #include <utility>
 
 #include "conclave/base/backoff.h"
+#include "conclave/base/check.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/base/timeout.h"
+#include "conclave/election/leader_state.h"
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/store/async_call.h"
 #include "conclave/store/patience.h"
 
 namespace conclave {
@@ -34,6 +37,10 @@ namespace {
 // How long a destructor waits for an unresponsive cluster to delete the key and revoke the lease.
 constexpr Duration kLeavingTime = std::chrono::seconds(3);
 constexpr Duration kClockPoll = std::chrono::milliseconds(50);
+
+Error no_term_error() {
+  return {Errc::not_held, "this candidate does not lead; nothing was published"};
+}
 
 // Wraps `callback` to run with the signal mask `mask`. Our threads block all signals, and a child
 // process that the callback starts would otherwise inherit that.
@@ -144,6 +151,11 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
     const std::lock_guard lock(mutex_);
     return promoted_ && !stops_ && turn_ &&
            (turn_->valid() || core_->executor().now() < promised_until_);
+  }
+
+  std::shared_ptr<session::Claim> turn() const {
+    const std::lock_guard lock(mutex_);
+    return turn_;
   }
 
  private:
@@ -509,6 +521,22 @@ void Candidate::set_priority(std::int64_t priority) {
 
 bool Candidate::leads() const {
   return thread_ && thread_->leads();
+}
+
+Result<void> Candidate::publish(std::string state) const {
+  const std::shared_ptr<session::Claim> turn = thread_ ? thread_->turn() : nullptr;
+  if (!turn) return election::no_term_error();
+  return election::publish(turn->store(), turn->guard(), turn->session().lease(), std::move(state));
+}
+
+void Candidate::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
+  CONCLAVE_CHECK(thread_, "async_publish() of a Candidate that was moved from");
+  if (const std::shared_ptr<session::Claim> turn = thread_->turn()) {
+    return election::async_publish(turn->store(), turn->guard(), turn->session().lease(),
+                                   std::move(state), std::move(options), std::move(done));
+  }
+  const auto refuse = [](const Handler<void>& finish) { finish(election::no_term_error()); };
+  call_with_handler<void>(thread_->core().executor(), {}, Errc::cancelled, refuse, std::move(done));
 }
 
 Result<void> Candidate::close() {

@@ -28,6 +28,9 @@ struct CandidateOptions {
   // `over` fires when the term must end. `term` may be used until on_demote has returned. After an
   // error, on_demote is called and the next candidate becomes leader. An overdue term.heartbeat()
   // acts like an operator who deletes the key: the next leader does not wait for on_demote.
+  //
+  // A candidate's value never changes, because hooks and hand-overs know it by that. To tell others
+  // more, call term.publish() here, and Candidate::publish() from then on.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
   // Demotes the service after on_leader. If it fails, it is called again, this process does not
   // campaign meanwhile, and a pending hand-over is cancelled.
@@ -128,6 +131,12 @@ class Candidate {
 
   // True from the success of on_leader until the term must end.
   bool leads() const;
+
+  // Leadership::publish() for the present term, from any thread or callback. Fails with not_held if
+  // there is none. Each term begins without a state, so publish the first one in on_leader.
+  Result<void> publish(std::string state) const;
+  // The same with a handler, as Leadership::async_publish(). It must not be a moved-from candidate.
+  void async_publish(std::string state, AsyncOptions options, Handler<void> done) const;
 
   // Demotes the service if it leads, leaves the queue and closes the session. Blocks until the
   // callbacks have returned, and waits a few seconds at most for the cluster. Errors:

@@ -265,18 +265,22 @@ std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipp
   return static_cast<std::size_t>(found - pool.candidates.begin());
 }
 
-// A canary is mostly idle. If it were compared with a much heavier instance for every request, it
-// would get as many requests as it can answer, whatever its weight.
+// Draws another instance than `first`. Returns `first` if there is no rival worth a comparison.
 std::size_t Balancer::draw_rival(const Pool& pool, const Group& group, Skipped skipped,
                                  std::size_t first) {
-  const std::int64_t weight = pool.candidates[first].known->instance.weight;
-  if (5 * weight > 4 * pool.total_weight(group, skipped)) {
-    return draw_by_weight(pool, group, skipped);
-  }
-  if (skipped.empty()) return draw_by_weight(pool, group, Skipped(&first, 1));
+  if (skipped.size() + 1 == group.size) return first;
   std::vector<std::size_t> with_first(skipped.begin(), skipped.end());
-  with_first.insert(std::ranges::upper_bound(with_first, first), first);
-  return draw_by_weight(pool, group, with_first);
+  if (!skipped.empty()) with_first.insert(std::ranges::upper_bound(with_first, first), first);
+  const std::size_t rival =
+      draw_by_weight(pool, group, skipped.empty() ? Skipped(&first, 1) : Skipped(with_first));
+  const Candidate& one = pool.candidates[first];
+  const Candidate& other = pool.candidates[rival];
+  const std::int64_t weight = one.known->instance.weight;
+  if (5 * weight <= 4 * pool.total_weight(group, skipped)) return rival;
+  // The rival is a canary, and mostly idle. It would win nearly every pick, whatever its weight,
+  // unless the request that is being placed counted too.
+  const bool has_room = (*other.load + 1) * weight <= *one.load * other.known->instance.weight;
+  return has_room ? rival : first;
 }
 
 std::size_t Balancer::Pool::less_loaded(std::size_t one, std::size_t other) const {

@@ -25,7 +25,8 @@ enum class BalancePolicy : std::uint8_t {
   weighted,     // at random, in proportion to the weights
   // Draws two different instances in proportion to the weights, and takes the one that has fewer
   // requests under way for its weight. For requests that take very different times. An instance
-  // with over four fifths of all weight can be drawn twice, so that a canary keeps a small share.
+  // with over four fifths of all weight passes a request on only if the other would then not be the
+  // busier one for its weight, so that an idle canary keeps its small share.
   least_loaded,
   // The same instance for the same key, as long as it is there; when instances come or go, only
   // their share of the keys moves. If it has too many requests under way, the next one on the ring

@@ -6,6 +6,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/digest.h"
+#include "conclave/election/leader_state.h"
 #include "conclave/failover/rules/eligibility.h"
 
 namespace conclave::election {
@@ -283,6 +284,10 @@ Txn CandidatePause::replacing(const Snapshot& snapshot, std::optional<Pause> pau
 void CandidatePause::add_leaders_keys(Txn& txn, const std::string& key, LeaseId lease) const {
   const CandidateConfig& config = context_.config;
   txn.success.emplace_back(Put{.key = key, .value = config.value, .lease = lease});
+  const std::string state = state_key(config.name);
+  txn.success.emplace_back(
+      Txn{.compares = {exists(state)},
+          .success = {Put{.key = state, .lease = lease, .ignore_value = true}}});
   if (config.as_leader.key.empty()) return;
   txn.success.emplace_back(
       Put{.key = config.as_leader.key, .value = config.as_leader.value, .lease = lease});

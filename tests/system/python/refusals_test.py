@@ -1,7 +1,8 @@
 """A refusal that a recipe retries reaches the application's log, with the right that it needs."""
+import contextlib
 import logging
 
-from python_rig import PYTHON, PythonRig
+from python_rig import PYTHON, PythonRig, conclave
 from rig import PEERS
 
 
@@ -29,6 +30,9 @@ class Refusals(PythonRig):
         registration = c.register("web", "10.0.0.7:80", drain=0)
         registration.announce()
         self.revoke()
+        # etcd 3.4 still renews the lease, so only a change is refused there.
+        with contextlib.suppress(conclave.PermissionDenied):
+            registration.set_status("draining")
 
         def refusals() -> list[str]:
             return [each.getMessage() for each in records if getattr(each, "conclave_kind", None) == "refused"]
@@ -45,6 +49,12 @@ class Refusals(PythonRig):
                    "c.election('db').view()\nwhile not os.path.exists('end'): time.sleep(0.1)")
         self.until("the warning", lambda: "the user needs the right to read the prefix db/" in self.recent())
         (self.folder / "end").touch()
+
+    def test_a_right_is_named_with_its_namespace(self) -> None:
+        with self.assertLogs("conclave", logging.WARNING) as logs:
+            view = self.connect(user="app", password="secret", namespace="~team/").election("db").view()
+            self.assertIn("read the prefix ~team/db/", view.problem)
+            self.until("the warning", lambda: any("~team/db/" in line for line in logs.output))
 
 
 class RefusalsOnEtcd(Refusals):

@@ -143,7 +143,8 @@ TEST_F(ClientMonitorTest, ManyDifferentRefusalsDoNotFloodTheLog) {
     executor_.run();
     answer(kPermissionDenied);
   }
-  EXPECT_EQ(messages(EventKind::refused).size(), 10U);
+  ASSERT_EQ(messages(EventKind::refused).size(), 10U);
+  EXPECT_THAT(messages(EventKind::refused).back(), testing::HasSubstr("further refusals"));
 }
 
 TEST_F(ClientMonitorTest, ReportsAFullStoreButNoRefusalThatRecipesExpect) {

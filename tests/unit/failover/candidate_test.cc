@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <future>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -15,6 +16,8 @@
 #include <unistd.h>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/election/leader_cache.h"
+#include "conclave/election/leader_state.h"
 #include "conclave/failover/candidate/candidate_machine.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/failover/stored/entries.h"
@@ -59,6 +62,64 @@ TEST_F(CandidateTest, TheBestHealthyCandidateFollowsALeader) {
   const auto all = Election::list_all(store_).value();
   ASSERT_EQ(all.size(), 1U);
   EXPECT_EQ(all[0].candidates.at(0).priority, 9);
+}
+
+TEST_F(CandidateTest, AMastersStateEndsWithItsTermAndItsValueStays) {
+  const LeaderCache slave = LeaderCache::open(store_, "db").value();
+  const auto sees = [&](const std::string& value, const std::optional<std::string>& state) {
+    return wait_until([&] {
+      const LeaderView view = slave.view();
+      return view.leader && view.leader->value == value && view.state == state;
+    });
+  };
+  const auto promote = [](const Leadership& term, const std::stop_token&) {
+    return term.publish("loading");
+  };
+  const Candidate a = stand("a", {.on_leader = promote});
+  ASSERT_TRUE(comes_to_lead(a));
+  EXPECT_TRUE(sees("a", "loading"));
+  std::atomic<int> follows = 0;
+  const Candidate b = stand("b", {.on_follower = [&](const Leader&) { ++follows; }});
+  ASSERT_TRUE(wait_until([&] { return follows == 1; }));
+  EXPECT_EQ(b.publish("mine").error().code, Errc::not_held);
+  EXPECT_TRUE(a.publish("ready"));
+  EXPECT_TRUE(sees("a", "ready"));
+  EXPECT_TRUE(Election::status(store_, "db").value().strays.empty());
+
+  EXPECT_EQ(Election::hand_over(store_, "db", "b").value().former.value, "a");
+  EXPECT_EQ(a.publish("late").error().code, Errc::not_held);
+  EXPECT_TRUE(sees("b", std::nullopt));
+  EXPECT_EQ(follows, 1) << "a state is no news for a follower";
+  for (const Candidate* one : {&a, &b}) {
+    std::promise<bool> published;
+    one->async_publish("ready too", {},
+                       [&](const Result<void>& done) { published.set_value(done.has_value()); });
+    EXPECT_EQ(published.get_future().get(), one == &b);
+  }
+  EXPECT_TRUE(sees("b", "ready too"));
+}
+
+TEST_F(CandidateTest, APausedLeadersStateOutlastsItsProcess) {
+  const auto state = [&] { return LeaderCache::open(store_, "db").value().view().state; };
+  Candidate first = stand("a", {.service_outlives_process = true});
+  ASSERT_TRUE(comes_to_lead(first));
+  const Leader leader = Election::leader(store_, "db").value().value();
+  // Another process may have counted further than this one.
+  ASSERT_TRUE(session::commit(store_, election::state_write({leader.key, leader.fence},
+                                                            leader.lease, 1'000'000, "before")));
+  ASSERT_TRUE(Election::pause(store_, "db"));
+  EXPECT_EQ(first.publish("during").error().code, Errc::not_held);
+  ASSERT_TRUE(first.close());
+  EXPECT_EQ(state(), "before");
+
+  const Candidate second = stand("a", {.service_outlives_process = true});
+  ASSERT_TRUE(
+      wait_until([&] { return Election::status(store_, "db")->pause.value().leader_runs; }));
+  ASSERT_TRUE(Election::resume(store_, "db"));
+  ASSERT_TRUE(comes_to_lead(second));
+  EXPECT_EQ(state(), "before");
+  EXPECT_TRUE(second.publish("after"));
+  EXPECT_EQ(state(), "after");
 }
 
 TEST_F(CandidateTest, AHandOverGoesPastThoseAheadAndIsToldToTheFormerLeader) {

@@ -123,7 +123,15 @@ TEST(Balancer, AnIdleCanaryKeepsASmallShare) {
   Balancer balancer({.policy = kLeastLoaded, .seed = 7});
   const auto view = web_at("here", 1);
   const Pick busy = occupy(balancer, view, "a");
-  EXPECT_NEAR(shares(balancer, view)["b"], 80, 40);
+  EXPECT_NEAR(shares(balancer, view)["b"], 40, 20);
+}
+
+TEST(Balancer, AHeavyInstanceThatHangsLosesToALightOne) {
+  Balancer balancer({.policy = kLeastLoaded});
+  const auto view = web_at("here", 20);
+  std::vector<Pick> hanging(5);
+  for (Pick& pick : hanging) pick = occupy(balancer, view, "a");
+  EXPECT_EQ(shares(balancer, view)["b"], 4000);
 }
 
 TEST(Balancer, TheSameNamesAtOtherAddressesAreAnotherService) {

@@ -37,8 +37,11 @@ class Holds {
   Result<void> access_checkpoint(const Call& call, Request& request);
 
   bool has(RequestId id) const { return held_.contains(id); }
-  // `outcome` is that of the request, or empty. Only a permit with a run looks at it.
-  void release(const Call& call, RequestId id, const std::string& outcome);
+  // The hold must exist. Null if it is no leadership.
+  const Leadership* term(RequestId id) const {
+    return std::get_if<Leadership>(&held_.at(id).handle);
+  }
+  void release(const Call& call, RequestId id);
   // Errors: not_held.
   Result<GuardedTxn> txn(RequestId id) const;
   // Reports the holds that are lost, and returns until when all others are valid.

@@ -126,6 +126,8 @@ class Server {
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);
     if (op == "leader") return read_leader(calls_, call, request);
+    if (op == "leader_view") return view_leader(calls_, leader_caches_, call, request);
+    if (op == "publish") return publish_state(calls_, holds_, call, request);
     if (op == "register") return registrations_.announce(call, request);
     if (op == "step_aside") return registrations_.step_aside(call, request);
     if (op == "announced") return registrations_.look_up(call, request);
@@ -182,6 +184,7 @@ class Server {
   Registrations registrations_;
   Services services_;
   Caches caches_;
+  LeaderCaches leader_caches_;
   EventLog& events_;
   Executor::TimerId tick_timer_ = 0;
   std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled

@@ -1,0 +1,111 @@
+#include "conclave/election/leader_state.h"
+
+#include <atomic>
+#include <chrono>
+#include <utility>
+
+#include "conclave/base/bytes.h"
+#include "conclave/election/election.h"
+#include "conclave/machine/own_thread.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/store/async_call.h"
+
+namespace conclave {
+namespace election {
+namespace {
+
+std::string state_key_of(const Guard& guard) {
+  return state_key(guard.key().substr(0, guard.key().rfind('/')));
+}
+
+// Only counters of one lease are compared, and a lease belongs to one process.
+std::uint64_t next_counter() {
+  static std::atomic<std::uint64_t> counter = 0;
+  return ++counter;
+}
+
+Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const Guard& guard) {
+  if (done && done->succeeded) return {};
+  if (done) return Error{Errc::not_held, "the term has ended or is paused; nothing was published"};
+  Error error = done.error();
+  if (error.reason == ErrorReason::missing_right) {
+    const std::string key = std::string(store.key_namespace()) + state_key_of(guard);
+    error.message += "; the user needs the right to read and write the prefix " +
+                     key.substr(0, key.rfind('/') + 1);
+  }
+  return error;
+}
+
+}  // namespace
+
+Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state) {
+  const std::string key = state_key_of(guard);
+  // The counter is the first field, so the store compares counters when it compares values. It
+  // begins with the writer's lease, because a pause can bring the key to another process's lease.
+  const std::string writer = session::hex16(static_cast<std::uint64_t>(lease)) + "-";
+  session::Fields fields;
+  fields.set("counter", writer + session::hex16(counter));
+  const auto stored_is = [&key](Compare::Relation relation, std::string value) {
+    return Compare{.key = key,
+                   .target = Compare::Target::value,
+                   .relation = relation,
+                   .value = std::move(value)};
+  };
+  Txn newest;
+  newest.compares = {stored_is(Compare::Relation::greater, fields.encode()),
+                     stored_is(Compare::Relation::less, prefix_end("counter=" + writer))};
+  fields.set("fence", guard.fence().revision);
+  fields.set("key", guard.key());
+  fields.set("state", std::move(state));
+  newest.failure.emplace_back(Put{.key = key, .value = fields.encode(), .lease = lease});
+  Txn txn;
+  // A pause moves the leader's key to another lease, and another process may resume the term.
+  txn.compares = {guard.compare(),
+                  {.key = guard.key(), .target = Compare::Target::lease, .number = lease}};
+  txn.success.emplace_back(std::move(newest));
+  // etcd 3.4 checks no rights in a nested transaction, but then refuses every later write on this
+  // lease. Deleting an unused key makes it refuse this one instead.
+  txn.failure.emplace_back(Delete{.key = key + "+"});
+  return txn;
+}
+
+std::optional<std::string> state_of(const Leader& leader, std::string_view stored) {
+  const session::Fields fields = session::Fields::of(stored);
+  const bool is_of_term =
+      fields.text("key") == leader.key && fields.number("fence") == leader.fence.revision;
+  return is_of_term ? std::optional(fields.text("state")) : std::nullopt;
+}
+
+Result<void> publish(Store& store, const Guard& guard, LeaseId lease, std::string state) {
+  Txn txn = state_write(guard, lease, next_counter(), std::move(state));
+  return outcome_of(session::commit(store, std::move(txn)), store, guard);
+}
+
+void async_publish(Store& store, const Guard& guard, LeaseId lease, std::string state,
+                   AsyncOptions options, Handler<void> done) {
+  Executor& executor = store.executor();
+  const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
+  auto start = [&store, guard, txn = state_write(guard, lease, next_counter(), std::move(state)),
+                deadline](const Handler<void>& finish) {
+    machine::mark_own_thread(store.executor());
+    store.txn(txn, deadline, [&store, guard, finish](const Result<TxnResult>& answer) {
+      finish(outcome_of(answer, store, guard));
+    });
+  };
+  call_with_handler<void>(executor, std::move(options.stop), Errc::unknown_outcome,
+                          std::move(start), std::move(done));
+}
+
+}  // namespace election
+
+Result<void> Leadership::publish(std::string state) const {
+  return election::publish(store(), guard(), lease(), std::move(state));
+}
+
+void Leadership::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
+  election::async_publish(store(), guard(), lease(), std::move(state), std::move(options),
+                          std::move(done));
+}
+
+}  // namespace conclave
