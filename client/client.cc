@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <limits>
+#include <mutex>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -95,12 +96,12 @@ client::ClientMonitor::Listener event_listener_of(const ClientOptions& options,
 }
 
 std::unique_ptr<client::ClusterCheck> cluster_check_of(const ClientOptions& options,
-                                                       client::LoopExecutor& loop, Store& store,
+                                                       client::LoopExecutor& loop, StoreCore& core,
                                                        ChannelFactory& channels) {
-  if (!options.on_clusters_differ || options.endpoints.size() < 2) return nullptr;
+  const std::vector<std::string> given = core.endpoints().names(core.endpoints().given());
+  if (!options.on_clusters_differ || given.size() < 2) return nullptr;
   return std::make_unique<client::ClusterCheck>(
-      store, channels, options.endpoints,
-      [&loop, tell = options.on_clusters_differ](const std::string& line) {
+      core, channels, given, [&loop, tell = options.on_clusters_differ](const std::string& line) {
         loop.call_user([tell, line] { tell(line); });
       });
 }
@@ -110,7 +111,7 @@ std::unique_ptr<client::SettingsCheck> settings_check_of(const ClientOptions& op
                                                          StoreCore& core,
                                                          ChannelFactory& channels) {
   const std::string& file = options.tls.cert_file;
-  if (file.empty() && (!options.on_warning || options.endpoints.size() < 2)) return nullptr;
+  if (file.empty() && (!options.on_warning || core.endpoints().given().size() < 2)) return nullptr;
   const auto certificate = [file] {
     std::error_code absent;
     return client::SettingsCheck::CertificateState{
@@ -139,6 +140,11 @@ Result<void> check_fork(const ClientOptions& options) {
 }
 
 }  // namespace
+
+void Client::Impl::start_checks() {
+  cluster_check = cluster_check_of(options, loop, *core, *channels);
+  settings_check = settings_check_of(options, loop, *core, *channels);
+}
 
 void Client::Destroy::operator()(Impl* impl) const {
   if (impl->loop.is_in_forked_child()) return;
@@ -171,6 +177,9 @@ Result<Client> Client::connect(ClientOptions options) {
       options.request_timeout <= options.request_timeout.zero()) {
     return Error{Errc::invalid_argument, "a timeout must be longer than zero"};
   }
+  if (options.auto_sync_interval < options.auto_sync_interval.zero()) {
+    return Error{Errc::invalid_argument, "auto_sync_interval must not be negative"};
+  }
   if (const Result<void> usable = check_fork(options); !usable) return usable.error();
   client::note_client_began();
   const auto shared = std::make_shared<Impl>(std::move(options));
@@ -188,12 +197,21 @@ Result<Client> Client::connect(ClientOptions options) {
   if (!channels) return std::move(channels).error();
   impl->channels = *std::move(channels);
 
-  CoreOptions core{.endpoints = given.endpoints,
-                   .dial_timeout = dial_timeout,
-                   .credentials = *std::move(credentials),
-                   .seed = random_seed(),
-                   .on_answer = [&loop = impl->loop] { loop.silence().answered_at = loop.now(); },
-                   .on_event = event_listener_of(given, impl->loop)};
+  CoreOptions core{
+      .endpoints = given.endpoints,
+      .dial_timeout = dial_timeout,
+      .credentials = *std::move(credentials),
+      .seed = random_seed(),
+      .on_answer = [&loop = impl->loop] { loop.silence().answered_at = loop.now(); },
+      .on_event = event_listener_of(given, impl->loop),
+      .key_namespace = given.key_namespace,
+      .sync = {.interval = Timeout(given.auto_sync_interval).length(),
+               .has_tls_files = !given.tls.ca_file.empty() || !given.tls.cert_file.empty()},
+      .on_endpoints =
+          [raw = impl.get()](std::vector<std::string> names) {
+            const std::lock_guard lock(raw->endpoints_mutex);
+            raw->endpoints = std::move(names);
+          }};
   // The task refers to `core`, so this wait must not end before it.
   const CallOptions no_limit{.timeout = std::chrono::milliseconds::max()};
   const Result<void> opened = impl->await<void>(
@@ -201,9 +219,7 @@ Result<Client> Client::connect(ClientOptions options) {
         auto made = StoreCore::open(raw->loop, *raw->channels, std::move(core));
         if (!made) return done(made.error());
         raw->core = *std::move(made);
-        raw->cluster_check = cluster_check_of(raw->options, raw->loop, *raw->core, *raw->channels);
-        raw->settings_check =
-            settings_check_of(raw->options, raw->loop, *raw->core, *raw->channels);
+        raw->start_checks();
         done({});
       });
   if (!opened) return opened.error();
@@ -287,6 +303,22 @@ const ClientOptions& Client::options() const {
 }
 ClientCounters Client::counters() const {
   return impl_->core->counters();
+}
+
+Result<void> Client::set_endpoints(std::vector<std::string> endpoints) {
+  return impl_->await<void>(
+      {.timeout = std::chrono::milliseconds::max()}, CallKind::read,
+      [impl = impl_.get(), names = std::move(endpoints)](Instant, const Store::Done<void>& done) {
+        const Result<bool> has_changed = impl->core->set_endpoints(names);
+        if (!has_changed) return done(has_changed.error());
+        if (*has_changed) impl->start_checks();
+        done({});
+      });
+}
+
+std::vector<std::string> Client::endpoints() const {
+  const std::lock_guard lock(impl_->endpoints_mutex);
+  return impl_->endpoints;
 }
 
 struct Watcher::State {

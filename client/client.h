@@ -60,6 +60,17 @@ struct ClientOptions {
   // Called for the application's log when a connection is made or lost, a request is retried, or a
   // session changes its state; see store/monitor.h. It runs on the loop thread, and must be quick.
   std::function<void(const ClientEvent&)> on_event{};
+  // The client puts these bytes before every key that it sends, and takes them off every key that
+  // it receives, as etcd's Go package `namespace` does. So it sees no key outside the namespace,
+  // and its user needs no right there. No separator is added: "team-a" also contains the keys of
+  // "team-ab", so write "team-a/". Revisions, compaction, lease ids, members, users and roles
+  // belong to the whole cluster. Empty: no namespace.
+  std::string key_namespace{};
+  // How often the client asks the cluster for its members, whose addresses it then uses when those
+  // in `endpoints` fail. It first asks soon after its first call. It uses an address only after a
+  // member of the same cluster has answered there, and never without TLS if an endpoint has TLS. A
+  // failure to learn or to reach an address is not reported. 0: the client uses only `endpoints`.
+  std::chrono::milliseconds auto_sync_interval{0};
 };
 
 struct CallOptions {
@@ -153,6 +164,8 @@ class Client {
   Result<Grant> grant(Duration ttl, LeaseId id = 0, const CallOptions& options = {});
   Result<void> revoke(LeaseId id, const CallOptions& options = {});
   Result<Renewal> renew(LeaseId id, const CallOptions& options = {});
+  // In a namespace, it lists only the keys inside. The store still demands the right to read all
+  // keys of the lease.
   Result<LeaseInfo> lease_info(LeaseId id, bool with_keys = false, const CallOptions& options = {});
   Result<std::vector<LeaseId>> leases(const CallOptions& options = {});
 
@@ -166,6 +179,17 @@ class Client {
   const ClientOptions& options() const CONCLAVE_LIFETIME_BOUND;
   // For the application's metrics; see store/monitor.h. Does not block.
   ClientCounters counters() const;
+
+  // Replaces the given endpoints, and forgets the learned ones until the client learns them anew.
+  // Sessions and watches go on, and calls that are under way end where they were sent. The new
+  // endpoints must lead to the same cluster; like connect(), this call does not try them. It blocks
+  // only until the loop thread has made the change. options() keeps the endpoints of connect().
+  // Errors: invalid_argument: the list is empty, or the endpoint that it names is malformed; io: a
+  // TLS file cannot be used. The endpoints then stay as they were.
+  Result<void> set_endpoints(std::vector<std::string> endpoints);
+  // Returns the given endpoints, and after them those that the client has learned; see
+  // ClientOptions::auto_sync_interval. Does not block.
+  std::vector<std::string> endpoints() const;
 
  private:
   friend class RawClient;

@@ -7,7 +7,9 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/timeout.h"
 #include "conclave/client/call_kind.h"
@@ -125,9 +127,14 @@ struct Client::Impl {
     return kind == CallKind::write ? Errc::unknown_outcome : Errc::cancelled;
   }
 
+  // Begins the checks of the given endpoints, in place of any former ones. Runs on the loop.
+  void start_checks();
+
   // The Client's share. Handles may have others, which keep only the memory.
   std::shared_ptr<Impl> self;
   ClientOptions options;
+  std::mutex endpoints_mutex;
+  std::vector<std::string> endpoints;  // a copy of the core's, guarded by endpoints_mutex
   client::LoopExecutor loop;
   std::unique_ptr<client::GrpcChannelFactory> channels;
   // Only the loop's tasks use these three.

@@ -55,11 +55,13 @@ class OptionsReader {
     Result<void> done = read_endpoints(options.endpoints);
     if (done) done = read_timeout("CONCLAVE_COMMAND_TIMEOUT", options.request_timeout);
     if (done) done = read_timeout("CONCLAVE_DIAL_TIMEOUT", options.dial_timeout);
+    if (done) done = read_duration("CONCLAVE_AUTO_SYNC_INTERVAL", options.auto_sync_interval);
     if (done) done = read_path(kCacertVariable, options.tls.ca_file);
     if (done) done = read_path(kCertVariable, options.tls.cert_file);
     if (done) done = read_path(kKeyVariable, options.tls.key_file);
     if (done) done = read_login(options);
     if (!done) return done.error();
+    options.key_namespace = as_line(variables_.value("CONCLAVE_NAMESPACE"));
     return options;
   }
 
@@ -83,16 +85,21 @@ class OptionsReader {
     return {};
   }
 
-  Result<void> read_timeout(const char* name, std::chrono::milliseconds& timeout) const {
+  Result<void> read_duration(const char* name, std::chrono::milliseconds& duration) const {
     const std::string given = variables_.value(name);
     if (given.empty()) return {};
     const std::string text(without_padding(given));
     const auto parsed = client::parse_duration(text);
     if (!parsed)
       return wrong(name, std::string(" ") + client::kDurationComplaint + '"' + text + '"');
-    if (parsed->count() == 0) return wrong(name, " must be longer than zero");
-    timeout = *parsed;
+    duration = *parsed;
     return {};
+  }
+
+  Result<void> read_timeout(const char* name, std::chrono::milliseconds& timeout) const {
+    Result<void> read = read_duration(name, timeout);
+    if (read && timeout.count() == 0) return wrong(name, " must be longer than zero");
+    return read;
   }
 
   // Client::connect() would notice an unreadable file too, but could not name the variable.

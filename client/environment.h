@@ -17,14 +17,17 @@ namespace conclave {
 //   CONCLAVE_USER                                    user, as NAME or NAME:PASSWORD
 //   CONCLAVE_PASSWORD, CONCLAVE_PASSWORD_FILE        password, password_file (- is standard input)
 //   CONCLAVE_DIAL_TIMEOUT, CONCLAVE_COMMAND_TIMEOUT  dial_timeout, request_timeout, such as 500ms
+//   CONCLAVE_NAMESPACE                               key_namespace
+//   CONCLAVE_AUTO_SYNC_INTERVAL                      auto_sync_interval, such as 1m; 0s is off
 //
 // An empty variable counts as unset. If the environment sets no endpoints, the unset variables come
 // from /etc/conclave/connection.conf, or from the file that CONCLAVE_SETTINGS_FILE names. Otherwise
-// that file is ignored, so that its credentials go to no other cluster. A user or a certificate in
-// the environment never gets the file's password or key. The defaults of ClientOptions apply if the
-// default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command,
-// this call fails if the named file does not exist, or if the process may not search the file's
-// directory.
+// that file is ignored, so that its credentials go to no other cluster. Its namespace is then
+// ignored too, without a warning: set CONCLAVE_NAMESPACE beside the endpoints. A user or a
+// certificate in the environment never gets the file's password or key. The defaults of
+// ClientOptions apply if the default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or
+// /dev/null. Unlike the command, this call fails if the named file does not exist, or if the
+// process may not search the file's directory.
 //
 // The file has shell variables, NAME=VALUE. The manual's page on installing has the format.
 //

@@ -53,6 +53,11 @@ class RawStream {
 // Failover, authentication, errors, threads, blocking and lifetime are those of Client. `kind` says
 // whether a call may be sent again when the store may have carried it out already.
 //
+// The client's namespace applies to the keys in the messages of the services KV, Watch, Lease, Lock
+// and Election. All other messages pass unchanged, so a role's ranges have their full names, and a
+// snapshot holds the whole store. In a namespace, a request with keys that cannot be parsed is not
+// sent, and neither is an unknown method of those services: that is Errc::invalid_argument.
+//
 //   RawClient raw(client);
 //   Result<std::string> reply = raw.call("/etcdserverpb.KV/Range", request.SerializeAsString(),
 //                                        CallKind::read);

@@ -6,6 +6,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/client/core/key_namespace.h"
 
 namespace conclave::client {
 namespace {
@@ -148,7 +149,10 @@ void ClientMonitor::failed(std::string_view method, const std::string& request,
   }
   std::string message = "the cluster keeps refusing a request: " + error.message;
   if (error.reason == ErrorReason::missing_right) {
-    const auto rights = needed_rights(method.substr(method.rfind('/') + 1), request);
+    // A right names its keys in full.
+    const auto rights =
+        needed_rights(method.substr(method.rfind('/') + 1),
+                      request_in_namespace(key_namespace_, method, request).value_or(request));
     if (!rights.empty()) message += "; the user needs the right to " + joined(rights, ", and to ");
   }
   if (refusals_.size() >= kCountedRefusalsMax && !refusals_.contains(message)) return;

@@ -23,8 +23,10 @@ class ClientMonitor final : public Monitor {
   // Is called in the middle of the client's work, so it must not use the client. May be empty.
   using Listener = std::function<void(const ClientEvent&)>;
 
-  ClientMonitor(const Executor& executor, Listener listener)
-      : executor_(&executor), listener_(std::move(listener)) {}
+  ClientMonitor(const Executor& executor, Listener listener, std::string key_namespace = {})
+      : executor_(&executor),
+        listener_(std::move(listener)),
+        key_namespace_(std::move(key_namespace)) {}
 
   void report(const ClientEvent& event) override;
   void count_wait(Duration waited, bool was_granted) override;
@@ -48,6 +50,7 @@ class ClientMonitor final : public Monitor {
 
   const Executor* executor_;
   Listener listener_;
+  std::string key_namespace_;
 
   Backoff retry_event_pauses_{std::chrono::seconds(1), std::chrono::seconds(30)};
   Instant next_retry_event_at_{};

@@ -27,7 +27,7 @@ Connections::Connections(const Executor& executor, Endpoints& endpoints, Random&
       endpoints_(&endpoints),
       random_(&random),
       monitor_(monitor),
-      states_(endpoints.size()) {}
+      states_(endpoints.index_end()) {}
 
 ConnectionId Connections::current(Endpoints::Index endpoint) const {
   return {endpoint, endpoint < states_.size() ? states_[endpoint].number : 0};
@@ -55,7 +55,7 @@ void Connections::note_failure(ConnectionId connection, const CallStatus& status
     Outage& refusals = states_[connection.endpoint].refusals;
     const Instant now = executor_->now();
     refusals.note_failure(now);
-    if (states_.size() > 1 && refusals.length(now) < kElectionTime) return;
+    if (endpoints_->size() > 1 && refusals.length(now) < kElectionTime) return;
     give_up(connection.endpoint, "the member cannot serve requests (" + status.message + ")");
   } else if (!endpoints_->channel(connection.endpoint).connected()) {
     note_end(connection.endpoint, "the connection has broken (" + status.message + ")");
@@ -102,7 +102,7 @@ bool Connections::give_up(Endpoints::Index endpoint, std::string_view why) {
   bad_members_.note_failure(now);
   if (now < state.keep_until) return false;
   state.given_up_at = now;
-  state.keep_until = now + std::max(kLeastConnectionLife * static_cast<int>(states_.size()),
+  state.keep_until = now + std::max(kLeastConnectionLife * static_cast<int>(endpoints_->size()),
                                     bad_members_.pause(now, *random_));
   note_end(endpoint, why);
   endpoints_->channel(endpoint).abandon_connection();

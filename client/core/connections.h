@@ -37,6 +37,8 @@ class Connections {
   Connections(const Executor& executor, Endpoints& endpoints, Random& random,
               ClientMonitor* monitor);
 
+  void endpoints_changed() { states_.resize(endpoints_->index_end()); }
+
   // The connection that a request to this endpoint would use now.
   ConnectionId current(Endpoints::Index endpoint) const;
   bool is_current(ConnectionId connection) const;

@@ -66,17 +66,25 @@ std::int64_t whole_seconds(Duration ttl) {
 
 Result<std::unique_ptr<StoreCore>> StoreCore::open(Executor& executor, ChannelFactory& factory,
                                                    CoreOptions options) {
-  auto endpoints = Endpoints::open(factory, options.endpoints);
+  std::unique_ptr<NamespaceChannels> inside;
+  if (!options.key_namespace.empty()) {
+    inside = std::make_unique<NamespaceChannels>(executor, factory, options.key_namespace);
+  }
+  auto endpoints = Endpoints::open(inside ? *inside : factory, options.endpoints);
   if (!endpoints) return std::move(endpoints).error();
   return std::unique_ptr<StoreCore>(
-      new StoreCore(executor, *std::move(endpoints), std::move(options)));
+      new StoreCore(executor, std::move(inside), *std::move(endpoints), std::move(options)));
 }
 
-StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, CoreOptions options)
+StoreCore::StoreCore(Executor& executor, std::unique_ptr<NamespaceChannels> channels,
+                     std::unique_ptr<Endpoints> endpoints, CoreOptions options)
     : executor_(&executor),
       random_(options.seed),
       on_answer_(std::move(options.on_answer)),
-      monitor_(executor, std::move(options.on_event)),
+      on_endpoints_(std::move(options.on_endpoints)),
+      sync_options_(options.sync),
+      monitor_(executor, std::move(options.on_event), options.key_namespace),
+      namespace_(std::move(channels)),
       endpoints_(std::move(endpoints)),
       dialer_(std::make_unique<Dialer>(executor, *endpoints_, random_, &monitor_)),
       caller_(std::make_unique<Caller>(executor, *endpoints_, *dialer_, random_,
@@ -84,9 +92,30 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, C
       renewer_(std::make_unique<Renewer>(executor, *endpoints_, *dialer_, *caller_, random_,
                                          options.dial_timeout)),
       watches_(std::make_unique<WatchHub>(executor, *endpoints_, *dialer_, *caller_, random_,
-                                          options.dial_timeout)),
-      probe_(
-          std::make_unique<EndpointProbe>(executor, *endpoints_, *caller_, *renewer_, *watches_)) {}
+                                          options.dial_timeout)) {
+  start_with_given_endpoints();
+}
+
+void StoreCore::start_with_given_endpoints() {
+  endpoints_changed();
+  probe_ = std::make_unique<EndpointProbe>(*executor_, *endpoints_, *caller_, *renewer_, *watches_);
+  if (sync_options_.interval == Duration::zero()) return;
+  sync_ = std::make_unique<MemberSync>(*executor_, *endpoints_, *dialer_, *caller_, sync_options_,
+                                       [this] { endpoints_changed(); });
+}
+
+void StoreCore::endpoints_changed() {
+  dialer_->endpoints_changed();
+  // The watches follow by themselves, once they know their progress.
+  renewer_->move_to_current_endpoint();
+  if (on_endpoints_) on_endpoints_(endpoints_->names(endpoints_->rotation()));
+}
+
+Result<bool> StoreCore::set_endpoints(const std::vector<std::string>& names) {
+  Result<bool> has_changed = endpoints_->set_given(names);
+  if (has_changed && *has_changed) start_with_given_endpoints();
+  return has_changed;
+}
 
 void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
   endpoints_->answered_by(cluster_id);
@@ -95,6 +124,7 @@ void StoreCore::note_answer(std::uint64_t cluster_id, CallKind kind) {
 }
 
 void StoreCore::close() {
+  sync_.reset();
   probe_.reset();
   watches_.reset();
   renewer_.reset();
@@ -149,8 +179,10 @@ void StoreCore::grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> do
   request.set_id(id);
   call<etcdserverpb::LeaseGrantResponse>(
       *this, "/etcdserverpb.Lease/LeaseGrant", request.SerializeAsString(), CallKind::write,
-      deadline, std::move(done), [sent_at = executor_->now()](const auto& reply) -> Result<Grant> {
+      deadline, std::move(done),
+      [this, sent_at = executor_->now()](const auto& reply) -> Result<Grant> {
         if (!reply.error().empty()) return Error{Errc::refused, reply.error()};
+        if (sync_) sync_->note_grant();
         return Grant{
             .id = reply.id(), .ttl = std::chrono::seconds(reply.ttl()), .sent_at = sent_at};
       });

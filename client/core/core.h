@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "conclave/base/random.h"
@@ -12,6 +13,8 @@
 #include "conclave/client/core/dialer.h"
 #include "conclave/client/core/endpoint_probe.h"
 #include "conclave/client/core/endpoints.h"
+#include "conclave/client/core/key_namespace.h"
+#include "conclave/client/core/member_sync.h"
 #include "conclave/client/core/renewer.h"
 #include "conclave/client/core/watch_hub.h"
 #include "conclave/store/store.h"
@@ -26,6 +29,10 @@ struct CoreOptions {
   // Called for each request that the store has carried out. May be empty.
   std::function<void()> on_answer{};
   ClientMonitor::Listener on_event{};
+  std::string key_namespace{};
+  MemberSync::Options sync{};  // its interval is 0 for a client that learns no endpoints
+  // Gets the given and the learned endpoints, at the start and after each change. May be empty.
+  std::function<void(std::vector<std::string>)> on_endpoints{};
 };
 
 // Implements Store, and holds all of the client's logic. It has no thread, clock or socket of its
@@ -59,11 +66,16 @@ class StoreCore final : public Store {
   Duration write_timeout() const override {
     return caller_ ? caller_->write_timeout() : Duration::zero();
   }
+  std::string_view key_namespace() const override {
+    return namespace_ ? std::string_view(namespace_->prefix()) : std::string_view();
+  }
+  // As Client::set_endpoints(). Returns whether the given endpoints have changed.
+  Result<bool> set_endpoints(const std::vector<std::string>& names);
   // From any thread.
   ClientCounters counters() const { return monitor_.counters(); }
 
-  // Ends all calls and connections, as the destructor does. Only executor(), monitor() and
-  // counters() may be called later.
+  // Ends all calls and connections, as the destructor does. Only executor(), monitor(),
+  // key_namespace() and counters() may be called later.
   void close();
 
   void note_answer(std::uint64_t cluster_id, CallKind kind = CallKind::read);
@@ -74,12 +86,18 @@ class StoreCore final : public Store {
   Dialer& dialer() { return *dialer_; }
 
  private:
-  StoreCore(Executor& executor, std::unique_ptr<Endpoints> endpoints, CoreOptions options);
+  StoreCore(Executor& executor, std::unique_ptr<NamespaceChannels> channels,
+            std::unique_ptr<Endpoints> endpoints, CoreOptions options);
+  void start_with_given_endpoints();
+  void endpoints_changed();
 
   Executor* executor_;
   Random random_;
   std::function<void()> on_answer_;
+  std::function<void(std::vector<std::string>)> on_endpoints_;
+  MemberSync::Options sync_options_;
   ClientMonitor monitor_;
+  std::unique_ptr<NamespaceChannels> namespace_;  // null: there is none
   std::unique_ptr<Endpoints> endpoints_;
   // Empty after close().
   std::unique_ptr<Dialer> dialer_;
@@ -87,6 +105,7 @@ class StoreCore final : public Store {
   std::unique_ptr<Renewer> renewer_;
   std::unique_ptr<WatchHub> watches_;
   std::unique_ptr<EndpointProbe> probe_;
+  std::unique_ptr<MemberSync> sync_;  // may be null
 };
 
 }  // namespace conclave::client

@@ -24,7 +24,7 @@ Dialer::Dialer(Executor& executor, Endpoints& endpoints, Random& random, ClientM
       random_(&random),
       monitor_(monitor),
       connections_(executor, endpoints, random, monitor),
-      lines_(endpoints.size()) {}
+      lines_(endpoints.index_end()) {}
 
 Dialer::~Dialer() {
   stop();
@@ -46,14 +46,26 @@ void Dialer::cancel(WaiterId waiter) {
 }
 
 Error Dialer::failure() const {
-  return {Errc::unavailable, last_failure_.empty() ? endpoints_->name(endpoints_->current()) +
-                                                         ": no connection could be made in time"
-                                                   : last_failure_};
+  if (!last_failure_.empty()) return {Errc::unavailable, last_failure_};
+  const Endpoints::Index current = endpoints_->current();
+  const Endpoints::Index named = endpoints_->is_learned(current) ? endpoints_->given()[0] : current;
+  return {Errc::unavailable, endpoints_->name(named) + ": no connection could be made in time"};
+}
+
+void Dialer::endpoints_changed() {
+  lines_.resize(endpoints_->index_end());
+  connections_.endpoints_changed();
+  if (!searching_) return;
+  stop();
+  begin();
 }
 
 void Dialer::begin() {
   searching_ = true;
-  first_ = endpoints_->current();
+  order_ = endpoints_->rotation();
+  std::ranges::rotate(order_, std::ranges::find(order_, endpoints_->current()));
+  std::stable_partition(order_.begin() + 1, order_.end(),
+                        [this](Endpoints::Index index) { return !endpoints_->is_learned(index); });
   begun_ = 0;
   last_failure_.clear();
   dial_next();
@@ -61,8 +73,8 @@ void Dialer::begin() {
 
 void Dialer::dial_next() {
   executor_->cancel(std::exchange(stagger_timer_, 0));
-  if (begun_ == lines_.size()) return;
-  const Endpoints::Index index = (first_ + begun_++) % lines_.size();
+  if (begun_ == order_.size()) return;
+  const Endpoints::Index index = order_[begun_++];
   stagger_timer_ = executor_->run_at(executor_->now() + kStagger, [this] {
     stagger_timer_ = 0;
     dial_next();
@@ -99,6 +111,8 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   --line.open_dials;
   line.dialing = false;
   executor_->cancel(std::exchange(line.spare_timer, 0));
+  if (!endpoints_->is_in_rotation(index)) return;
+  endpoints_->note_dial(index, is_answer(status));
   if (is_answer(status)) {
     line.backoff.reset();
     outage_.end();
@@ -108,6 +122,17 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
     stop();
     return call_waiters();
   }
+  // The user has not asked for a learned endpoint, and cannot mend it.
+  if (!endpoints_->is_learned(index)) report_failure(index, status);
+  if (!searching_) return;
+  const Instant now = executor_->now();
+  line.short_pause_ends_at = now + line.backoff.next(*random_);
+  outage_.note_failure(now);
+  dial_at(std::max(line.short_pause_ends_at, now + outage_.pause(now, *random_)), index);
+  dial_next();
+}
+
+void Dialer::report_failure(Endpoints::Index index, const CallStatus& status) {
   const std::string& name = endpoints_->name(index);
   const std::string failure = failure_text(name, status.message);
   connections_.note_failed_dial(index, failure);
@@ -117,12 +142,6 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
                              !tells_of_no_server(last_failure_) &&
                              last_failure_.find(name + ": ") == std::string::npos;
   if (!keeps_refusal) last_failure_ = failure;
-  if (!searching_) return;
-  const Instant now = executor_->now();
-  line.short_pause_ends_at = now + line.backoff.next(*random_);
-  outage_.note_failure(now);
-  dial_at(std::max(line.short_pause_ends_at, now + outage_.pause(now, *random_)), index);
-  dial_next();
 }
 
 void Dialer::dial_at(Instant when, Endpoints::Index index) {

@@ -57,6 +57,8 @@ class Dialer {
   void cancel(WaiterId waiter);
   // The reason why there is no connection yet.
   Error failure() const;
+  // A search that is under way begins anew, with the new rotation.
+  void endpoints_changed();
 
   // Calls and streams report to these two what has become of their requests.
   Connections& connections() { return connections_; }
@@ -77,6 +79,7 @@ class Dialer {
   void dial_next();
   void dial(Endpoints::Index index);
   void answered(Endpoints::Index index, const CallStatus& status);
+  void report_failure(Endpoints::Index index, const CallStatus& status);
   void dial_at(Instant when, Endpoints::Index index);
   void call_waiters();
   void stop();
@@ -90,9 +93,9 @@ class Dialer {
   bool searching_ = false;
   std::map<WaiterId, std::function<void()>> waiters_;
   WaiterId next_waiter_ = 1;
-  std::vector<Line> lines_;  // by endpoint
-  Endpoints::Index first_ = 0;
-  std::size_t begun_ = 0;  // how many endpoints, from first_ on, this search has tried
+  std::vector<Line> lines_;              // by endpoint
+  std::vector<Endpoints::Index> order_;  // of this search
+  std::size_t begun_ = 0;                // how many of them it has tried
   Executor::TimerId stagger_timer_ = 0;
   std::string last_failure_;
   Outage outage_{std::chrono::seconds(30)};  // no endpoint answers

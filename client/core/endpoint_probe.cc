@@ -21,8 +21,9 @@ EndpointProbe::EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& c
       endpoints_(&endpoints),
       caller_(&caller),
       renewer_(&renewer),
-      watches_(&watches),
-      candidates_(endpoints.size()) {}
+      watches_(&watches) {
+  for (const Endpoints::Index index : endpoints.given()) candidates_.try_emplace(index);
+}
 
 void EndpointProbe::note_write() {
   if (candidates_.size() == 1 || unfinished_ > 0) return;
@@ -32,12 +33,15 @@ void EndpointProbe::note_write() {
     writes_ = 0;
   }
   if (++writes_ < kBusyWrites || now < next_round_) return;
+  if (endpoints_->is_learned(endpoints_->current())) return;
   next_round_ = now + kPause;
   watches_->prepare_move();
   unfinished_ = candidates_.size();
-  for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
-    candidates_[index].cost = Duration::max();
-    if (index != endpoints_->current()) candidates_[index].channel = endpoints_->open_spare(index);
+  for (auto& [index, candidate] : candidates_) {
+    candidate.cost = Duration::max();
+    if (index != endpoints_->current()) {
+      candidate.channel = endpoints_->open_spare(endpoints_->name(index));
+    }
     probe(index, 0);
   }
 }
@@ -100,11 +104,11 @@ void EndpointProbe::finish(Endpoints::Index index, Duration cost) {
 // its probe, nothing is known about its speed, and the Caller decides whether to leave it.
 void EndpointProbe::conclude() {
   const Endpoints::Index current = endpoints_->current();
-  const Duration usual = candidates_[current].cost;
+  const Duration usual =
+      candidates_.contains(current) ? candidates_[current].cost : Duration::max();
   const bool stays = usual == Duration::max() || !watches_->can_move();
   Duration to_beat = stays ? Duration::zero() : usual - usual / 5;
-  for (Endpoints::Index index = 0; index < candidates_.size(); ++index) {
-    Candidate& candidate = candidates_[index];
+  for (auto& [index, candidate] : candidates_) {
     candidate.channel.reset();
     if (endpoints_->take_failure(index)) candidate.avoid_until = executor_->now() + kAvoidTime;
     if (candidate.cost >= to_beat || executor_->now() < candidate.avoid_until) continue;

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "conclave/client/core/caller.h"
 #include "conclave/client/core/endpoints.h"
@@ -23,6 +23,7 @@ namespace conclave::client {
 // no write of the user's, and their times do not depend on the cluster's load.
 // A client that seldom writes sends no probe, and stays where it is. So does a client whose watches
 // cannot move along, because only its calls and renewals would notice that their member hangs.
+// Learned endpoints are only a reserve, so they get no probe.
 //
 // Threads: the executor's tasks.
 class EndpointProbe {
@@ -64,7 +65,7 @@ class EndpointProbe {
   int writes_ = 0;  // since counting_since_
   Instant counting_since_ = Instant::min();
   Instant next_round_ = Instant::min();
-  std::vector<Candidate> candidates_;  // by endpoint
+  std::map<Endpoints::Index, Candidate> candidates_;  // the given endpoints
   std::size_t unfinished_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };

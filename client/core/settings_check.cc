@@ -22,7 +22,8 @@ SettingsCheck::SettingsCheck(StoreCore& core, ChannelFactory& factory,
       factory_(factory),
       read_certificate_(std::move(certificate)),
       warn_(std::move(warn)),
-      visits_(core.endpoints().size()),
+      given_(core.endpoints().names(core.endpoints().given())),
+      visits_(given_.size()),
       began_(core.executor().now()),
       tick_timer_(core.executor().run_at(began_ + kTick, [this] { tick(); })) {}
 
@@ -71,7 +72,7 @@ void SettingsCheck::visit_endpoints() {
   visit_timer_ =
       core_.executor().run_at(core_.executor().now() + kVisitTime, [this] { end_visits(); });
   for (std::size_t i = 0; i < visits_.size(); ++i) {
-    Result<std::unique_ptr<Channel>> channel = factory_.open(core_.endpoints().name(i));
+    Result<std::unique_ptr<Channel>> channel = factory_.open(given_[i]);
     if (!channel) continue;
     Visit& visit = visits_[i];
     const auto on_reply = [this, &visit](std::string_view reply) {
@@ -95,10 +96,12 @@ void SettingsCheck::end_visits() {
     visit.channel.reset();
     if (visit.member_id == 0 || members_.contains(visit.member_id)) continue;
     visit.member_id = 0;
-    warn_(
-        "the member at " + core_.endpoints().name(i) +
-        " has been removed from the cluster. Unless its successor gets that address, restart this "
-        "process with the new endpoints before the other members are replaced");
+    const bool has_learned = core_.endpoints().rotation().size() > given_.size();
+    warn_("the member at " + given_[i] +
+          " has been removed from the cluster. Unless its successor gets that address, " +
+          (has_learned ? "update the endpoints before this process starts again"
+                       : "restart this process with the new endpoints before the other members are "
+                         "replaced"));
   }
 }
 

@@ -54,7 +54,8 @@ class SettingsCheck {
   ChannelFactory& factory_;
   std::function<CertificateState()> read_certificate_;
   std::function<void(const std::string&)> warn_;
-  std::vector<Visit> visits_;  // by endpoint
+  std::vector<std::string> given_;
+  std::vector<Visit> visits_;  // by given endpoint
   std::set<std::uint64_t> members_;
   CertificateState certificate_;
   Instant warned_at_{};

@@ -109,6 +109,7 @@ void WatchHub::prepare_move() {
 // A failed call takes the client to another member. No call would then notice if this one hung.
 bool WatchHub::is_left_behind() const {
   const Endpoints::Index current = endpoints_->current();
+  if (!endpoints_->is_in_rotation(stream_.endpoint())) return true;
   return stream_.endpoint() != current && endpoints_->channel(current).connected();
 }
 

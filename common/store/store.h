@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -126,6 +127,11 @@ class Store {
   // How long a write may need at present, to judge by the recent ones; 0: not known. The recipes
   // give each attempt at least this time, so that they make progress on a slow cluster.
   virtual Duration write_timeout() const { return {}; }
+
+  // The prefix that this store puts before every key; empty: none. Callers never add it to a key.
+  // They need it only to name local files, and to name a key's full name in a message. It never
+  // changes, so any thread may ask. A Store that wraps another one should pass this call on.
+  virtual std::string_view key_namespace() const CONCLAVE_LIFETIME_BOUND { return {}; }
 };
 
 }  // namespace conclave

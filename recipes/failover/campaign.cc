@@ -30,6 +30,7 @@ Result<HandOver> run_hand_over(Store& store, HandOverConfig config,
                                const HandOverOptions& options) {
   config.force = options.force;
   config.drained_host = options.drained_host;
+  config.key_namespace = store.key_namespace();
   config.deadline = options.deadline.value_or(Instant::max());
   const auto warn = [&](const HandOverMachine::Fact& fact) {
     if (options.on_warning) options.on_warning(std::get<HandOverWarning>(fact).text);

@@ -483,7 +483,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
                     ? "keep-up does not cover it, because no instance has an address at " + machine
                     : "keep-up does not cover it; whether another service has an instance at " +
                           machine + " is unknown, because this user may not read all of '" +
-                          std::string(roots::kServices) + "'";
+                          services.key_namespace + std::string(roots::kServices) + "'";
   }
 }
 

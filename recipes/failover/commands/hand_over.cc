@@ -137,7 +137,8 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
                                 ? "the leader " + head.label()
                                 : obstacle->label() + ", which is ahead in the queue,";
     return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
-                                    "an older release, or has no right to " + keys_.root);
+                                    "an older release, or has no right to " +
+                                    config_.key_namespace + keys_.root);
   }
   if (!may_send() || !check_lag(snapshot, successor->entry)) return;
   if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {

@@ -18,7 +18,8 @@ struct HandOverConfig {
   // The leader's queue key, if the leader itself asks for the hand-over. The operation then ends as
   // soon as the request is stored, without waiting for the successor's promotion.
   std::string own_key{};
-  std::string drained_host{};  // the host that a rollout wants the leadership to leave
+  std::string drained_host{};   // the host that a rollout wants the leadership to leave
+  std::string key_namespace{};  // for messages, because a right names its keys in full
 };
 
 struct HandOverWarning {

@@ -81,7 +81,7 @@ DirectoryReporter::DirectoryReporter(Store& store, const Directory& directory, W
           tell(
               "discover and status cannot show the missing instances, because this user may not "
               "write to " +
-              std::string(roots::kMissing));
+              std::string(store.key_namespace()).append(roots::kMissing));
         } while (sleep_for(std::chrono::seconds(1), stop));
       }) {}
 

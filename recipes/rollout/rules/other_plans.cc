@@ -98,7 +98,7 @@ std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const G
     text += run.permit.rollout.empty()
                 ? "a rollout that this user may not read; to be safe, the user needs: conclave "
                   "role grant-permission ROLE read " +
-                      std::string(roots::kRollouts) + " --prefix"
+                      survey.key_namespace + std::string(roots::kRollouts) + " --prefix"
                 : "the rollout " + run.permit.rollout;
     if (run.permit.is_counted()) text += "; repair it there first";
     if (!may_reboot(run.permit) && run.phase.kind == kCheckingActivity)

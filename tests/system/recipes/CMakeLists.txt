@@ -26,6 +26,7 @@ set_tests_properties(recipes_conclaved_cluster_test PROPERTIES TIMEOUT 900 LABEL
 # The semaphore on every kind of store: etcd, our own server, three members of it, and a server in the same process.
 add_executable(permit_holder permit_holder.cc)
 target_link_libraries(permit_holder PRIVATE conclave_warnings conclave_client conclave_semaphore)
+target_include_directories(permit_holder PRIVATE ${PROJECT_SOURCE_DIR})
 set_target_properties(permit_holder PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 conclave_test(recipes_semaphore_test
   SOURCES semaphore_test.cc ../../support/semaphore_checker.cc
@@ -59,6 +60,14 @@ conclave_test(recipes_service_test
   LABELS processes)
 target_compile_definitions(recipes_service_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 add_dependencies(recipes_service_test conclaved)
+recipe_on_store(service namespace CONCLAVE_TEST_NAMESPACE=/team-a/)
+# Clients that learn the members or get new endpoints, while members die and are replaced.
+conclave_test(recipes_changing_members_test
+  SOURCES changing_members_test.cc
+  LINKS conclave_client conclave_plain_election
+  LABELS processes)
+target_compile_definitions(recipes_changing_members_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
+add_dependencies(recipes_changing_members_test conclaved)
 
 # The other tests also use recipes that are built on the core.
 if(CONCLAVE_CORE_ONLY)
@@ -112,6 +121,13 @@ function(behind_etcd_proxy prefix)
 endfunction()
 foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
   behind_etcd_proxy(recipes_${recipe} recipes_${recipe}_test)
+endforeach()
+# The recipes in a namespace, on both stores, as a user who has no right outside it.
+foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
+  recipe_on_store(${recipe} namespace CONCLAVE_TEST_NAMESPACE=/team-a/ CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
+  set_tests_properties(recipes_${recipe}_namespace_test PROPERTIES LABELS etcd)
+  recipe_on_store(${recipe} etcd_namespace CONCLAVE_TEST_NAMESPACE=/team-a/)
+  set_tests_properties(recipes_${recipe}_etcd_namespace_test PROPERTIES LABELS long)
 endforeach()
 behind_etcd_proxy(client_watches client_etcd_test --gtest_filter=Watches.*)
 # A service behind a load balancer, on three members that fail in turn.

@@ -26,6 +26,8 @@
 #include "conclave/rollout/rollout.h"
 #include "conclave/session/asio.h"
 
+#include "tests/support/test_namespace.h"
+
 namespace conclave {
 namespace {
 
@@ -40,12 +42,13 @@ class HandlesTest : public ::testing::Test {
     const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
     cluster_ = std::make_unique<test::EtcdCluster>(binary, 1);
+    test::prepare_test_namespace(cluster_->endpoints());
     client_ = connect();
     ASSERT_TRUE(test::wait_until([&] { return client_->get("ready").has_value(); }));
   }
 
   std::unique_ptr<Client> connect(ClientOptions options = {}) const {
-    options.endpoints = cluster_->endpoints();
+    options = test::client_options(cluster_->endpoints(), std::move(options));
     return std::make_unique<Client>(Client::connect(std::move(options)).value());
   }
   std::unique_ptr<test::Handles> handles(Client& client) const {

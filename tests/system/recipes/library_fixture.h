@@ -8,6 +8,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/test_namespace.h"
 #include "tests/system/recipes/handles.h"
 
 namespace conclave::test {
@@ -38,13 +39,14 @@ class LibraryFixture : public ::testing::Test {
     const std::string binary = etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
     cluster_ = std::make_unique<EtcdCluster>(binary, 1);
+    prepare_test_namespace(cluster_->endpoints());
     client_ = connect();
     other_ = connect();
     ASSERT_TRUE(wait_until([&] { return client_->get("ready").has_value(); }));
   }
 
   std::unique_ptr<Client> connect() const {
-    return std::make_unique<Client>(Client::connect({.endpoints = cluster_->endpoints()}).value());
+    return std::make_unique<Client>(Client::connect(client_options(cluster_->endpoints())).value());
   }
   std::unique_ptr<Handles> handles(const std::string& name) const {
     return std::make_unique<Handles>(*client_, name, directory_.path() / name);

@@ -27,6 +27,7 @@
 
 #include "manual_lost_lock.h"
 #include "tests/support/etcd_cluster.h"
+#include "tests/support/test_namespace.h"
 
 namespace conclave {
 namespace {
@@ -41,8 +42,9 @@ class LockModesTest : public ::testing::Test {
     const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
     cluster_ = std::make_unique<test::EtcdCluster>(binary, 1);
-    client_ =
-        std::make_unique<Client>(Client::connect({.endpoints = cluster_->endpoints()}).value());
+    test::prepare_test_namespace(cluster_->endpoints());
+    client_ = std::make_unique<Client>(
+        Client::connect(test::client_options(cluster_->endpoints())).value());
     ASSERT_TRUE(test::wait_until([&] { return client_->get("ready").has_value(); }));
     session_ = std::make_unique<Session>(Session::open(*client_, {.ttl = 60s}).value());
   }

@@ -12,11 +12,13 @@
 #include "conclave/client/client.h"
 #include "conclave/semaphore/semaphore.h"
 
+#include "tests/support/test_namespace.h"
+
 int main(int argc, char** argv) {
   using namespace conclave;
   const std::vector<std::string> words(argv + 1, argv + argc);
   CONCLAVE_CHECK(words.size() >= 3, "permit_holder SEMAPHORE leased|durable ENDPOINT...");
-  Client client = Client::connect({.endpoints = {words.begin() + 2, words.end()}}).value();
+  Client client = Client::connect(test::client_options({words.begin() + 2, words.end()})).value();
   Session session = Session::open(client, {.ttl = std::chrono::seconds(1)}).value();
   Semaphore semaphore(session, words[0]);
   Permit permit = semaphore.acquire({.id = "job", .durable = words[1] == "durable"}).value();

@@ -23,6 +23,7 @@
 
 #include "tests/support/etcd_cluster.h"
 #include "tests/support/process.h"
+#include "tests/support/test_namespace.h"
 
 namespace conclave {
 namespace {
@@ -87,13 +88,13 @@ class RecipesClusterTest : public ::testing::Test {
     const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
     cluster_ = std::make_unique<test::EtcdCluster>(binary, 3);
+    test::prepare_test_namespace(cluster_->endpoints());
     client_.emplace(connect());
     ASSERT_TRUE(wait_until([this] { return client_->get("ready").has_value(); }))
         << cluster_->log(0);
   }
   Client connect() {
-    ClientOptions options;
-    options.endpoints = cluster_->endpoints();
+    ClientOptions options = test::client_options(cluster_->endpoints());
     options.request_timeout = 2s;
     return Client::connect(std::move(options)).value();
   }

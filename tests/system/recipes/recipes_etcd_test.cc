@@ -16,6 +16,7 @@
 
 #include "tests/support/etcd_cluster.h"
 #include "tests/support/process.h"
+#include "tests/support/test_namespace.h"
 
 namespace conclave {
 namespace {
@@ -70,26 +71,47 @@ class RecipesEtcdTest : public ::testing::Test {
     const std::string binary = test::etcd_binary(CONCLAVE_PEERS_DIR);
     if (binary.empty()) GTEST_SKIP() << "no etcd in " CONCLAVE_PEERS_DIR;
     cluster_ = std::make_unique<test::EtcdCluster>(binary, test::cluster_size());
+    test::prepare_test_namespace(cluster_->endpoints());
     client_.emplace(connect());
     ASSERT_TRUE(test::wait_until([this] { return client_->get("ready").has_value(); }))
         << cluster_->log(0);
   }
   Client connect() {
-    ClientOptions options;
-    options.endpoints = cluster_->endpoints();
+    ClientOptions options = test::client_options(cluster_->endpoints());
     return Client::connect(std::move(options)).value();
   }
   std::unique_ptr<test::Process> etcdctl(std::vector<std::string> arguments) {
-    std::vector<std::string> command{CONCLAVE_PEERS_DIR "/etcdctl",
-                                     "--endpoints=" + cluster_->endpoints().front()};
+    std::vector<std::string> command{CONCLAVE_PEERS_DIR "/etcdctl"};
+    if (test::test_namespace().empty()) {
+      command.push_back("--endpoints=" + cluster_->endpoints().front());
+    } else {
+      command.push_back("--endpoints=" + namespace_proxy());
+      command.push_back(std::string("--user=team:") + test::kTestPassword);
+    }
     command.insert(command.end(), arguments.begin(), arguments.end());
     return std::make_unique<test::Process>(
         command, scratch_.path() / ("etcdctl-" + std::to_string(++started_)));
+  }
+  // etcd's proxy puts etcdctl into the namespace, with etcd's own package for that.
+  std::string namespace_proxy() {
+    const std::uint16_t port = test::free_port();
+    std::string address = "127.0.0.1:" + std::to_string(port);
+    const std::string name = scratch_.path() / ("proxy-" + std::to_string(port));
+    const std::string etcd = CONCLAVE_PEERS_DIR "/etcd";
+    proxies_.push_back(std::make_unique<test::Process>(
+        std::vector<std::string>{etcd, "grpc-proxy", "start", "--endpoints",
+                                 cluster_->endpoints().front(), "--listen-addr", address,
+                                 "--advertise-client-url", address, "--data-dir", name,
+                                 "--namespace", test::test_namespace()},
+        name + ".log"));
+    EXPECT_TRUE(test::wait_until([port] { return test::accepts_connections(port); }));
+    return address;
   }
 
   std::unique_ptr<test::EtcdCluster> cluster_;
   std::optional<Client> client_;
   test::TempDir scratch_;
+  std::vector<std::unique_ptr<test::Process>> proxies_;
   int started_ = 0;
 };
 

@@ -14,6 +14,7 @@
 #include "conclave/client/client.h"
 #include "conclave/registry/balancer.h"
 #include "conclave/registry/directory.h"
+#include "conclave/registry/following/directory_copy.h"
 
 #include "tests/support/process.h"
 #include "tests/system/recipes/shared_store.h"
@@ -152,21 +153,22 @@ TEST_F(RegistryStoresTest, ACompactionBehindItsBackAndAnAbsentStore) {
   DirectoryOptions options;
   options.copy = scratch_.path() / "copy";
   std::optional<Directory> directory = Directory::open(*client_, options).value();
-  ASSERT_TRUE(test::wait_until([&] { return std::filesystem::exists(options.copy); }));
+  const auto saved = registry::copy_path(options.copy, test::test_namespace());
+  ASSERT_TRUE(test::wait_until([&] { return std::filesystem::exists(saved); }));
   directory.reset();
 
   // The copy is older than what the store still has.
   ASSERT_TRUE(two.withdraw());
   const auto revision = client_->put("x", "1").value().revision;
-  ASSERT_TRUE(client_->compact(revision));
+  ASSERT_TRUE(test::connect_as_root(store_->endpoints()).compact(revision));
   directory = Directory::open(*client_, options).value();
   EXPECT_TRUE(directory->status().live);
   EXPECT_EQ(directory->view()->service(name_)->instances().size(), 1U);
   directory.reset();
 
   // A client that finds no store.
-  Client fresh =
-      Client::connect({.endpoints = {"127.0.0.1:" + std::to_string(test::free_port())}}).value();
+  const std::string nobody = "127.0.0.1:" + std::to_string(test::free_port());
+  Client fresh = Client::connect(test::client_options({nobody})).value();
   directory = Directory::open(fresh, options).value();
   EXPECT_FALSE(directory->status().live);
   EXPECT_EQ(available(*directory), "a ");

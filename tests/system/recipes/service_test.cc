@@ -26,6 +26,7 @@
 #include "conclave/semaphore/semaphore.h"
 
 #include "tests/support/conclave_cluster.h"
+#include "tests/support/test_namespace.h"
 #include "tests/system/recipes/tcp_balancer.h"
 
 namespace conclave {
@@ -44,7 +45,12 @@ class ServiceTest : public ::testing::Test {
   explicit ServiceTest(std::size_t members = 1) : cluster_(members) {}
   void SetUp() override { ASSERT_TRUE(cluster_.wait_until_ready(60s)) << cluster_.recent_output(); }
 
-  Client connect() const { return Client::connect({.endpoints = cluster_.endpoints()}).value(); }
+  // Without a user, because some of these tests wipe the store.
+  static Client connect_to(const std::vector<std::string>& endpoints) {
+    return Client::connect({.endpoints = endpoints, .key_namespace = test::test_namespace()})
+        .value();
+  }
+  Client connect() const { return connect_to(cluster_.endpoints()); }
   // Writes the keys config/FIRST and following, in transactions of 100 keys.
   void fill(int first, int count, const std::string& value) {
     Client client = connect();
@@ -114,7 +120,7 @@ TEST_F(ServiceTest, ACacheEqualsTheStoreAfterACompaction) {
   test::TcpBalancer balancer(
       {cluster_.endpoint(0), "127.0.0.1:" + std::to_string(test::free_port())});
   balancer.prefer(0, std::numeric_limits<int>::max());
-  Client client = Client::connect({.endpoints = {balancer.endpoint()}}).value();
+  Client client = connect_to({balancer.endpoint()});
   const KeyCache cache = KeyCache::open(client, config_keys()).value();
   ASSERT_TRUE(catches_up(cache));
   const KeyView before = cache.view();
@@ -122,7 +128,7 @@ TEST_F(ServiceTest, ACacheEqualsTheStoreAfterACompaction) {
   balancer.prefer(1, std::numeric_limits<int>::max());
   balancer.close_connections();
   ASSERT_TRUE(wait_until([&] { return !cache.status().current; }));
-  ASSERT_TRUE(cluster_.client().erase("config/7"));
+  ASSERT_TRUE(connect().erase("config/7"));
   fill(5900, 200, "b");
   ASSERT_TRUE(cluster_.client().compact(cluster_.client().put("other", "").value().revision));
   EXPECT_EQ(cache.view().size(), 6000U);

@@ -10,6 +10,7 @@
 
 #include "tests/support/etcd_cluster.h"
 #include "tests/support/process.h"
+#include "tests/support/test_namespace.h"
 
 namespace conclave::test {
 
@@ -25,7 +26,7 @@ class SharedStore {
   }
 
   const std::vector<std::string>& endpoints() const { return endpoints_; }
-  Client connect() const { return Client::connect({.endpoints = endpoints_}).value(); }
+  Client connect() const { return Client::connect(client_options(endpoints_)).value(); }
 
  private:
   explicit SharedStore(const std::string& binary) {
@@ -36,6 +37,7 @@ class SharedStore {
       cluster_ = std::make_unique<EtcdCluster>(binary, cluster_size());
       endpoints_ = cluster_->endpoints();
     }
+    prepare_test_namespace(endpoints_);
     Client client = connect();
     CONCLAVE_CHECK(wait_until([&] { return client.get("ready").has_value(); }),
                    "the store does not answer\n" + (cluster_ ? cluster_->log(0) : ""));

@@ -56,6 +56,18 @@ TEST_F(OptionsFromEnvironmentTest, ANamedFileMustExistUnlessItIsIgnored) {
   EXPECT_EQ(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}}), "accepted");
 }
 
+TEST_F(OptionsFromEnvironmentTest, TheNamespaceAndTheSyncIntervalComeFromEitherPlace) {
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_NAMESPACE=/team-a/\r\nCONCLAVE_AUTO_SYNC_INTERVAL=1m\n");
+  EXPECT_EQ(read().value().key_namespace, "/team-a/");
+  EXPECT_EQ(read().value().auto_sync_interval, std::chrono::minutes(1));
+  const ClientOptions own =
+      read({{"CONCLAVE_NAMESPACE", " b \r"}, {"CONCLAVE_AUTO_SYNC_INTERVAL", "0"}}).value();
+  EXPECT_EQ(own.key_namespace, " b ");
+  EXPECT_EQ(own.auto_sync_interval.count(), 0);
+  EXPECT_THAT(complaint({{"CONCLAVE_AUTO_SYNC_INTERVAL", "often"}}),
+              testing::StartsWith("CONCLAVE_AUTO_SYNC_INTERVAL "));
+}
+
 TEST_F(OptionsFromEnvironmentTest, VariablesLoseTheirPadding) {
   const Values values{{"CONCLAVE_ENDPOINTS", " a:1, https://b:2\nc:3,\r"},
                       {"CONCLAVE_DIAL_TIMEOUT", "1m 30s\r"},

@@ -42,6 +42,7 @@ class GroupSurveyor {
   Result<rollout::GroupSurvey> run(RegistrySurveyor& registry, bool is_poll) {
     survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
     if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
+    survey_.key_namespace = client_.options().key_namespace;
     Result<void> read = read_other_permits();
     if (read) read = read_own_runs();
     if (read) read = registry.survey(client_, host_, is_poll, survey_);
