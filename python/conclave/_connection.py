@@ -26,12 +26,17 @@ def connect(
     command_timeout: float | None = None,
     dial_timeout: float | None = None,
     program: str | os.PathLike[str] | None = None,
+    namespace: str | None = None,
+    auto_sync_interval: float | None = None,
 ) -> Connection:
     """Returns at once. The first call starts the child process, which then connects.
 
     The arguments are the flags of the command `conclave`, and times are in seconds. What you leave
     out is read from the same variables, such as CONCLAVE_ENDPOINTS. If this machine dies, others
     get its locks after `ttl`. `program` is the path of `conclave`.
+
+    namespace: a prefix such as "/team-a/", which is put before all keys. "" means none.
+    auto_sync_interval: how often to ask for the members, which are used if the endpoints fail.
     """
     environment = dict(os.environ)
     if password is not None or password_file is not None:
@@ -42,10 +47,15 @@ def connect(
     if endpoints == "":
         raise InvalidArgument("endpoints names no address")
     # Variables keep the password out of the list of processes.
-    for name, text in {"ENDPOINTS": endpoints, "USER": user, "PASSWORD": password}.items():
+    texts = {"ENDPOINTS": endpoints, "NAMESPACE": namespace, "USER": user, "PASSWORD": password}
+    for name, text in texts.items():
         if text is not None:
             environment[f"CONCLAVE_{name}"] = text
-    for name, seconds in {"COMMAND_TIMEOUT": command_timeout, "DIAL_TIMEOUT": dial_timeout}.items():
+    for name, seconds in {
+        "COMMAND_TIMEOUT": command_timeout,
+        "DIAL_TIMEOUT": dial_timeout,
+        "AUTO_SYNC_INTERVAL": auto_sync_interval,
+    }.items():
         if seconds is not None:
             environment[f"CONCLAVE_{name}"] = f"{milliseconds(name.lower(), seconds)}ms"
     files = {"CACERT": cacert, "CERT": cert, "KEY": key, "PASSWORD_FILE": password_file}
@@ -54,6 +64,11 @@ def connect(
         if path := path or environment.get(f"CONCLAVE_{name}"):
             environment[f"CONCLAVE_{name}"] = os.path.abspath(path)
     command = [_programs.find("conclave", program), "pipe", f"--ttl={milliseconds('ttl', ttl)}ms"]
+    # An earlier `conclave` refuses the flag, but would ignore the variable and use the wrong keys.
+    if namespace := environment.get("CONCLAVE_NAMESPACE") or namespace:
+        command.append(f"--namespace={namespace}")
+    elif namespace == "":
+        command += ["--namespace", ""]
     return Connection(Link(command, environment))
 
 
@@ -207,6 +222,18 @@ class Connection:
 
     async def delete_async(self, key: str) -> bool:
         return bool((await self._link.call_async({"op": "delete", "key": key})).answer["deleted"])
+
+    def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
+        """Replaces the endpoints by others of the same cluster, and does not try them.
+
+        Holds and all other settings stay. Processes that are forked later inherit the change.
+        """
+        self._link.set_endpoints(endpoints)
+
+    async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
+        import asyncio
+
+        await asyncio.to_thread(self.set_endpoints, endpoints)
 
     def counters(self) -> Counters:
         """Totals for your metrics. They are also answered while the cluster is unreachable.

@@ -6,7 +6,7 @@ import math
 import sys
 import time
 import weakref
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Generic, TypeVar
 
@@ -39,16 +39,21 @@ def answer_of(ticket: Ticket, op: str) -> Message:
 class Link:
     """Starts a child when one is needed."""
 
-    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, command: Sequence[str], environment: Mapping[str, str], change: Message | None = None
+    ) -> None:
         self._command = command
         self._environment = environment
+        # The last `set_endpoints`. As a variable, the list would turn the settings file off.
+        self._change = change
         self._child: Child | None = None
         self.is_closed = False
         self.stand_in: Link | None = None  # It takes all calls during a test.
         all_links.add(self)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Link, (self._command, (self.stand_in or self)._environment)
+        used = self.stand_in or self
+        return Link, (self._command, used._environment, used._change)
 
     def __del__(self) -> None:
         # A hold that its user has dropped is still held, so it keeps this object alive.
@@ -67,8 +72,24 @@ class Link:
             if self.is_closed:
                 raise Closed("the connection was closed")
             if not (self._child and self._child.is_usable()):
-                self._child = Child(self._command, self._environment)
+                child = Child(self._command, self._environment)
+                if self._change:
+                    child.send(child.ticket(), self._change)
+                self._child = child
             return self._child
+
+    def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
+        if self.stand_in:
+            return  # A test must not reach a real cluster.
+        names = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        change = {"op": "set_endpoints", "endpoints": [name.strip() for name in names]}
+        # Another thread may start the next child before the change is noted.
+        while True:
+            child = self.call(change).child
+            with fork_lock():
+                self._change = change
+                if child is self._child or self.stand_in:
+                    return
 
     def close(self) -> None:
         if sys.is_finalizing():

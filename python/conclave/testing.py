@@ -41,16 +41,17 @@ class Server:
         self.endpoint = f"127.0.0.1:{self._reservation.getsockname()[1]}"
         _private_endpoints.add(self.endpoint)
 
-    def connect(self, *, ttl: float = 10) -> Connection:
+    def connect(self, *, ttl: float = 10, namespace: str | None = None) -> Connection:
         """A further connection, for example to play a second process."""
-        return connect(self.endpoint, ttl=ttl)
+        return connect(self.endpoint, ttl=ttl, namespace=namespace)
 
     @contextmanager
     def as_default(self) -> Iterator[None]:
         """Within `with`, connect() and the command use this server unless they name another.
 
         So do all connections that exist already, such as an application's global one, whichever
-        cluster they name. Only those to another Server stay as they are.
+        cluster they name. Only those to another Server stay as they are. Each keeps the
+        namespace that it got as an argument or from CONCLAVE_NAMESPACE.
         """
         saved = {name: os.environ.pop(name) for name in SETTINGS if name in os.environ}
         os.environ["CONCLAVE_ENDPOINTS"] = self.endpoint

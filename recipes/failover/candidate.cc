@@ -478,7 +478,8 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   if (options.service_outlives_process) {
     config.service.cleans_up = config.service.may_pause = true;
     election::recognize_predecessors(
-        config, std::make_shared<const election::RunningMark>(config.name, config.value));
+        config, std::make_shared<const election::RunningMark>(
+                    std::string(store.key_namespace()) + config.name, config.value));
   }
   Result<std::unique_ptr<election::FailsafeLink>> link = std::unique_ptr<election::FailsafeLink>();
   if (!options.failsafe_address.empty())

@@ -149,6 +149,7 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
   std::optional<DirectoryCopy> copy;
   std::string no_copy;  // why there is none
   if (!options.copy.empty()) {
+    options.copy = registry::copy_path(options.copy, store.key_namespace());
     Result<DirectoryCopy> found = copy_for(options);
     if (!found && found.error().code == Errc::refused) {
       return Error{Errc::io, found.error().message};

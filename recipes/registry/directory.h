@@ -28,7 +28,8 @@ struct DirectoryOptions {
   // The file in which the directory caches its state, so that it can start during a store outage.
   // Each directory needs its own file. Delete it when you restore the store from a backup that
   // keeps the cluster's id and revisions, because the directory cannot detect that. If the file is
-  // not such a cache, open() fails and leaves it untouched. Empty: no cache.
+  // not such a cache, open() fails and leaves it untouched. In a namespace, the file's name gets
+  // an ending that stands for the namespace. Empty: no cache.
   std::filesystem::path copy{};
   // How long open() waits for the store; with a copy, a second at most.
   std::chrono::milliseconds open_timeout{5000};

@@ -43,6 +43,9 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
     out.problem("failed",
                 first_and_more(failed->id, std::ssize(runs) - paused, "has not finished its run",
                                "have not finished their runs"));
+    for (const UnfinishedRun& run : runs) {
+      if (!run.paused) out.add_subject(run.id);
+    }
   }
   if (paused > 0) {
     const auto first = std::ranges::find(runs, true, &UnfinishedRun::paused);

@@ -1,10 +1,12 @@
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "conclave/base/os/program_start.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/likely_mistakes.h"
 #include "conclave/cli/args/parse.h"
 #include "conclave/cli/args/secrets.h"
@@ -26,6 +28,16 @@ std::span<char> command_line(int argc, char** argv) {
   char* end = argv[0] + std::strlen(argv[0]) + 1;
   for (int i = 1; i < argc && argv[i] == end; ++i) end += std::strlen(argv[i]) + 1;
   return {argv[0], end};
+}
+
+// Every program that we start inherits these, so a `conclave` in a hook works on the same keys.
+void export_inherited_flags(const conclave::cli::Arguments& arguments) {
+  using namespace conclave::cli;  // NOLINT: the command's own main
+  for (const FlagId flag : {FlagId(kNamespaceFlag), FlagId(kAutoSyncIntervalFlag)}) {
+    if (!arguments.has(flag)) continue;
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
+    ::setenv(variable_of(flag).c_str(), arguments.raw_text(flag).c_str(), 1);
+  }
 }
 
 }  // namespace
@@ -66,6 +78,9 @@ int main(int argc, char** argv) {
   if (auto read = arguments->read_password_files(read_password_file); !read) {
     return fail(read.error());
   }
+  export_inherited_flags(*arguments);
+  if (arguments->has(kNamespaceFlag))
+    conclave::set_namespace_of_advice(arguments->get(kNamespaceFlag));
   explain_failures_with(unread_variables(*arguments, process_variable));
   conclave::explain_remarks_with(take_explanation);
   // `setup` finds its cluster in its own files, and `completion` runs while the user types.

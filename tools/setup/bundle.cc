@@ -150,6 +150,8 @@ std::string Bundle::encode() const {
   fields.set_lines("reads", readable);
   fields.set_lines("writes", writable);
   if (!revocations.entries().empty()) fields.set("revocations", revocations.encode());
+  if (key_namespace) fields.set("namespace", session::encode_part(*key_namespace));
+  if (learns_members) fields.set("auto_sync", 1);
   return heading_of(fields.encode()) + "\n" + fields.encode();
 }
 
@@ -174,6 +176,10 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
   const auto revocations = tls::RevocationList::decode(fields.text("revocations"));
   if (!revocations) return invalid("it has a revocation of a later release");
   bundle.revocations = *revocations;
+  const std::string prefix = session::decode_part(fields.text("namespace"));
+  if (printable(prefix) != prefix) return invalid("its namespace has control characters");
+  if (fields.has("namespace")) bundle.key_namespace = prefix;
+  bundle.learns_members = fields.has("auto_sync");
   if (Result<void> good = check_name(bundle.name); !good) return good.error();
   if ((bundle.kind == Kind::member && site->find(bundle.name) == nullptr) ||
       !is_issued_by(bundle.authority, bundle.own, bundle.common_name(), bundle.host())) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -72,6 +73,10 @@ struct Bundle {
   // certificates of that text, and sets this if it has dropped a private key.
   bool had_authority_key = false;
   tls::RevocationList revocations{};  // only for a member
+  // Only for a client. The keys of `rights` have their full names. Without a value, the machine
+  // keeps its namespace.
+  std::optional<std::string> key_namespace{};
+  bool learns_members = false;
 
   std::string common_name() const { return kind == Kind::member ? kMemberName : name; }
   std::string host() const { return kind == Kind::member ? site.find(name)->host : ""; }

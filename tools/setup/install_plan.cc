@@ -14,6 +14,9 @@ namespace {
 
 using LocalStore = MachineFacts::Store;
 
+constexpr char kNamespaceSetting[] = "CONCLAVE_NAMESPACE";
+constexpr char kAutoSyncSetting[] = "CONCLAVE_AUTO_SYNC_INTERVAL";
+
 bool is_configured_as(const Member& member, const MachineFacts& machine) {
   return machine.server_setting("NAME") == member.name &&
          machine.server_setting("INITIAL_ADVERTISE_PEER_URLS") == member.peer_url().text();
@@ -34,7 +37,14 @@ Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
   }
   for (const std::string* text : {&machine.client_settings, &machine.unit_settings}) {
     const std::string endpoints = settings_in(*text)["CONCLAVE_ENDPOINTS"];
-    if (endpoints.empty() || endpoints == "127.0.0.1:2379") continue;
+    const std::string present = settings_in(*text)[kNamespaceSetting];
+    const bool is_default = endpoints.empty() || endpoints == "127.0.0.1:2379";
+    if (const std::string wanted = bundle.key_namespace.value_or(present);
+        wanted != present && !(is_default && present.empty())) {
+      return refusal("it would move this machine's locks and keys from the namespace " +
+                     shell_word(present) + " to " + shell_word(wanted));
+    }
+    if (is_default) continue;
     const std::vector<std::string> ours = bundle.site.endpoints();
     if (std::ranges::find_first_of(ours, split_at(endpoints, ',')) == ours.end()) {
       return refusal("this machine uses the cluster at " + endpoints +
@@ -66,10 +76,18 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
   // A login would take the place of the certificate's user.
   settings.insert(
       {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
-  changes.emplace_back(WriteFile{machine.root / "etc/default/conclave",
-                                 with_settings(machine.unit_settings, settings)});
+  if (bundle.key_namespace) settings[kNamespaceSetting] = *bundle.key_namespace;
+  const auto with_ours = [&](const std::string& text) {
+    // The operator's own interval stays.
+    const bool adds_interval =
+        bundle.learns_members && !settings_in(text).contains(kAutoSyncSetting);
+    return with_settings(adds_interval ? with_settings(text, {{kAutoSyncSetting, "30s"}}) : text,
+                         settings);
+  };
   changes.emplace_back(
-      WriteFile{machine.client_settings_path(), with_settings(machine.client_settings, settings)});
+      WriteFile{machine.root / "etc/default/conclave", with_ours(machine.unit_settings)});
+  changes.emplace_back(
+      WriteFile{machine.client_settings_path(), with_ours(machine.client_settings)});
   if (!machine.has_systemctl) return;
   // These units run without privileges.
   for (const std::string unit : {"catalog", "console", "dns", "fleetlock", "xds"}) {

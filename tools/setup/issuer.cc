@@ -272,14 +272,16 @@ Result<void> Issuer::write_administrator(const Site& reached_at) {
 }
 
 Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
-                                  std::vector<Right> rights, bool needs_new_key) {
+                                  std::vector<Right> rights, bool needs_new_key,
+                                  const std::optional<std::string>& key_namespace) {
   // The same rights must give the same file, in whatever order they were granted.
   std::ranges::sort(rights, {}, [](const Right& one) { return std::tie(one.key, one.range_end); });
   Bundle bundle{.kind = kind,
                 .name = name,
                 .site = site,
                 .authority = authority.certificate,
-                .rights = std::move(rights)};
+                .rights = std::move(rights),
+                .key_namespace = key_namespace};
   if (kind == Bundle::Kind::member) bundle.revocations = revocations;
   const std::optional<Bundle> former = read_bundle(kind, name);
   const bool keeps_key =
@@ -288,6 +290,8 @@ Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
       keeps_key ? former->own : certify(name, bundle.common_name(), hosts_of(bundle));
   if (!pair) return pair.error();
   bundle.own = *pair;
+  // A bundle that needs no renewal must not change merely because this program has.
+  bundle.learns_members = kind == Bundle::Kind::client && (!keeps_key || former->learns_members);
   return write({WriteFile{bundle_path(kind, name), bundle.encode(), kPrivate}});
 }
 

@@ -51,7 +51,9 @@ class Issuer {
                               const std::vector<std::string>& hosts);
   Result<void> write_administrator(const Site& reached_at);
   Result<void> write_bundle(Bundle::Kind kind, const std::string& name,
-                            std::vector<Right> rights = {}, bool needs_new_key = false);
+                            std::vector<Right> rights = {}, bool needs_new_key = false,
+                            const std::optional<std::string>& key_namespace = {});
+  std::optional<Bundle> read_bundle(Bundle::Kind kind, const std::string& name) const;
   // Gives the members' bundles the present members and revocations, and keeps their keys.
   Result<void> update_member_bundles();
 
@@ -91,7 +93,6 @@ class Issuer {
   void remember(const std::string& machine, const std::string& certificate);
   Result<KeyPair> read_key_pair(const std::string& stem) const;
   std::filesystem::path bundle_path(Bundle::Kind kind, const std::string& name) const;
-  std::optional<Bundle> read_bundle(Bundle::Kind kind, const std::string& name) const;
   bool is_usable(const KeyPair& pair, const std::string& name,
                  const std::vector<std::string>& hosts) const;
   bool may_keep(const KeyPair& pair, const std::string& name,

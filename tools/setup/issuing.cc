@@ -175,7 +175,7 @@ Result<void> set_up_certificate(const IssuingOptions& options,
 }
 
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
-                           const std::optional<std::vector<Right>>& wanted) {
+                           const WantedRights& wanted) {
   if (Result<void> good = check_name(name); !good) return good;
   if (lower_cased(name) == kAdministratorName || lower_cased(name) == kMemberName)
     return invalid("the name " + name + " is reserved");
@@ -183,6 +183,20 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
   if (!issuer) return issuer.error();
   Result<Client> client = issuer->connect_and_reconcile();
   if (!client) return client.error();
+  const std::optional<Bundle> former = issuer->read_bundle(Bundle::Kind::client, name);
+  const std::optional<std::string> key_namespace =
+      former && !options.changes_namespace ? former->key_namespace : options.key_namespace;
+  const std::string prefix = key_namespace.value_or("");
+  if (former && former->key_namespace.value_or("") != prefix) {
+    const std::string change = name + " would move from the namespace " +
+                               shell_word(former->key_namespace.value_or("")) + " to " +
+                               shell_word(prefix);
+    if (!wanted)
+      return refusal(change + "; if you mean that, say with --for what it will run there");
+    remark("warning: with this bundle, " + change + "; it keeps its former rights");
+  }
+  if (!prefix.empty() && (!former || !options.is_only_if_needed))
+    tell(options.is_dry_run, "use the namespace " + prefix);
   const auto found = roles_of(*client, name);
   if (!found) return found.error();
   const std::optional<std::vector<std::string>>& roles = *found;
@@ -197,7 +211,7 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
   if (Result<void> on = ensure_authentication(*issuer, *client, options); !on) return on;
 
   Result<std::vector<Right>> rights =
-      give_rights(*issuer, *client, name, roles, wanted.value_or(std::vector<Right>()));
+      give_rights(*issuer, *client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
   if (!rights) return rights.error();
   if (!roles && has_unrevoked_login(name, issuer->record, issuer->revocations)) {
     remark("warning: the earlier certificates of " + name +
@@ -205,7 +219,8 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
            "command after: conclave setup revoke " +
            name);
   }
-  return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights)),
+  return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights),
+                                             /*needs_new_key=*/false, key_namespace),
                         kInstallHint);
 }
 

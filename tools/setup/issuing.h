@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,6 +23,9 @@ struct IssuingOptions {
   bool is_only_if_needed = false;
   // The user says that members of etcd or release 0.5 have loaded the directory's CRL.
   bool is_crl_installed = false;
+  // For a new client. One that has a bundle keeps its namespace, unless `changes_namespace` is set.
+  std::optional<std::string> key_namespace{};
+  bool changes_namespace = false;
 };
 
 // `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`,
@@ -32,9 +36,10 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
 // begin with "*.". The directory records no members, so the other steps need endpoints.
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts);
+using WantedRights = std::function<std::vector<Right>(const std::string& key_namespace)>;
 // Without `wanted`, this renews the certificate of a client that exists.
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
-                           const std::optional<std::vector<Right>>& wanted);
+                           const WantedRights& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);
 
 }  // namespace conclave::setup

@@ -44,14 +44,18 @@ std::jthread follow_revocations(Client& client, const tls::Files& files, const s
     };
     bool has_answer = false;
     bool has_report = false;
-    // A member that is cut off still answers, but may lack an entry.
-    for (const std::string& endpoint : client.options().endpoints) {
-      const auto status = client::call_at<api::StatusCall>(client, endpoint, {}, options);
+    const auto take = [&](const auto& status) {
       const auto report = status ? api::revocation_report_of(*status) : std::nullopt;
       if (report) gate.enforce(tls::RevocationList(report->entries));
       has_answer |= status || is_refusal(status.error());
       has_report |= report && !report->is_proxy;
-    }
+    };
+    // A member that is cut off still answers, but may lack an entry.
+    for (const std::string& endpoint : client.options().endpoints)
+      take(client::call_at<api::StatusCall>(client, endpoint, {}, options));
+    // Only an ordinary call checks that a learned address still belongs to this cluster.
+    if (!has_answer && client.options().auto_sync_interval.count() > 0)
+      take(client::call<api::StatusCall>(client, {}, options));
     if (!has_answer) warn("cannot learn of revoked certificates while no member answers");
     if (has_file || has_report) is_known = true;
     // etcd writes each listing into its log, so this asks seldom, and more so after a refusal.

@@ -26,6 +26,14 @@ std::string Right::text() const {
   return words + " " + (range_end == prefix_end(key) ? "--prefix" : single_quoted(range_end));
 }
 
+Right Right::within(const std::string& key_namespace) const {
+  if (key_namespace.empty()) return *this;
+  const std::string open_end = prefix_end("");
+  if (range_end.empty()) return {reads, writes, key_namespace + key};
+  return {reads, writes, key == open_end ? key_namespace : key_namespace + key,
+          range_end == open_end ? prefix_end(key_namespace) : key_namespace + range_end};
+}
+
 Right add_right(std::vector<Right>& rights, const Right& more) {
   for (Right& right : rights) {
     if (right.key != more.key || right.range_end != more.range_end) continue;

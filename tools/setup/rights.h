@@ -21,6 +21,8 @@ struct Right {
 
   // As `role grant-permission` takes it: "read '+svc/' --prefix".
   std::string text() const;
+  // The right that a client in this namespace needs for the same keys.
+  Right within(const std::string& key_namespace) const;
   friend bool operator==(const Right&, const Right&) = default;
 };
 

@@ -22,6 +22,7 @@ UniqueFd local_socket(const std::string& purpose, const std::string& identity,
 // Only processes in the same network namespace can see it.
 class RunningMark {
  public:
+  // `election` is the full name, which begins with the client's namespace.
   RunningMark(const std::string& election, const std::string& value);
 
   // False if the system has refused the socket, so that others would overlook this process.

@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/key_namespace.h"
 
 namespace conclave::registry {
 namespace {
@@ -107,6 +108,12 @@ std::optional<DirectoryCopy> decode_copy(std::string_view text) {
   }
   if (!is_intact() || !reader.rest().empty()) return std::nullopt;
   return copy;
+}
+
+std::filesystem::path copy_path(const std::filesystem::path& given,
+                                std::string_view key_namespace) {
+  if (key_namespace.empty()) return given;
+  return given.string() + "." + namespace_tag(key_namespace);
 }
 
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {

@@ -36,6 +36,10 @@ std::string encode(const DirectoryCopy& copy);
 // nullopt: the text is damaged, or of another form.
 std::optional<DirectoryCopy> decode_copy(std::string_view text);
 
+// The file for DirectoryOptions::copy. Each namespace has its own, so that a client never starts
+// with another one's instances.
+std::filesystem::path copy_path(const std::filesystem::path& given, std::string_view key_namespace);
+
 // Reads the file, with the changes that a CopyWriter has journalled beside it.
 // Errors: io, with the path; not_found: there is no such file; corrupt: it is damaged; refused: it
 // is something else.

@@ -72,3 +72,6 @@ conclave_python_test(cli_logins processes logins_test.OnConclaved)
 conclave_python_test(cli_logins_etcd long logins_test.OnEtcd logins_test.OnCurrentEtcd)
 conclave_python_test(cli_rights processes rights_test.OnConclaved)
 conclave_python_test(cli_rights_etcd long rights_test.OnEtcd)
+conclave_python_test(cli_namespace processes namespace_test.OnConclaved namespace_test.OneHost namespace_test.Members
+  namespace_test.Bundles)
+conclave_python_test(cli_namespace_etcd long namespace_test.OnEtcd)

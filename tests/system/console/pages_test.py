@@ -323,6 +323,23 @@ class Visits(Acting):
             self.misses(f"No {view}")
         self.assertEqual([len(self.status()[1][view]) for view in VIEWS[1:-1]], [1] * 6)
 
+    def test_every_command_on_a_page_names_the_namespace(self) -> None:
+        self.do("lock", "outside", "--detach", "--ttl=600")
+        self.console_port = self.port()
+        self.url = f"http://127.0.0.1:{self.console_port}/"
+        self.start_console("--namespace", "team a/")
+        self.visit("locks")
+        self.sees("Namespace team a/", "aside")
+        self.sees("conclave --namespace 'team a/' lock deploy")
+        self.do("--namespace", "team a/", "lock", "deploy", "--detach", "--ttl=600", "--label", "inside")
+        self.do("--namespace", "team a/", "put", "greeting", "hello")
+        self.click("Break", "inside", "main button")
+        self.sees("--namespace 'team a/'", "dialog code")
+        self.confirm()
+        self.until("the end of the lock", lambda: self.status("--namespace", "team a/")[1]["locks"] == [])
+        self.visit("keys?chosen=greeting")
+        self.sees("conclave --namespace 'team a/' get greeting")
+
     def test_a_keyboard_is_enough_and_updates_can_be_paused(self) -> None:
         def tab_to(text: str) -> None:
             self.until(text, lambda: self.browser.press(TAB) or self.browser.text(":focus") == text)

@@ -108,5 +108,14 @@ TEST(MirrorRules, NoncesTravelAlongMirrorsThatFollow) {
   EXPECT_EQ(upstream_of(upstream_states), (std::set<std::uint64_t>{1, 2, 0xa}));
 }
 
+TEST(MirrorKeys, RecipesAreRecognizedBelowANamespace) {
+  for (const char* key : {"+svc/web/1/instance", "/a/+svc/web/1/instance", "a+sem/jobs/h/1"})
+    EXPECT_TRUE(is_recipe_key(key, 7)) << key;
+  EXPECT_FALSE(is_recipe_key("/a/config/c++/flags", 7));
+  for (const char* key : {"+missing/x", "/a/+missing/x"}) EXPECT_TRUE(is_always_leased(key)) << key;
+  for (const char* key : {"docs/a+missing/x", "/a/+svc/web/1/override"})
+    EXPECT_FALSE(is_always_leased(key)) << key;
+}
+
 }  // namespace
 }  // namespace conclave::mirror

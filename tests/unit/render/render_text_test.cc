@@ -422,8 +422,11 @@ TEST(RenderText, HaproxyGetsAtMost500SparesFromAllOverTheList) {
       int servers = 0;
       int spares = 0;
       for (std::string line; std::getline(lines, line);) {
-        if (!line.starts_with("  server ")) continue;
-        ++(line.ends_with(" backup no-check") ? spares : servers);
+        if (!line.ends_with(" backup no-check")) {
+          if (line.starts_with("  server ")) ++servers;
+          continue;
+        }
+        ++spares;
         ASSERT_NEAR(spares, servers * std::min(1.0, 500.0 / count), 1.001) << name;
       }
       EXPECT_EQ(servers, count) << name;

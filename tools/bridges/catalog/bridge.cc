@@ -114,9 +114,9 @@ class Bridge {
 };
 
 // A directory leaves a file alone that is not a copy, but this one can be nobody else's.
-void discard_damaged_copy(const ServeOptions& options) {
-  const std::filesystem::path& path = options.directory.copy;
-  if (!options.agent || path != options.agent->directory / "registry") return;
+void discard_damaged_copy(const ServeOptions& options, std::string_view key_namespace) {
+  if (!options.agent || options.directory.copy != options.agent->directory / "registry") return;
+  const std::filesystem::path path = registry::copy_path(options.directory.copy, key_namespace);
   const auto copy = registry::read_copy(path);
   if (copy || copy.error().code == Errc::not_found) return;
   options.log.warn(copy.error().message + "; it is made anew");
@@ -146,7 +146,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
     if (!running) return running.error();
     agent = *std::move(running);
     front.emplace(*agent, server, *options.agent, options.log);
-    discard_damaged_copy(options);
+    discard_damaged_copy(options, store.key_namespace());
   }
   const auto handle = [&](const http::Request& request, const http::Reply& reply) {
     if (!front || !front->handle(request, reply)) bridge.handle(request, reply);

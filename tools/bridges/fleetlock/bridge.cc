@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/machine/actions.h"
@@ -52,8 +53,8 @@ std::string text_in(const nlohmann::json& object, const char* name) {
 }
 
 http::Response error_response(int status, std::string_view kind, std::string_view value) {
-  return http::json_object_response(status,
-                                    {{"kind", std::string(kind)}, {"value", std::string(value)}});
+  return http::json_object_response(
+      status, {{"kind", std::string(kind)}, {"value", with_namespace(std::string(value))}});
 }
 
 http::Response unknown_group(const Call& call) {

@@ -97,7 +97,7 @@ Result<void> Copier::run() {
 
 Result<void> Copier::compare() {
   if (const auto answer = source_.get(source_.probe()); !answer) return answer.error();
-  const MirrorOrigin origin{source_.link().cluster_id(), options_.prefix};
+  const MirrorOrigin origin{source_.link().cluster_id(), options_.key_namespace + options_.prefix};
   if (state_.other_than(origin) && !options_.replaces) {
     return Error{Errc::refused,
                  "the source is another cluster than before; the copy stays as it is. Should it "

@@ -1,7 +1,5 @@
 #include "conclave/mirror/keys.h"
 
-#include <algorithm>
-
 #include "conclave/base/bytes.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/turn/turn_key.h"
@@ -18,6 +16,16 @@ Digest fingerprint_of(const std::string& name, const SourceKey& key) {
   append_le(bytes, key.modified);
   append_le(bytes, key.digest);
   return digest_of(bytes);
+}
+
+// The first of Conclave's roots in the key, which may begin with a namespace. Null: it has none.
+const roots::Root* root_in(std::string_view key) {
+  for (std::size_t at = key.find('+'); at != key.npos; at = key.find('+', at + 1)) {
+    for (const roots::Root& root : roots::kAll) {
+      if (key.substr(at).starts_with(root.prefix)) return &root;
+    }
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -88,16 +96,15 @@ void Snapshot::drop_values() {
 }
 
 bool is_always_leased(std::string_view key) {
-  return session::kind_of_key(key.substr(0, key.rfind('/') + 1), key) ||
-         std::ranges::any_of(roots::kAll, [key](const roots::Root& root) {
-           return root.is_always_leased && key.starts_with(root.prefix);
-         });
+  if (session::kind_of_key(key.substr(0, key.rfind('/') + 1), key)) return true;
+  const roots::Root* const root = root_in(key);
+  if (root == nullptr || !root->is_always_leased) return false;
+  // The answer lets a copy be deleted, so a root in the middle of a word is not enough.
+  return key.starts_with(root->prefix) || key[key.find(root->prefix) - 1] == '/';
 }
 
 bool is_recipe_key(std::string_view key, LeaseId lease) {
-  for (const roots::Root& root : roots::kAll) {
-    if (key.starts_with(root.prefix)) return root.is_recipe;
-  }
+  if (const roots::Root* const root = root_in(key)) return root->is_recipe;
   return is_always_leased(key) ||
          key.substr(key.rfind('/') + 1) == hex(static_cast<std::uint64_t>(lease));
 }

@@ -24,7 +24,7 @@ inline std::string foreign_lists_prefix() {
 // Which keys the target has a copy of.
 struct MirrorOrigin {
   std::uint64_t cluster_id = 0;         // 0: not known
-  std::optional<std::string> prefix{};  // nullopt: not known
+  std::optional<std::string> prefix{};  // with its namespace; nullopt: not known
 };
 
 // A key of the source. A store that has it, created at the same revision, has had all older keys.

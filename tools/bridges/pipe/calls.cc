@@ -14,6 +14,10 @@ Json json_of(const Error& error) {
 Client& Calls::reader() {
   if (!reader_) {
     ClientOptions options = options_.client;
+    options.endpoints = given_;
+    if (std::ranges::count(client_.endpoints(), connected_) >
+        std::ranges::count(given_, connected_))
+      options.endpoints.push_back(connected_);
     options.on_event = [this](const ClientEvent& event) {
       executor().post([this, event] { options_.client.on_event(event); });
     };

@@ -7,6 +7,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/base/os/work_thread.h"
@@ -33,13 +34,18 @@ Json json_of(const Error& error);
 class Calls {
  public:
   Calls(const ServeOptions& options, Client& client, Output& output)
-      : options_(options), client_(client), output_(output) {}
+      : options_(options), client_(client), output_(output), given_(options.client.endpoints) {}
 
   const ServeOptions& options() const { return options_; }
   Client& client() const { return client_; }
   // A second client, for caches. Loading many keys keeps a client's loop thread busy,
   // and that of client() renews the sessions. Handlers must post their work to executor().
   Client& reader();
+  Client* started_reader() { return reader_ && *reader_ ? &**reader_ : nullptr; }
+  // reader() starts with the given endpoints, and with the one that client() has connected to,
+  // since all given members may have been replaced by then.
+  void note_given(std::vector<std::string> endpoints) { given_ = std::move(endpoints); }
+  void note_connected(std::string endpoint) { connected_ = std::move(endpoint); }
   ClientCounters counters() const;  // of both clients
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
@@ -78,6 +84,8 @@ class Calls {
   Client& client_;
   std::optional<Result<Client>> reader_;
   Output& output_;
+  std::vector<std::string> given_;
+  std::string connected_;
   std::map<RequestId, std::stop_source> open_;
   std::function<void()> all_answered_;
   bool reports_changes_ = false;

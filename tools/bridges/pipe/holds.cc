@@ -27,17 +27,17 @@ Handler<From> converting(Handler<To> done) {
 }
 
 // A program's user may not know which endpoints it has found in its environment.
-Error with_endpoints(Error error, const ClientOptions& client) {
+Error with_endpoints(Error error, const Client& client) {
   if (!machine::is_transient(error.code)) return error;
   const char* separator = " (endpoints: ";
-  for (const std::string& each : client.endpoints) {
+  for (const std::string& each : client.endpoints()) {
     error.message.append(std::exchange(separator, ",")).append(each);
   }
   error.message += ")";
   return error;
 }
 
-Error silence_of(const ClientOptions& client) {
+Error silence_of(const Client& client) {
   return with_endpoints({Errc::unavailable, "the cluster does not answer"}, client);
 }
 
@@ -78,7 +78,7 @@ struct Holds::Wait {
 
 Holds::Holds(Calls& calls)
     : calls_(calls),
-      open_error_(silence_of(calls.options().client)),
+      open_error_(silence_of(calls.client())),
       waits_(std::make_shared<machine::WaitList>(calls.executor())) {}
 
 Result<void> Holds::lock(Call& call, Request& request) {
@@ -188,7 +188,7 @@ void Holds::open_session() {
   const auto opened = [this](Result<Session> session) {
     is_opening_ = false;
     ++openings_;
-    const ClientOptions& client = calls_.options().client;
+    const Client& client = calls_.client();
     open_error_ = session ? silence_of(client) : with_endpoints(session.error(), client);
     if (session) session_ = std::make_shared<Session>(*std::move(session));
     waits_->wake();
@@ -369,8 +369,8 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
     return {};
   }
   const auto handle = held_.extract(id).mapped().handle;
-  const auto answer = [this, call, handle](const Result<TxnResult>& done) {
-    calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
+  const auto answer = [this, call, handle, keys](const Result<TxnResult>& done) {
+    calls_.answer(call, done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error());
   };
   const AsyncOptions limit{.deadline = calls_.request_deadline()};
   if (Permit* permit = std::get_if<Permit>(handle.get())) {

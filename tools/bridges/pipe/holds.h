@@ -39,9 +39,10 @@ class Holds {
   bool has(RequestId id) const { return held_.contains(id); }
   // The hold must exist. Null if it is no leadership.
   const Leadership* term(RequestId id) const {
-    return std::get_if<Leadership>(&held_.at(id).handle);
+    return std::get_if<Leadership>(held_.at(id).handle.get());
   }
-  void release(const Call& call, RequestId id);
+  // `outcome` is that of the request, or empty. Only a permit with a run looks at it.
+  void release(const Call& call, RequestId id, const std::string& outcome);
   // Errors: not_held.
   Result<GuardedTxn> txn(RequestId id) const;
   // Reports the holds that are lost, and returns until when all others are valid.

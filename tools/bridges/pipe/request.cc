@@ -44,6 +44,11 @@ void Request::refuse(const char* field, const char* rule) {
   if (flaw_.empty()) flaw_ = std::string(field) + " must " + rule;
 }
 
+bool Request::has_op(const char* op) const {
+  const auto found = fields_.find("op");
+  return found != fields_.end() && found->is_string() && found->get_ref<const std::string&>() == op;
+}
+
 std::optional<std::string> Request::text(const char* field) {
   Json value = take(field);
   if (value.is_string()) return std::move(value.get_ref<std::string&>());

@@ -25,6 +25,8 @@ class Request {
   static Result<Request> parse(std::string_view line);
 
   RequestId id() const { return id_; }
+  // Looks at the field `op`, which can still be read afterwards.
+  bool has_op(const char* op) const;
 
   std::optional<std::string> text(const char* field);
   std::optional<std::int64_t> number(const char* field);  // never negative

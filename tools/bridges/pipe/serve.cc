@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstddef>
+#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
@@ -74,14 +75,24 @@ class Server {
     calls_.executor().post([this] { tick(); });
   }
 
-  // From the main thread. It waits while the loop thread is behind, so that a flood of requests
-  // cannot delay the renewals.
+  // From the main thread. The requests behind a change of the endpoints wait for that change.
   void submit(Batch requests) {
-    room_.acquire();
-    calls_.executor().post([this, batch = std::make_shared<Batch>(std::move(requests))] {
-      for (Result<Request>& request : *batch) handle(request);
-      room_.release();
-    });
+    Batch part;
+    for (Result<Request>& request : requests) {
+      const bool is_change = request && request->has_op("set_endpoints");
+      part.push_back(std::move(request));
+      if (!is_change) continue;
+      post(std::exchange(part, {}));
+      const auto taken = std::make_shared<std::promise<std::function<void()>>>();
+      calls_.executor().post(
+          [this, taken] { taken->set_value(std::exchange(endpoint_change_, {})); });
+      if (const std::function<void()> change = taken->get_future().get()) change();
+    }
+    if (!part.empty()) post(std::move(part));
+  }
+
+  void observe(const ClientEvent& event) {
+    if (event.kind == ClientEvent::Kind::connected) calls_.note_connected(event.endpoint);
   }
 
   // From the main thread. Answers the open requests, and releases everything.
@@ -99,6 +110,16 @@ class Server {
   }
 
  private:
+  // It waits while the loop thread is behind, so that a flood of requests
+  // cannot delay the renewals.
+  void post(Batch requests) {
+    room_.acquire();
+    calls_.executor().post([this, batch = std::make_shared<Batch>(std::move(requests))] {
+      for (Result<Request>& request : *batch) handle(request);
+      room_.release();
+    });
+  }
+
   void handle(Result<Request>& request) {
     if (request && is_in_use(request->id())) {
       request =
@@ -138,6 +159,7 @@ class Server {
     if (op == "close_cache") return caches_.close(call, request);
     if (op == "log") return events_.subscribe(calls_, call, request);
     if (op == "report_changes") return calls_.report_changes(call, request);
+    if (op == "set_endpoints") return set_endpoints(call, request);
     if (op == "counters") return read_counters(calls_, call, request);
     if (op == "get" || op == "put" || op == "delete") {
       return access_key(calls_, holds_, call, request);
@@ -165,6 +187,21 @@ class Server {
     return {};
   }
 
+  // Client::set_endpoints() blocks, so it is left to submit().
+  Result<void> set_endpoints(const Call& call, Request& request) {
+    const std::vector<std::string> endpoints = request.texts("endpoints");
+    if (Result<void> good = request.check(); !good) return good;
+    endpoint_change_ = [this, call, endpoints, reader = calls_.started_reader()] {
+      Result<void> done = calls_.client().set_endpoints(endpoints);
+      if (done && reader != nullptr) done = reader->set_endpoints(endpoints);
+      calls_.executor().post([this, call, done, endpoints] {
+        if (done) calls_.note_given(endpoints);
+        calls_.answer(call, done ? Result<Json>(Json::object()) : done.error());
+      });
+    };
+    return {};
+  }
+
   void tick() {
     // Ticks must not pile up without bound behind a reader that has stopped.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
@@ -186,6 +223,7 @@ class Server {
   Caches caches_;
   LeaderCaches leader_caches_;
   EventLog& events_;
+  std::function<void()> endpoint_change_;
   Executor::TimerId tick_timer_ = 0;
   std::counting_semaphore<2> room_{2};  // for batches that the loop thread has not handled
 };
@@ -238,15 +276,19 @@ Result<void> serve(ServeOptions options) {
     output.warn("the cluster refuses the login: " + error.message);
   };
   EventLog events(output);
-  options.client.on_event = [&events](const ClientEvent& event) { events.report(event); };
   // The client ends its waits when it is destroyed, and their handlers need the server.
   std::optional<Server> server;
+  options.client.on_event = [&events, &server](const ClientEvent& event) {
+    events.report(event);
+    if (server) server->observe(event);
+  };
   Result<Client> client = Client::connect(options.client);
   if (!client) return client.error();
   output.send({{"event", "hello"},
                {"protocol", kProtocol},
                {"release", options.release},
                {"ttl_ms", std::chrono::milliseconds(options.ttl).count()}});
+  for (const std::string& line : options.warnings) output.warn(line);
   read_requests(server.emplace(options, *client, output, events), output, parent);
   server->close();
   write_last_answers(output);

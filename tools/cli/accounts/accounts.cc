@@ -244,7 +244,7 @@ int grant_for_commands(const Arguments& arguments) {
   if (arguments.operands.size() > 1)
     return fail(usage_error("--for takes the place of TYPE and KEY"));
   const std::string& role = arguments.operands.front();
-  const auto rights = rights_for(arguments.get(kForFlag));
+  const auto rights = rights_for(arguments.get(kForFlag), arguments.get(kNamespaceFlag));
   if (!rights) return fail(rights.error());
   auto client = connect(arguments);
   if (!client) return fail(client.error());
@@ -316,7 +316,8 @@ constexpr Flag kGrantFlags[] = {kForRow, kRangeFlags[0], kRangeFlags[1]};
 
 constexpr std::string_view kGrantDetails =
     "With --for, the role gets the rights that a command needs. For other keys, give a TYPE and a "
-    "KEY. TYPE is read, write or readwrite.";
+    "KEY. TYPE is read, write or readwrite. --for grants the rights within --namespace, but KEY is "
+    "always a full name.";
 
 constexpr Verb kRows[] = {
     {.name = "auth enable",

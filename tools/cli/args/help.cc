@@ -17,6 +17,11 @@ namespace {
 constexpr Flag kGlobal[] = {
     {kEndpointsFlag,
      {.fallback = "127.0.0.1:2379", .help = "addresses of the members, separated by commas"}},
+    {kNamespaceFlag, {.help = "prefix that is put before all keys, such as /team-a/"}},
+    {kAutoSyncIntervalFlag,
+     {.fallback = "0s",
+      .help = "how often to ask the cluster for its members, which are used if --endpoints fail; "
+              "0 means never"}},
     {kCommandTimeoutFlag, {.fallback = "5s", .help = "how long one request may take"}},
     {kDialTimeoutFlag, {.fallback = "2s", .help = "how long connecting to one address may take"}},
     {kWriteOutFlag,

@@ -6,6 +6,8 @@ namespace conclave::cli {
 
 // The flags of every verb. Their rows are global_flags().
 inline constexpr TextFlag kEndpointsFlag{"endpoints", ValueKind::addresses};
+inline constexpr TextFlag kNamespaceFlag{"namespace", ValueKind::exclusive_name};
+inline constexpr DurationFlag kAutoSyncIntervalFlag{"auto-sync-interval"};
 inline constexpr DurationFlag kCommandTimeoutFlag{"command-timeout"};
 inline constexpr DurationFlag kDialTimeoutFlag{"dial-timeout"};
 inline constexpr TextFlag kWriteOutFlag{"write-out", ValueKind::word};

@@ -58,9 +58,27 @@ std::string unread_variables(const Arguments& arguments, const Environment& envi
   return theirs + (count == 1 ? " is" : " are") + " set but ignored: conclave reads " + ours;
 }
 
+std::vector<std::string> namespace_warnings(const Arguments& arguments,
+                                            const Environment& environment) {
+  if (!arguments.get(kNamespaceFlag).empty() || arguments.verb->job == "The cluster") return {};
+  const bool reads_file = arguments.is_from_settings_file(kEndpointsFlag);
+  const bool is_turned_off = arguments.has(kNamespaceFlag);
+  // An empty variable counts as unset, so COMMAND cannot inherit --namespace ''.
+  if (reads_file != is_turned_off || (is_turned_off && arguments.command.empty())) return {};
+  const std::string variable = variable_of(kNamespaceFlag);
+  client::Variables file(
+      [&](const std::string& name) { return name == variable ? std::nullopt : environment(name); });
+  if (!file.add_settings_file().value_or(false) || file.value(variable).empty()) return {};
+  const std::string setting = file.origin(variable) + " is " + shell_word(file.value(variable));
+  if (reads_file) return {printable(setting + ", and COMMAND does not inherit --namespace ''")};
+  return {printable(setting + ", but " + arguments.origin(kEndpointsFlag) +
+                    " turns that file off, so no namespace is used; give --namespace, which may "
+                    "be ''")};
+}
+
 std::vector<std::string> default_address_warnings(const Arguments& arguments,
                                                   const Environment& environment) {
-  if (arguments.has(kEndpointsFlag)) return {};
+  if (arguments.has(kEndpointsFlag)) return namespace_warnings(arguments, environment);
   const std::string consequence = "; connecting to the default, " + arguments.get(kEndpointsFlag);
   std::vector<std::string> warnings;
   if (const std::string unread = unread_variables(arguments, environment); !unread.empty()) {

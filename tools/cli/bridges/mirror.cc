@@ -13,6 +13,7 @@ namespace {
 
 constexpr TextFlag kToFlag{"to", ValueKind::path};
 constexpr TextFlag kDestPrefixFlag{"dest-prefix", ValueKind::prefix};
+constexpr TextFlag kDestNamespaceFlag{"dest-namespace", ValueKind::exclusive_name};
 constexpr TextFlag kDestCacertFlag{"dest-cacert", ValueKind::path};
 constexpr TextFlag kDestCertFlag{"dest-cert", ValueKind::path};
 constexpr TextFlag kDestKeyFlag{"dest-key", ValueKind::path};
@@ -25,9 +26,15 @@ bool names_directory(const std::string& to) {
   return to.find('/') != std::string::npos || std::filesystem::is_directory(to, unknown);
 }
 
+std::string dest_namespace_of(const Arguments& arguments) {
+  return arguments.get(arguments.has(kDestNamespaceFlag) ? kDestNamespaceFlag : kNamespaceFlag);
+}
+
 ClientOptions destination_flags(const Arguments& arguments) {
   ClientOptions options;
   options.endpoints = arguments.list(kToFlag);
+  options.key_namespace = dest_namespace_of(arguments);
+  options.auto_sync_interval = arguments.get(kAutoSyncIntervalFlag);
   options.dial_timeout = arguments.get(kDialTimeoutFlag);
   options.request_timeout = arguments.get(kCommandTimeoutFlag);
   options.tls.ca_file = arguments.get(kDestCacertFlag);
@@ -49,7 +56,9 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
                    arguments.has(kDestPrefixFlag) ? arguments.get(kDestPrefixFlag) : prefix,
                .timeout = arguments.get(kCommandTimeoutFlag),
                .once = arguments.get(kMirrorOnceFlag),
-               .replaces = arguments.get(kReplaceFlag)},
+               .replaces = arguments.get(kReplaceFlag),
+               .key_namespace = arguments.get(kNamespaceFlag),
+               .dest_namespace = dest_namespace_of(arguments)},
       .to = to,
       .destination =
           names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
@@ -67,6 +76,8 @@ int run_mirror(const Arguments& arguments) {
 constexpr Flag kMirrorFlags[] = {
     {kToFlag, {.help = "endpoints of another cluster, separated by commas, or a directory"}},
     {kDestPrefixFlag, {.help = "prefix of the copied keys, instead of PREFIX"}},
+    {kDestNamespaceFlag,
+     {.help = "namespace of the copy in the other cluster, instead of --namespace"}},
     {kDestUserFlag, {.help = "NAME:PASSWORD for the other cluster"}},
     {kDestPasswordFileFlag, {.help = "file whose first line is the password of --dest-user NAME"}},
     {kDestCacertFlag,

@@ -1,13 +1,17 @@
 #include <chrono>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/client/settings/variables.h"
 #include "conclave/pipe/serve.h"
 
 namespace conclave::cli {
@@ -18,12 +22,14 @@ Result<void> check_exclusive_name(const std::string& name) {
   return warning ? Result<void>() : warning.error();
 }
 
-Error with_pipe_advice(Error error, const std::string& op, const std::string& name) {
+Error with_pipe_advice(const std::string& key_namespace, Error error, const std::string& op,
+                       const std::string& name) {
+  error.message = with_namespace(std::move(error.message));
   if (error.reason == ErrorReason::login_required) {
     error.message += "; authentication is on, so log in";
   }
   if (error.reason != ErrorReason::missing_right || name.empty()) return error;
-  std::vector<std::string> command{"register", name};
+  std::vector<std::string> command{"register", name, "--namespace", key_namespace};
   if (op == "lock" || op == "semaphore") command.front() = op;
   if (op == "campaign" || op == "leader") command.front() = "elect";
   if (op == "instances" || op == "pick") command.front() = "discover";
@@ -39,13 +45,15 @@ int run_pipe(const Arguments& arguments) {
   if (!user.empty() && user.find(':') == std::string::npos && !arguments.has(kPasswordFlag)) {
     return fail(usage_error("--user needs --password or --password-file"));
   }
-  Result<ClientOptions> client = client_options(arguments);
-  if (!client) return fail(client.error());
-  const Result<void> served = pipe_bridge::serve({.client = *std::move(client),
-                                                  .ttl = *ttl,
-                                                  .release = CONCLAVE_VERSION,
-                                                  .check_name = check_exclusive_name,
-                                                  .explain = with_pipe_advice});
+  Result<ClientOptions> connection = client_options(arguments);
+  if (!connection) return fail(connection.error());
+  const Result<void> served = pipe_bridge::serve(
+      {.client = *std::move(connection),
+       .ttl = *ttl,
+       .release = CONCLAVE_VERSION,
+       .check_name = check_exclusive_name,
+       .explain = std::bind_front(with_pipe_advice, arguments.get(kNamespaceFlag)),
+       .warnings = namespace_warnings(arguments, client::process_variable)});
   return served ? 0 : fail(served.error());
 }
 

@@ -104,7 +104,7 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
     return usage_error("--color is not of the form '#d9480f'");
   }
   std::string connection;
-  for (const TextFlag flag : {kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag}) {
+  for (const TextFlag flag : {kEndpointsFlag, kNamespaceFlag, kCacertFlag, kCertFlag, kKeyFlag}) {
     if (!arguments.has(flag)) continue;
     connection.append(" " + dashed(flag)).append(" " + pastable_word(arguments.get(flag)));
   }

@@ -143,6 +143,8 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
   identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());
+  if (const std::string key_namespace = arguments.get(kNamespaceFlag); !key_namespace.empty())
+    identity.push_back(key_namespace);
   runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
                                                 .value = arguments.operands.at(1),
                                                 .rank = arguments.get(kPriorityFlag),

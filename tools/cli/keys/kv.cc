@@ -33,7 +33,8 @@ int run_txn(const Arguments& arguments) {
   if (!request) return fail(request.error());
   return print_answer(arguments, [&](Client& client, const PrintOptions& options) {
     const auto reply = call<api::TxnCall>(client, *request);
-    return reply ? formatted(options, *reply) : with_needed_rights(*request, reply.error());
+    return reply ? formatted(options, *reply)
+                 : with_needed_rights(*request, arguments.get(kNamespaceFlag), reply.error());
   });
 }
 

@@ -199,7 +199,8 @@ int run_retire(Arguments arguments) {
   const std::string id = arguments.operands.front();
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  const std::vector<std::string> listing{"rollout", "status"};
+  const std::vector<std::string> listing{"rollout", "status", "--namespace",
+                                         arguments.get(kNamespaceFlag)};
   const Result<std::vector<std::string>> names = Rollout::names(*client);
   if (!names) return fail(with_needed_rights(listing, names.error()));
   if (std::ranges::count(*names, id) > 0) return fail(usage_error("HOST must follow " + id));

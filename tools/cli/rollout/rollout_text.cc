@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
@@ -91,7 +92,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   if (host.held) text += ", held";
   if (host.never_asked) text += ", has never asked";
   if (host.never_asked && !plan.is_standing()) text += " for " + plan.version;
-  if (!host.note.empty()) text += ": " + host.note;
+  if (!host.note.empty()) text += ": " + with_namespace(host.note);
   if (host.holds_permit && host.state != RolloutHost::State::failed && !host.activity.empty()) {
     text = with_detail(text, " (since " + clock.text(host.activity_since_ms) + ")");
   }
@@ -104,7 +105,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
 
 // Each reason has the whole phrase, because scripts look for it.
 std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
-  std::string line = "nobody is admitted: " + why.text;
+  std::string line = "nobody is admitted: " + with_namespace(why.text);
   std::vector<std::string> exceptions;
   if (!state.admissible.empty()) exceptions.push_back(some_host_names(state.admissible));
   if (!state.also_admissible.empty()) exceptions.push_back(state.also_admissible);
@@ -112,7 +113,8 @@ std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) 
 }
 
 std::string why_unreadable(const std::string& service) {
-  return "this user may not read that service ('" + registry::service_prefix(service) + "')";
+  return with_namespace("this user may not read that service ('" +
+                        registry::service_prefix(service) + "')");
 }
 
 // The services of --keep-up that may hold the rollout back unseen.
@@ -183,7 +185,7 @@ Json rollout_success_json(const RolloutState::Success& success) {
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
   return Json::object()
       .add("reason", name_of(obstacle.reason))
-      .add("text", obstacle.text)
+      .add("text", with_namespace(obstacle.text))
       .add("until_ms", obstacle.until_ms);
 }
 
@@ -289,7 +291,7 @@ std::string due_hosts_text(const RolloutState& state) {
     const std::string why = host.held ? " is held; to end that, run conclave rollout unhold " +
                                             shell_word(state.name) + " " + shell_word(host.id)
                                       : ": " + host.note;
-    text += "\n  " + printable(host.id + why);
+    text += "\n  " + printable(host.id + with_namespace(why));
   }
   if (kept_back <= kMostNamedHosts) return text;
   return text + "\n  and " + std::to_string(kept_back - kMostNamedHosts) + " more";

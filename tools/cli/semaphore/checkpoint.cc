@@ -56,7 +56,7 @@ int fail_to_reach(const Error& error, const runner::RunAccess& run) {
 Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
                                                   const CheckpointOptions& options) {
   if (!options.file.empty()) return runner::read_checkpoint_file(options.file);
-  auto client = connect(arguments);
+  auto client = connect(arguments, inherited(kPermitNamespaceVariable));
   if (!client) return client.error();
   return semaphore::read_checkpoint(options.txn(*client), options.key(), options.timeout);
 }
@@ -65,14 +65,14 @@ Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions&
                             std::string bytes) {
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   if (options.file.empty()) {
-    auto client = connect(arguments);
+    auto client = connect(arguments, inherited(kPermitNamespaceVariable));
     if (!client) return client.error();
     return semaphore::write_checkpoint(options.txn(*client), options.key(), bytes, options.timeout);
   }
   Result<void> written = runner::write_checkpoint_file(options.file, bytes);
   if (!written || options.run.guards.empty()) return written;
   // The runner copies the file to the store within seconds, but a reboot may come first.
-  if (auto client = connect(arguments)) {
+  if (auto client = connect(arguments, inherited(kPermitNamespaceVariable))) {
     Txn txn;
     txn.compares.push_back(exists(options.run.guards.front().key()));
     txn.success.emplace_back(Put{.key = options.key(), .value = std::move(bytes)});

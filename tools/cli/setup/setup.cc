@@ -33,12 +33,18 @@ Result<void> issue_certificate(const setup::IssuingOptions& options, const Argum
 }
 
 Result<void> issue_client(setup::IssuingOptions options, const Arguments& arguments) {
-  const auto rights = rights_for(arguments.get(kForFlag));
-  if (!rights) return rights.error();
+  const std::vector<std::string> lines = arguments.get(kForFlag);
+  if (const auto checked = rights_for(lines, ""); !checked) return checked.error();
+  const setup::WantedRights wanted = [&lines](const std::string& key_namespace) {
+    return rights_for(lines, key_namespace).value();
+  };
+  if (arguments.has(kNamespaceFlag)) options.key_namespace = arguments.get(kNamespaceFlag);
+  // The variable may be set for the administrator's own work.
+  options.changes_namespace = arguments.origin(kNamespaceFlag) == dashed(kNamespaceFlag);
   options.enables_authentication = arguments.get(kEnableAuthFlag);
   options.is_crl_installed = arguments.get(kCrlInstalledFlag);
   return setup::set_up_client(options, arguments.operands.front(),
-                              arguments.has(kForFlag) ? std::optional(*rights) : std::nullopt);
+                              arguments.has(kForFlag) ? wanted : nullptr);
 }
 
 Result<void> issue_member(const setup::IssuingOptions& options, const Arguments& arguments) {
@@ -138,7 +144,9 @@ constexpr Verb kSetupVerbs[] = {
      .summary = "give a machine the rights for the commands that it will run",
      .details =
          "NAME is the machine's host name. This turns authentication on, creates a user, and makes "
-         "its bundle. Repeat it to add rights or to renew the certificate. It takes no right away.",
+         "its bundle. Repeat it to add rights or to renew the certificate. It takes no right away. "
+         "With --namespace, the rights lie in that namespace, and the bundle makes it the "
+         "machine's default. Later calls keep it.",
      .example = "  conclave setup client db-1 --for 'elect db --register db'\n"
                 "  conclave setup client db-1 --for 'rollout run upgrades'",
      .flags = kSetupClientFlags,

@@ -13,6 +13,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/overloaded.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
@@ -48,6 +49,7 @@ struct StatusFlags {
   bool is_json;
   bool redraws;  // with --watch, each status replaces the one before it on the screen
   bool has_colour;
+  std::string key_namespace;
 };
 
 Result<StatusFlags> status_flags(const Arguments& arguments) {
@@ -62,7 +64,8 @@ Result<StatusFlags> status_flags(const Arguments& arguments) {
       .shows_all = arguments.get(kAllFlag),
       .is_json = *json,
       .redraws = takes_escapes,
-      .has_colour = takes_escapes && client::process_variable("NO_COLOR").value_or("").empty()};
+      .has_colour = takes_escapes && client::process_variable("NO_COLOR").value_or("").empty(),
+      .key_namespace = arguments.get(kNamespaceFlag)};
 }
 
 // A heading, and a name with a text in each row.
@@ -161,7 +164,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
     if (!finding.not_silenced.empty())
       detail += " (its silence does not cover " + finding.not_silenced + ")";
     part.rows.emplace_back((finding.is_problem ? "! " : "  ") + name,
-                           with_detail(finding.text, detail));
+                           with_detail(with_namespace(finding.text), detail));
   }
   return part;
 }
@@ -244,6 +247,7 @@ std::string status_text(const StatusFlags& flags, const Model& model, std::int64
                         std::size_t lines) {
   const bool has_prefixes = !flags.source.scope.prefixes.empty();
   std::vector<StatusPart> parts{cluster_part(model, now_ms, has_prefixes)};
+  if (!flags.key_namespace.empty()) parts.front().heading += "; namespace " + flags.key_namespace;
   // A store that cannot be read is a problem, and its members may tell why.
   if (model.is_loaded || model.error()) parts.push_back(attention_part(model, now_ms));
   if (model.is_loaded) {
@@ -293,7 +297,7 @@ Json status_of_member(const console::MemberState& member) {
 Json status_of_finding(const console::Finding& finding) {
   Json out = Json::object().add("problem", finding.is_problem);
   out.add("section", name_of(finding.section)).add("name", finding.name).add("kind", finding.kind);
-  out.add("text", finding.text).add("since_ms", finding.since_ms);
+  out.add("text", with_namespace(finding.text)).add("since_ms", finding.since_ms);
   if (finding.silence) out.add("silence", with_silence(Json::object(), *finding.silence));
   if (!finding.not_silenced.empty()) out.add("not_silenced", finding.not_silenced);
   return out;
@@ -317,9 +321,10 @@ Json status_of_item(const console::Items::value_type& item) {
 
 // The status as one line of JSON. It has times and no ages, so it stays the same while nothing
 // happens.
-std::string status_json(const console::Model& model) {
+std::string status_json(const StatusFlags& flags, const console::Model& model) {
   const console::StoreState& now = model.cache.state();
   Json out = Json::object().add("available", !now.error);
+  if (!flags.key_namespace.empty()) out.add("namespace", flags.key_namespace);
   if (now.error) out.add("error", now.error->message);
   out.add("problems", model.cache.problems());
   out.add("members", Json::array(now.cluster.members, status_of_member));
@@ -337,7 +342,7 @@ std::string status_json(const console::Model& model) {
 
 std::string status_output(const StatusFlags& flags, const console::Model& model,
                           std::int64_t now_ms) {
-  if (flags.is_json) return status_json(model);
+  if (flags.is_json) return status_json(flags, model);
   const std::size_t rows = terminal_rows().value_or(0);
   const std::size_t lines = rows > 2 ? rows - 2 : kLinesWithoutTerminal;
   return status_text(flags, model, now_ms, flags.shows_all ? 0 : lines);

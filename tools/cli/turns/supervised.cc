@@ -75,7 +75,9 @@ Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOpti
   Result<runner::SupervisorOptions> supervisor = supervisor_options(arguments);
   if (!supervisor) return supervisor.error();
   options.supervisor = *std::move(supervisor);
+  options.key_namespace = arguments.get(kNamespaceFlag);
   options.environment = connection_variables(arguments);
+  options.environment.emplace_back(kPermitNamespaceVariable, options.key_namespace);
   return {};
 }
 

@@ -19,6 +19,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/input_limits.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
 #include "conclave/cli/args/requests.h"
@@ -154,7 +155,7 @@ int fail(const Error& error) {
   } else if (client::tells_of_no_server(text) && !advice().has_said_line) {
     text.append("; ").append(kNoServerAdvice);
   }
-  std::fprintf(stderr, "Error: %s\n", abridged_message(std::move(text)).c_str());
+  std::fprintf(stderr, "Error: %s\n", abridged_message(with_namespace(std::move(text))).c_str());
   return static_cast<int>(status_of(error.code));
 }
 
@@ -174,7 +175,7 @@ std::string take_explanation(const std::string& line) {
 }
 
 void say(const std::string& text) {
-  std::fprintf(stderr, "conclave: %s%s\n", text.c_str(),
+  std::fprintf(stderr, "conclave: %s%s\n", with_namespace(text).c_str(),
                quotes_login_demand(text) ? kLoginAdvice : "");
   if (const std::string more = take_explanation(text); !more.empty()) say(more);
 }
@@ -224,6 +225,8 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   if (options.endpoints.empty()) {
     return usage_error("--endpoints names no address");
   }
+  options.key_namespace = arguments.get(kNamespaceFlag);
+  options.auto_sync_interval = arguments.get(kAutoSyncIntervalFlag);
   options.dial_timeout = arguments.get(kDialTimeoutFlag);
   options.request_timeout = arguments.get(kCommandTimeoutFlag);
   options.tls.ca_file = arguments.get(kCacertFlag);
@@ -314,9 +317,11 @@ std::vector<std::pair<std::string, std::string>> connection_variables(const Argu
   return variables;
 }
 
-Result<Client> connect(const Arguments& arguments) {
+Result<Client> connect(const Arguments& arguments,
+                       const std::optional<std::string>& other_namespace) {
   auto options = client_options(arguments);
   if (!options) return options.error();
+  if (other_namespace) options->key_namespace = *other_namespace;
   if (advice().unreachable_notice) advice().unreachable_notice->start_timer();
   return Client::connect(std::move(*options));
 }

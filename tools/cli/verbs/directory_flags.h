@@ -8,9 +8,11 @@ namespace conclave::cli {
 
 // Of every verb that follows a directory of services.
 inline constexpr TextFlag kCopyFlag{"copy", ValueKind::path};
-inline constexpr Flag kCopyRow{kCopyFlag,
-                               {.help = "file in which to save the registry, so that this command "
-                                        "can start while the cluster is unreachable"}};
+inline constexpr Flag kCopyRow{
+    kCopyFlag,
+    {.help =
+         "file in which to save the registry, so that this command "
+         "can start while the cluster is unreachable; in a namespace, its name gets an ending"}};
 inline constexpr DurationFlag kKeepMissingFlag{"keep-missing"};
 inline constexpr Flag kKeepMissingRow{
     kKeepMissingFlag,

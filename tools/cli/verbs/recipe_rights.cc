@@ -199,7 +199,7 @@ Result<Arguments> parse_loosely(std::vector<std::string> words) {
   return as_given;
 }
 
-Result<std::vector<Right>> rights_of_line(const std::string& line) {
+Result<std::vector<Right>> rights_of_line(const std::string& line, std::string key_namespace) {
   std::vector<std::string> words;
   try {
     words = boost::program_options::split_unix(line);
@@ -224,16 +224,19 @@ Result<std::vector<Right>> rights_of_line(const std::string& line) {
       (row->verb == "elect" && is_foreign(needs.rights.front()))) {
     return usage_error("a name that begins with + would give access to other recipes");
   }
+  if (command->has(kNamespaceFlag)) key_namespace = command->get(kNamespaceFlag);
+  for (Right& right : needs.rights) right = right.within(key_namespace);
   return needs.rights;
 }
 
-Error with_grants(Error error, const char* who, const std::vector<Right>& rights) {
+Error with_grants(Error error, const char* who, const std::vector<Right>& rights,
+                  const std::string& key_namespace) {
   if (error.reason != ErrorReason::missing_right) return error;
   std::string lead = std::string("; ") + who + " needs: ";
   for (const Right& right : rights) {
     error.message.append(std::exchange(lead, " && "))
         .append("conclave role grant-permission ROLE ")
-        .append(right.text());
+        .append(right.within(key_namespace).text());
   }
   // The reason is left out, so that nobody adds more advice.
   return {error.code, error.message};
@@ -241,10 +244,11 @@ Error with_grants(Error error, const char* who, const std::vector<Right>& rights
 
 }  // namespace
 
-Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines) {
+Result<std::vector<Right>> rights_for(const std::vector<std::string>& lines,
+                                      const std::string& key_namespace) {
   std::vector<Right> all;
   for (const std::string& line : lines) {
-    const Result<std::vector<Right>> rights = rights_of_line(line);
+    const Result<std::vector<Right>> rights = rights_of_line(line, key_namespace);
     if (!rights)
       return usage_error("--for " + shell_word(printable(line)) + ": " + rights.error().message);
     for (const Right& right : *rights) add_right(all, right);
@@ -257,15 +261,18 @@ Error with_needed_rights(const Arguments& arguments, Error error) {
   if (error.reason != ErrorReason::missing_right || row == nullptr) return error;
   Needs needs{arguments};
   row->collect(needs);
-  if (!needs.lacks_name) return with_grants(std::move(error), row->who, needs.rights);
+  const std::string key_namespace = arguments.get(kNamespaceFlag);
+  if (!needs.lacks_name)
+    return with_grants(std::move(error), row->who, needs.rights, key_namespace);
   if (!needs.only_looks()) return error;
   // This command lists all items. The queues of locks and elections can be anywhere.
   Needs listing{arguments};
   listing.read(row->verb == "elect" ? "" : std::string(arguments.verb->recipe->root));
-  return with_grants(std::move(error), row->who, listing.rights);
+  return with_grants(std::move(error), row->who, listing.rights, key_namespace);
 }
 
-Error with_needed_rights(const etcdserverpb::TxnRequest& txn, Error error) {
+Error with_needed_rights(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
+                         Error error) {
   std::vector<Right> rights;
   const auto add = [&rights](const auto& range, bool writes) {
     add_right(rights, {true, writes, range.key(), range.range_end()});
@@ -279,7 +286,7 @@ Error with_needed_rights(const etcdserverpb::TxnRequest& txn, Error error) {
       if (step.has_request_delete_range()) add(step.request_delete_range(), true);
     }
   }
-  return with_grants(std::move(error), "the user", rights);
+  return with_grants(std::move(error), "the user", rights, key_namespace);
 }
 
 Error with_needed_rights(const std::vector<std::string>& words, Error error) {

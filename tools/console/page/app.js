@@ -24,7 +24,7 @@ let revealed = "";
 function redraw() {
   const { route, shown, frame, login } = state;
   const problems = Object.values(frame?.problems ?? {}).reduce((sum, count) => sum + count, 0);
-  const words = [login ? "Log in" : route.name || capital(route.view), (frame ?? login)?.title, "Conclave"];
+  const words = [login ? "Log in" : route.name || capital(route.view), frame?.namespace, (frame ?? login)?.title, "Conclave"];
   document.title = visible((problems > 0 ? `(${problems}) ` : "") + words.filter(Boolean).join(" · "));
   if (login) {
     forgetValues();

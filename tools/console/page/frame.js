@@ -51,6 +51,7 @@ function controls() {
   const [tone, word] = pausedAt ? ["warn", "Paused"] : state.offline || frame?.trouble ? ["bad", "Offline"] : ["good", "Live"];
   return h(".controls", null,
     h(".standing", null,
+      frame?.namespace && h("span", null, "Namespace ", h("b", null, frame.namespace)),
       frame?.user && h("span", null, "Logged in as ", h("b", null, frame.user)),
       frame?.limited && h("span", null, "You see only some keys"),
       frame?.refusal && h("span", { title: capital(frame.refusal) }, "Read-only")),

@@ -1,7 +1,7 @@
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, messageOf } from "./live.js";
-import { commandLine, empty, facts, heading, more, searchBox } from "./parts.js";
+import { commandLine, empty, facts, heading, more, searchBox, withNamespace } from "./parts.js";
 import { here, state } from "./state.js";
 import { bytes, capital, counted, number, shellWord } from "./text.js";
 
@@ -93,7 +93,7 @@ function versionsOf(key) {
       ['Created at', version.created],
       ['Lease', version.lease || 'None'],
     ]),
-    h('.block', null, commandLine(command)),
+    h('.block', null, commandLine(withNamespace(command))),
   ];
 }
 

@@ -4,7 +4,7 @@ import { silenceButton } from "./actions.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { here, link, now, state } from "./state.js";
-import { capital, counted, duration, moment, number, relative } from "./text.js";
+import { capital, counted, duration, moment, number, relative, shellWord } from "./text.js";
 
 /** The tone and the icon of each state. @type {Record<string, [string, string]>} */
 const LOOKS = {
@@ -103,10 +103,16 @@ export function commandLine(command) {
     h("button.quiet", { type: "button", "aria-label": "Copy the command", title: "Copy", onclick }, icon("copy")));
 }
 
+/** For a command that the page composes by itself. @param {string} command */
+export function withNamespace(command) {
+  const namespace = state.frame?.namespace;
+  return namespace ? `conclave --namespace ${shellWord(namespace)}${command.slice("conclave".length)}` : command;
+}
+
 /** @param {string} shape @param {string} title @param {string} text @param {string} [command] */
 export function empty(shape, title, text, command) {
   return h("section.card.empty", null,
-    h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(command));
+    h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(withNamespace(command)));
 }
 
 /** @param {Finding} finding */

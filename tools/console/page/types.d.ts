@@ -2,7 +2,7 @@
 
 interface Route { view: string; name: string; filter: string; chosen: string; limit: string }
 interface Frame {
-  title: string; color: string; user: string; refusal: string; loaded: boolean; limited: boolean;
+  title: string; color: string; namespace: string; user: string; refusal: string; loaded: boolean; limited: boolean;
   trouble: string; trouble_since_ms: number; problems: Record<string, number>; unknown: Record<string, string>;
 }
 interface Finding {

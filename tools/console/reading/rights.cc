@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/console/reading/recipes.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
@@ -24,6 +25,13 @@ KeyRange KeyRange::of_prefix(const std::string& prefix) {
 KeyRange KeyRange::intersection(const KeyRange& other) const {
   return {std::max(begin, other.begin),
           !other.end.empty() && is_before_end(other.end) ? other.end : end};
+}
+
+std::optional<KeyRange> KeyRange::seen_from(const std::string& key_namespace) const {
+  const KeyRange part = intersection(of_prefix(key_namespace));
+  if (part.is_empty()) return std::nullopt;
+  return KeyRange{part.begin.substr(key_namespace.size()),
+                  part.end.starts_with(key_namespace) ? part.end.substr(key_namespace.size()) : ""};
 }
 
 KeyRanges merged(std::vector<KeyRange> ranges) {
@@ -95,7 +103,8 @@ std::string Visibility::why_hidden(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
   if (!covers(scope, wanted)) return "--prefixes leaves out '" + prefix + "'";
   const bool reads_part = !intersection(reads, {wanted}).empty();
-  return std::string("this user may not read ") + (reads_part ? "all of '" : "'") + prefix + "'";
+  return with_namespace(std::string("this user may not read ") + (reads_part ? "all of '" : "'") +
+                        prefix + "'");
 }
 
 std::string Visibility::why_incomplete(const std::string& root) const {

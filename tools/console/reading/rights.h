@@ -21,6 +21,8 @@ struct KeyRange {
   bool is_empty() const { return !end.empty() && end <= begin; }
   bool is_before_end(std::string_view key) const { return end.empty() || key < end; }
   KeyRange intersection(const KeyRange& other) const;
+  // These keys as a client in the namespace names them; nullopt if it sees none of them.
+  std::optional<KeyRange> seen_from(const std::string& key_namespace) const;
 
   friend bool operator==(const KeyRange&, const KeyRange&) = default;
 };

@@ -64,9 +64,11 @@ Result<Rights> rights_by_roles(Client& client, const std::string& user_name,
     const auto got = client::call<api::RoleGetCall>(client, role, options);
     if (!got) return got.error();
     for (const authpb::Permission& permission : got->perm()) {
-      const KeyRange range = KeyRange::of_request(permission.key(), permission.range_end());
-      if (permission.permtype() != authpb::Permission::WRITE) rights.reads.push_back(range);
-      if (permission.permtype() != authpb::Permission::READ) rights.writes.push_back(range);
+      const auto range = KeyRange::of_request(permission.key(), permission.range_end())
+                             .seen_from(client.options().key_namespace);
+      if (!range) continue;
+      if (permission.permtype() != authpb::Permission::WRITE) rights.reads.push_back(*range);
+      if (permission.permtype() != authpb::Permission::READ) rights.writes.push_back(*range);
     }
   }
   return Rights{merged(std::move(rights.reads)), merged(std::move(rights.writes))};

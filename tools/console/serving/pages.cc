@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/semaphore/entries.h"
@@ -34,9 +35,12 @@ std::optional<PageQuery> query_of_view(std::string_view view) {
 }
 
 Json finding_json(const Model& model, const Finding& finding) {
-  Json out = {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
-              {"name", page_text(finding.name)}, {"kind", finding.kind},
-              {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
+  Json out = {{"problem", finding.is_problem},
+              {"section", name_of(finding.section)},
+              {"name", page_text(finding.name)},
+              {"kind", finding.kind},
+              {"text", page_text(with_namespace(finding.text))},
+              {"since_ms", finding.since_ms}};
   // A visitor who may not read the silences could not see what became of one.
   const std::string key = finding.id().key();
   if (!can_be_silenced(finding) || !model.cache.keys().visibility.shows(key)) return out;
@@ -387,6 +391,7 @@ std::string page_json(const Model& model, const PageQuery& query, const Frame& f
   Json out = {{"frame", frame_state_json(model)}};
   out["frame"].update({{"title", label_text(frame.title)},
                        {"color", frame.color},
+                       {"namespace", page_text(frame.key_namespace)},
                        {"user", label_text(frame.user)},
                        {"refusal", frame.refusal}});
   out["page"] = content_of(model, query);

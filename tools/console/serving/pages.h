@@ -35,6 +35,7 @@ struct Frame {
   std::string color{};
   std::string user{};
   std::string refusal{};  // why the visitor may not act
+  std::string key_namespace{};
 };
 
 // Cheap. While it is the same, so is the page.

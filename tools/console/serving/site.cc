@@ -365,7 +365,7 @@ class Site {
     if (request.parameter("after") == "outage") {
       return reply.after(std::chrono::seconds(1), [reply] { send_protected(reply, {204}); });
     }
-    const Frame frame{options_.title, options_.color, "", ""};
+    const Frame frame{options_.title, options_.color, "", "", options_.store.key_namespace};
     auto response = http::json_response(200, http::Body::of(page_json(outage_, *query, frame)));
     response.headers.emplace_back("X-Conclave-Tag", "outage");
     send_protected(reply, std::move(response));
@@ -405,7 +405,8 @@ class Site {
       // A new viewer may have the address of one that is gone.
       if (page.version != version || page.viewer.expired()) {
         const Frame frame{options_.title, options_.color, viewer->user(),
-                          action_refusal(options_.access, viewer != anonymous_)};
+                          action_refusal(options_.access, viewer != anonymous_),
+                          options_.store.key_namespace};
         std::string json = page_json(model, waiter.query, frame);
         std::string tag = hex(std::hash<std::string>()(json));
         page = {version, std::move(tag), http::Body::of(std::move(json)), viewer};

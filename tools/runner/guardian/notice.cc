@@ -8,6 +8,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "conclave/base/text/key_namespace.h"
+
 namespace conclave {
 namespace {
 
@@ -20,7 +22,7 @@ void explain_remarks_with(std::string (*explain)(const std::string& remark)) {
 }
 
 void remark(const std::string& text) {
-  try_to_tell("conclave: " + text);
+  try_to_tell("conclave: " + with_namespace(text));
   const std::string more = explain_remark != nullptr ? explain_remark(text) : "";
   if (!more.empty()) remark(more);
 }

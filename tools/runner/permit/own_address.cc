@@ -131,8 +131,7 @@ std::vector<std::string> own_containers() {
 }
 
 // A daemon that a past upgrade has left behind has the variable too, but no `conclave` above it.
-std::set<std::string> enclosing_rollouts() {
-  constexpr std::string_view kPrefix = "CONCLAVE_ROLLOUT_NAME=";
+std::set<std::string> enclosing_rollouts(const std::string& key_namespace) {
   std::set<std::string> names;
   std::set<std::string> inherited;
   const auto program_of = [](const std::string& pid) {
@@ -143,9 +142,12 @@ std::set<std::string> enclosing_rollouts() {
   for (std::string pid = "self"; !pid.empty(); pid = parent_of_process(pid)) {
     if (program_of(pid) == program_of("self")) names.merge(inherited);
     std::ifstream file("/proc/" + pid + "/environ");
-    for (std::string variable; std::getline(file, variable, '\0');) {
-      if (variable.starts_with(kPrefix)) inherited.insert(variable.substr(kPrefix.size()));
-    }
+    std::map<std::string, std::string> variables;
+    for (std::string one; std::getline(file, one, '\0');)
+      variables[one.substr(0, one.find('='))] = one.substr(one.find('=') + 1);
+    const std::string& name = variables["CONCLAVE_ROLLOUT_NAME"];
+    if (!name.empty() && variables["CONCLAVE_ROLLOUT_NAMESPACE"] == key_namespace)
+      inherited.insert(name);
   }
   return names;
 }

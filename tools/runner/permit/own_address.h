@@ -29,9 +29,9 @@ std::vector<std::string> default_bridge_addresses();
 // Returns rollout::LocalFacts::containers. A container is any other network namespace that has a
 // descendant of one of this machine's processes. It reads /proc, and does not block.
 std::vector<std::string> own_containers();
-// The rollouts whose commands have started this process, even through sudo, which clears the
-// environment. It reads /proc, and does not block.
-std::set<std::string> enclosing_rollouts();
+// The rollouts of this namespace whose commands have started this process, even through sudo, which
+// clears the environment. It reads /proc, and does not block.
+std::set<std::string> enclosing_rollouts(const std::string& key_namespace);
 // The TCP ports that listen on this machine, other than on a loopback address. It does not block.
 std::set<std::uint16_t> listening_ports();
 

@@ -114,10 +114,11 @@ struct LocalRun {
 std::vector<LocalRun> local_runs(const RolloutRunOptions& options,
                                  const std::vector<std::string>& known_plans = {}) {
   std::vector<LocalRun> runs;
-  std::set<std::string> known = enclosing_rollouts();
+  std::set<std::string> known = enclosing_rollouts(options.key_namespace);
   known.insert(known_plans.begin(), known_plans.end());
   known.insert(options.host.rollout);
-  Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
+  Result<StateDirectory> directory =
+      StateDirectory::open(options.state_directory, options.key_namespace);
   if (!directory) return runs;
   const Result<std::vector<std::string>> names = directory->list();
   for (const std::string& name : names ? *names : std::vector<std::string>()) {
@@ -142,7 +143,7 @@ std::vector<LocalRun> local_runs(const RolloutRunOptions& options,
 // Corrects the survey by what only this machine knows: which run has started this one, and what
 // runs under plans that this user may not read.
 void add_local_runs(const RolloutRunOptions& options, rollout::GroupSurvey& survey) {
-  for (const std::string& outer : enclosing_rollouts()) {
+  for (const std::string& outer : enclosing_rollouts(options.key_namespace)) {
     std::erase_if(survey.own_runs, [&](const auto& run) { return run.permit.rollout == outer; });
   }
   for (const LocalRun& other : local_runs(options, survey.other_plans)) {
@@ -511,6 +512,7 @@ class RolloutPolicy {
     Variables variables = options_.environment;
     variables.insert(variables.end(),
                      {{"CONCLAVE_ROLLOUT_NAME", options_.host.rollout},
+                      {"CONCLAVE_ROLLOUT_NAMESPACE", options_.key_namespace},
                       {"CONCLAVE_ROLLOUT_VERSION", version},
                       {"CONCLAVE_ROLLOUT_HOST", options_.host.request.id},
                       {kCheckpointFileVariable, machine_.files().checkpoint_path().string()}});
@@ -561,7 +563,8 @@ Result<bool> lock_with_retries(StateDirectory& directory, const std::string& nam
 
 Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   RolloutHostOptions& host = options.host;
-  Result<StateDirectory> directory = StateDirectory::open(options.state_directory);
+  Result<StateDirectory> directory =
+      StateDirectory::open(options.state_directory, options.key_namespace);
   if (!directory) {
     return Error{Errc::io, "a host needs a directory of its own, which --state-dir names: " +
                                directory.error().message};

@@ -306,7 +306,8 @@ class SemaphorePolicy {
 Result<Outcome> run_with_permit(SemaphoreRunOptions options) {
   // Only a pinned permit uses its directory.
   Result<StateDirectory> directory =
-      options.pinned ? StateDirectory::open(options.state_directory) : StateDirectory("");
+      options.pinned ? StateDirectory::open(options.state_directory, options.key_namespace)
+                     : StateDirectory("");
   if (!directory) {
     return Error{Errc::io, "--pinned needs a directory on this machine, which --state-dir names: " +
                                directory.error().message};

@@ -18,7 +18,8 @@ struct PermitRunOptions {
   std::chrono::milliseconds settle{0};
   std::string until{};  // a shell line; empty: there is none
   std::optional<std::filesystem::path> state_directory{};
-  Variables environment{};  // for COMMAND and --until
+  std::string key_namespace{};  // of the client, which is made after the directory is opened
+  Variables environment{};      // for COMMAND and --until
 };
 
 // The wait between the success of a command and the release of its permit: for the time of

@@ -13,6 +13,7 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/queue.h"
@@ -49,7 +50,8 @@ Result<fs::path> default_state_path() {
 
 }  // namespace
 
-Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path) {
+Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path,
+                                            std::string_view key_namespace) {
   const Result<fs::path> chosen = path ? *path : default_state_path();
   if (!chosen) return chosen.error();
   std::error_code failure;
@@ -58,6 +60,7 @@ Result<StateDirectory> StateDirectory::open(const std::optional<fs::path>& path)
     fs::permissions(directory.path_, fs::perms::owner_all, failure);
   }
   if (failure) return cannot_use(*chosen, failure.value());
+  if (!key_namespace.empty()) return open(directory.path_of(namespace_tag(key_namespace)));
   directory.lock_ =
       UniqueFd(::open(directory.path_of("lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!directory.lock_.valid()) return cannot_use(directory.path_, errno);

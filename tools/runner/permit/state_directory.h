@@ -18,16 +18,19 @@ namespace conclave::runner {
 //   machine                     a random number that tells this directory from all others
 //   lock                        empty; the process that uses a permit locks one byte of it
 //   *.run, *.checkpoint         see permit_files.h
+//   namespace-*/                the same for each namespace
 class StateDirectory final : public Disk, public PermitLock {
  public:
   // Only for the files of a permit that another process holds. It has no machine id and no locks.
   explicit StateDirectory(std::filesystem::path path) : path_(std::move(path)) {}
   // Makes the directory if need be. The default `path` is /var/lib/conclave-pinned for root, and
-  // .local/state/conclave-pinned in the home of any other user.
+  // .local/state/conclave-pinned in the home of any other user. A namespace gets a directory of its
+  // own in there.
   //
   // Call it before guardians are forked. They then share its locks, so a permit stays locked until
   // its command is gone, even if this process is killed. Errors: io, with the path.
-  static Result<StateDirectory> open(const std::optional<std::filesystem::path>& path);
+  static Result<StateDirectory> open(const std::optional<std::filesystem::path>& path,
+                                     std::string_view key_namespace = {});
 
   // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
   // disk nor a host that shares the directory has the same id.

@@ -210,7 +210,8 @@ class ElectionPolicy final : CandidacyPort {
       if (config.initial.inherits_demotion) candidacy_.inherit_demotion();
       if (signal != 0) return Outcome{.signal = signal};
     }
-    const auto mark = std::make_shared<const election::RunningMark>(name_, config.value);
+    const auto mark = std::make_shared<const election::RunningMark>(
+        supervisor_.client().options().key_namespace + name_, config.value);
     config.is_absent_here = [mark](std::int64_t pid) { return mark->is_absent(pid); };
     election::recognize_predecessors(config, mark);
     on_flaws(flaws_of(request_));

@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/notice.h"
@@ -85,7 +86,8 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
     if (!waited.acquired) return waited.acquired.error();
     if (!tick.run) {
       // A period that is left out is worth a mail from one of the machines.
-      if (tells || (tick.first_to_notice && !options.quiet)) try_to_tell(not_here_text(name, tick));
+      if (tells || (tick.first_to_notice && !options.quiet))
+        try_to_tell(with_namespace(not_here_text(name, tick)));
       return Outcome{};
     }
     if (tells) supervisor.tell(early_text(name, tick.run->record()));

@@ -252,7 +252,8 @@ Result<std::unique_ptr<AgentDriver>> AgentDriver::start(Store& store, const Agen
   session_options.ttl = std::chrono::ceil<std::chrono::seconds>(options.ttl);
   const Result<session::SessionConfig> session = session::config_of(session_options);
   if (!session) return session.error();
-  Result<runner::StateDirectory> directory = runner::StateDirectory::open(options.directory);
+  Result<runner::StateDirectory> directory =
+      runner::StateDirectory::open(options.directory, store.key_namespace());
   if (!directory) return directory.error();
   // The headers of a check may have a password.
   directory->make_files_private();
