@@ -63,6 +63,12 @@ class OnConclaved(Rig):
                 "rollout status upgrades": "", "override web": "a --weight 5", "override --host 10.0.0.7": "--weight 7",
                 "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --drain 0 -- sleep 1"}.items():
             self.do(*words(command, more))
+        self.root("semaphore", "jobs", "--freeze", "--reason", "disks")
+        operator = logins["silence add"].removeprefix("--user=").removesuffix(":secret")
+        self.root("role", "grant-permission", operator, "read", "+sem/jobs/", "--prefix")
+        for command, more in {"silence add": "semaphore jobs frozen --duration 1h --reason disks", "silence list": "",
+                              "silence expire": "semaphore jobs frozen"}.items():
+            self.do(*words(command, more))
         self.conclave(*words("elect db --register db", "127.0.0.1:5432 --stay"))
         self.until("the leader", lambda: "5432" in self.root("get", "--prefix", "+svc/db/"))
         self.assertIn("5432", self.output(*words("elect db --leader")))

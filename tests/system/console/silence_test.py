@@ -123,7 +123,7 @@ class Silences(ConsoleRig):
         self.assertEqual(self.output("silence", "list"), "")
 
     def test_rights(self) -> None:
-        users = {"former": [], "monitor": ["status"], "operator": ["silence add"]}
+        users = {"former": [], "monitor": ["silence list"], "operator": ["silence add"]}
         for name, commands in users.items():
             for line in [f"user add {name}:secret", f"role add {name}", f"user grant-role {name} {name}"]:
                 self.do(*line.split())

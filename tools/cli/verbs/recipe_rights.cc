@@ -129,10 +129,6 @@ void needs_of_range(Needs& needs) {
   add_right(needs.rights, {true, needs.command.verb->name == "del", range.key, range.range_end});
 }
 
-void needs_of_monitor(Needs& needs) {
-  needs.read(std::string(roots::kSilences));
-}
-
 struct RightsRow {
   std::string_view verb;  // if it ends with a blank, the remaining verbs of that group
   void (*collect)(Needs& needs);
@@ -171,9 +167,9 @@ constexpr RightsRow kRightsTable[] = {
      [](Needs& needs) {
        add_right(needs.rights, {true, true, needs.name()});
      }},
-    {"status", needs_of_monitor},
-    {"console", needs_of_monitor},
-    {"silence list", needs_of_monitor},
+    {"status", [](Needs&) {}},
+    {"console", [](Needs&) {}},
+    {"silence list", [](Needs& needs) { needs.read(std::string(roots::kSilences)); }},
     {"silence ", [](Needs& needs) { needs.use(std::string(roots::kSilences)); }},
 };
 
