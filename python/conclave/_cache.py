@@ -28,6 +28,16 @@ _RETRY_PAUSE_S = 1.0
 _REFUSAL_PAUSE_MAX_S = 30.0
 _POLL_PAUSE_S = 0.1
 _CATCH_UP_MAX_S = 1.5
+_OUTAGE_MEMORY_S = 1  # how long a forked process trusts that its parent's outage still lasts
+_forked_at = -math.inf
+
+
+def _note_fork() -> None:
+    global _forked_at
+    _forked_at = time.monotonic()
+
+
+os.register_at_fork(after_in_child=_note_fork)
 
 
 def _hash_of(key: str) -> int:
@@ -125,9 +135,9 @@ class Update(NamedTuple):
 class _Goal:
     """A revision that reads wait for. They share one deadline, so an outage costs one wait."""
 
-    def __init__(self, revision: int) -> None:
+    def __init__(self, revision: int, deadline: float = math.inf) -> None:
         self.revision = revision
-        self._deadline = math.inf
+        self._deadline = deadline
 
     def left_s(self) -> float:
         now = time.monotonic()
@@ -141,14 +151,14 @@ class _Follower:
     It asks again only when it has applied an answer, so changes cannot pile up in the pipe.
     """
 
-    def __init__(self, link: Link, keys: Message, view: View) -> None:
+    def __init__(self, link: Link, keys: Message, view: View, goal: _Goal) -> None:
         self.link = link
         self.pid = os.getpid()
         self.view = view
         self.error: Error | None = None  # of the latest request
         self.changed = Flag()  # Take it before you read the view. It is replaced, and then set.
         self.answered = self.changed  # for the first time in this process, or with an error
-        self.goal = _Goal(0)  # the latest write of this process to the keys
+        self.goal = goal  # the latest write of this process to the keys
         self._probe: Ticket | None = None
         self._name = os.urandom(16).hex()
         self._request = {"op": "cache", "name": self._name, **keys}
@@ -383,7 +393,11 @@ class Cache:
         with fork_lock():
             if not self._follower or self._follower is former:
                 view = former.view._stale() if former and is_same_cluster else View()
-                self._follower = _Follower(link, {"key": self._key, "prefix": self._prefix}, view)
+                # In an outage, a server that forks for each request must not wait in each one.
+                is_outage = former and former.answered and not former.view.current
+                is_known = is_outage and time.monotonic() < _forked_at + _OUTAGE_MEMORY_S
+                keys = {"key": self._key, "prefix": self._prefix}
+                self._follower = _Follower(link, keys, view, _Goal(0, 0 if is_known else math.inf))
                 if former:
                     former.close()
             return self._follower

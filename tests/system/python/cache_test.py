@@ -272,6 +272,22 @@ class Cost(Caching):
             """))
         self.succeed(program)
 
+    def test_a_fork_does_not_wait_in_an_outage_that_its_parent_has_noticed(self) -> None:
+        program = self.start(sys.executable, "-c", textwrap.dedent(f"""
+            import conclave, os, signal, sys, time
+            conclave._cache._CATCH_UP_MAX_S = conclave._cache._OUTAGE_MEMORY_S = 3600
+            cache = conclave.connect(command_timeout=600).cache("config/a").__enter__()
+            os.kill({self.store.pid}, signal.SIGSTOP)
+            while cache.view().current:
+                time.sleep(0.1)
+            if os.fork():
+                sys.exit(os.wait()[1] != 0)
+            view = cache.view()
+            os.kill({self.store.pid}, signal.SIGCONT)
+            assert view["config/a"] == b"1" and not view.current
+            """))
+        self.succeed(program)
+
     def test_a_burst_of_an_earlier_package_gets_no_key_again(self) -> None:
         request = {"op": "cache", "name": "n", "key": "config/", "prefix": True}
         request["seen"] = self.c._link.call(request).answer["version"]
