@@ -2,6 +2,7 @@
 import json
 import pathlib
 import re
+import socket
 import subprocess
 import tempfile
 
@@ -67,6 +68,18 @@ class Ending(Rig):
         self.do("once", "mail", "--every", "1d", "--", "bash", "-c", self.agent("gpg-agent") + "(sleep 1; [ -e ended ] || touch sent) &")
         self.assertLess((self.folder / "ended").stat().st_mtime - (self.folder / "sent").stat().st_mtime, LINGER_S - 2)
         self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
+
+    def test_an_ssh_connection_stays_for_as_long_as_another_job_uses_it(self) -> None:
+        listener, client = (self.enterContext(socket.socket(socket.AF_UNIX)) for _ in range(2))
+        listener.bind(f"{self.folder}/control.Xk3")
+        listener.listen()
+        client.connect(listener.getsockname())
+        with listener.accept()[0]:
+            job = self.conclave("lock", "a", "--", "bash", "-c", self.agent("ssh", f"ssh: {self.folder}/control [mux]") + "touch ran")
+            self.appears("ran")
+            self.assertRaises(subprocess.TimeoutExpired, job.wait, 1)
+        self.assertEqual(job.wait(), 0)
+        self.assertNotIn("terminated", self.recent())
 
     def test_a_tail_that_somebody_else_kills_is_reported(self) -> None:
         tail = "while kill -0 $1; do sleep 0.1; done; sleep 3; kill -9 $$"

@@ -150,7 +150,6 @@ class Guardian {
   // True when the command has ended and none of its descendants is left, except those that may
   // stay. Orphans become children of the guardian, so when it has no child, no descendant is left.
   bool reap() {
-    bool has_lost_leftover = false;
     for (;;) {
       int status = 0;
       const pid_t pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
@@ -158,7 +157,6 @@ class Guardian {
       if (pid <= 0) break;
       if (pid != pid_) {
         if (cuts_off_leftover(status) && !ended_agents_.contains(pid)) name_leftovers();
-        has_lost_leftover = left_at_.has_value();
         continue;
       }
       if (WIFSTOPPED(status)) {
@@ -169,7 +167,7 @@ class Guardian {
       }
     }
     if (gives_up()) return true;
-    if (has_lost_leftover) end_if_only_agents(descendants());
+    if (left_at_) end_if_only_agents(descendants());
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
     left_at_ = BootClock::now();

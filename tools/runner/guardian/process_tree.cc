@@ -68,6 +68,26 @@ std::string first_line(pid_t pid, const char* file_name) {
   return line;
 }
 
+// ControlPersist keeps a connection open under the title "ssh: SOCKET [mux]". Another job may be
+// using it. The kernel lists the socket once, and again for each client, with a temporary ending.
+bool is_idle_ssh_master(const std::string& title) {
+  constexpr std::string_view kLead = "ssh: ";
+  const std::size_t end = title.rfind(" [mux]");
+  if (!title.starts_with(kLead) || end == std::string::npos || end < kLead.size()) return false;
+  const std::string socket = " " + title.substr(kLead.size(), end - kLead.size()) + ".";
+  std::ifstream table("/proc/net/unix");
+  int count = 0;
+  for (std::string line; std::getline(table, line);) {
+    if (line.find(socket) != std::string::npos) ++count;
+  }
+  return count <= 1;
+}
+
+// ProxyJump carries such a connection in a second process, `ssh -W`.
+bool is_ssh_jump(const std::string& words) {
+  return words.find(std::string_view("\0-W\0", 4)) != std::string::npos;
+}
+
 }  // namespace
 
 bool adopt_orphans() {
@@ -127,14 +147,12 @@ std::vector<pid_t> without_agents(std::vector<pid_t> processes) {
                                           "scdaemon",  "tpm2daemon", "ssh-agent"};
   std::erase_if(processes,
                 [&](pid_t pid) { return std::ranges::count(kAgents, first_line(pid, "comm")); });
-  // ControlPersist keeps a connection open under such a title. ProxyJump carries it in `ssh -W`.
-  const auto erase_ssh_with = [&processes](std::string_view text) {
-    return std::erase_if(processes, [text](pid_t pid) {
-      return first_line(pid, "comm") == "ssh" &&
-             first_line(pid, "cmdline").find(text) != std::string::npos;
+  const auto erase_ssh_if = [&processes](bool (*matches)(const std::string& words)) {
+    return std::erase_if(processes, [matches](pid_t pid) {
+      return first_line(pid, "comm") == "ssh" && matches(first_line(pid, "cmdline"));
     });
   };
-  if (erase_ssh_with(" [mux]") > 0) erase_ssh_with({"\0-W\0", 4});
+  if (erase_ssh_if(is_idle_ssh_master) > 0) erase_ssh_if(is_ssh_jump);
   return processes;
 }
 
