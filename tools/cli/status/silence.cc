@@ -40,10 +40,16 @@ Result<console::ProblemId> problem_named(std::vector<std::string> operands) {
 std::string problem_choices(const console::Model& model, const console::ProblemId& typed) {
   constexpr std::size_t kChoicesMax = 20;
   std::vector<std::string> all;
+  std::vector<std::string> silenced;  // These come last, so that they crowd out no other.
   std::vector<std::string> of_item;
   for (const auto& [id, subjects] : console::problems_in(model.cache.findings())) {
-    if (all.size() <= kChoicesMax) all.push_back(all.size() < kChoicesMax ? problem_text(id) : "…");
+    (model.cache.state().silences.contains(id) ? silenced : all).push_back(problem_text(id));
     if (id.section == typed.section && id.name == typed.name) of_item.push_back(problem_text(id));
+  }
+  all.insert(all.end(), silenced.begin(), silenced.end());
+  if (all.size() > kChoicesMax) {
+    all.resize(kChoicesMax);
+    all.emplace_back("…");
   }
   if (!all.empty()) return "choose from: " + joined(of_item.empty() ? all : of_item, ", ");
   return "conclave status with the same user and flags shows no problem that can be silenced";
