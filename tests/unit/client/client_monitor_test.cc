@@ -100,14 +100,16 @@ TEST_F(ClientMonitorTest, CountsEveryRetryOfAnOutageButReportsFew) {
   EXPECT_EQ(messages(EventKind::retry).size(), 7U) << "a new fault is reported at once";
 }
 
-const CallStatus kPermissionDenied{7, "etcdserver: permission denied", true};
+CallStatus permission_denied() {
+  return {7, "etcdserver: permission denied", true};
+}
 
 TEST_F(ClientMonitorTest, ReportsARefusalThatRepeatsOnceInFiveMinutes) {
   open({"a:1"});
   const auto refuse = [this](int times) {
     for (int i = 0; i < times; ++i) {
       get();
-      answer(kPermissionDenied);
+      answer(permission_denied());
       executor_.advance(kSecond);
     }
   };
@@ -128,7 +130,7 @@ TEST_F(ClientMonitorTest, RecognizesARetryThatChoosesAnotherKey) {
         .success = {Get{.key = "x\n/", .range_end = "x\n0"}, Txn{.success = {Put{.key = key}}}}};
     core_->txn(std::move(txn), in(5 * kSecond), [](const Result<TxnResult>&) {});
     executor_.run();
-    answer(kPermissionDenied);
+    answer(permission_denied());
   }
   EXPECT_THAT(messages(EventKind::refused),
               testing::ElementsAre(testing::AllOf(testing::HasSubstr("read the prefix"),
@@ -141,7 +143,7 @@ TEST_F(ClientMonitorTest, ManyDifferentRefusalsDoNotFloodTheLog) {
   for (int i = 0; i < 150; ++i) {
     core_->get({.key = std::to_string(i % 50)}, in(kSecond), [](const Result<GetResult>&) {});
     executor_.run();
-    answer(kPermissionDenied);
+    answer(permission_denied());
   }
   ASSERT_EQ(messages(EventKind::refused).size(), 10U);
   EXPECT_THAT(messages(EventKind::refused).back(), testing::HasSubstr("further refusals"));
@@ -164,7 +166,7 @@ TEST_F(ClientMonitorTest, ReportsRefusedWatchesAndRenewals) {
   denial.set_created(true);
   denial.set_canceled(true);
   denial.set_watch_id(-1);
-  denial.set_cancel_reason(kPermissionDenied.message);
+  denial.set_cancel_reason(permission_denied().message);
   for (int i = 0; i < 3; ++i) {
     const auto watch = core_->watch({.key = "a/", .range_end = "a0"}, [](const WatchNotice&) {});
     executor_.run();
@@ -172,7 +174,7 @@ TEST_F(ClientMonitorTest, ReportsRefusedWatchesAndRenewals) {
     executor_.advance(kSecond);
     core_->renew(7, in(kSecond), [](const Result<Renewal>&) {});
     executor_.run();
-    network_.stream().close(kPermissionDenied);
+    network_.stream().close(permission_denied());
     executor_.advance(kSecond);
   }
   EXPECT_THAT(messages(EventKind::refused),

@@ -115,7 +115,7 @@ Result<void> check_settings_of_file(const Arguments& arguments) {
     const std::string path = arguments.get(flag);
     if (::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0) {
       const std::string reason = read_failure_text(path, errno);
-      return wrong(flag, ": " + path + ": cannot be read: " + reason);
+      return wrong(flag, (": " + path).append(": cannot be read: ").append(reason));
     }
     const TextFlag partner = flag == kCertFlag ? kKeyFlag : kCertFlag;
     if (flag != kCacertFlag && !arguments.has(partner))
