@@ -103,27 +103,23 @@ class OnConclaved(NamespaceRig):
         for namespace in "", B:
             self.inside(namespace, "--user u:secret get zz", 1)
 
-    def test_a_mirror_copies_between_namespaces(self) -> None:
+    def test_a_mirror_stays_in_its_namespace(self) -> None:
         lease = self.ask("lease", "grant", 600).split()[1]
         self.inside(A, f"put config/k a --lease {lease}")
-        self.inside(B, "put config/k b")
+        self.inside(B, f"put config/k b --lease {lease}")
         copy = f"mirror config/ --to {self.endpoints} --once"
-        self.inside(A, f"{copy} --dest-namespace /c/")
-        self.assertEqual(self.inside("/c/", "get config/k"), "config/k\na\n")
-        self.assertIn(f"a copy of {A}config/", self.inside(B, f"{copy} --dest-namespace /c/", 1))
         self.inside(A, "mirror config/ --to ./files --once")
         self.assertIn(f"a copy of {A}config/", self.inside(B, "mirror config/ --to ./files --once", 1))
         self.inside(A, f"{copy} --dest-prefix saved/")
         self.assertIn(f"{A}saved/k", self.keys())
         self.assertEqual([key for key in self.keys() if not key.startswith("/")], [])
 
-        for namespace, more in ("", "--dest-namespace /d/"), (A, f"--dest-namespace '' --dest-prefix {A}d/"):
-            self.assertIn("copied again", self.inside(namespace, f"mirror '' --to {self.endpoints} {more}", 123))
+        self.assertIn("copied again", self.inside(A, f"mirror '' --to {self.endpoints} --dest-prefix d/", 123))
         # Otherwise one mirror would keep the copies of another alive after that has ended.
-        for namespace in "/e/", "/f/":
-            self.begin(A, f"mirror config/ --to {self.endpoints} --dest-namespace {namespace}")
-            self.until("the copy", lambda key=f"{namespace}config/k": key in self.keys())
-        leases = {json.loads(self.inside(one, "get config/k -w json"))["kvs"][0]["lease"] for one in ("/e/", "/f/")}
+        for namespace in A, B:
+            self.begin(namespace, f"mirror config/ --to {self.endpoints} --dest-prefix live/")
+            self.until("the copy", lambda key=f"{namespace}live/k": key in self.keys())
+        leases = {json.loads(self.inside(one, "get live/k -w json"))["kvs"][0]["lease"] for one in (A, B)}
         self.assertEqual(len(leases), 2)
 
     def test_a_mirror_of_the_whole_store_keeps_the_leases_of_recipes(self) -> None:
@@ -140,8 +136,6 @@ class OnConclaved(NamespaceRig):
         self.ask("mirror", "", "--endpoints", source, "--to", self.endpoints, "--once")
         self.assertGreater(len(originals), 1)
         self.assertEqual(leased(), originals)
-        # The full names overlap here, but the clusters differ.
-        self.ask("mirror", "", "--endpoints", source, "--to", self.endpoints, "--dest-namespace", "/backup/", "--once")
 
 
 class OnEtcd(OnConclaved):

@@ -19,9 +19,7 @@ struct Options {
   bool once = false;
   // The copy is to equal the source, also where it has keys that are no copy of this origin.
   bool replaces = false;
-  // Those of the two links. The prefixes lie within them.
-  std::string key_namespace{};
-  std::string dest_namespace{};
+  std::string key_namespace{};  // of both links; the prefixes lie within it
 };
 
 Error interrupted();

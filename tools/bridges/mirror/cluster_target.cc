@@ -34,12 +34,6 @@ bool exceeds_limit(const Error& error) {
   return error.code == Errc::invalid_argument;
 }
 
-Error copied_again() {
-  return {Errc::invalid_argument,
-          "--to is the same cluster, and the copy would be copied again: choose another "
-          "--dest-prefix"};
-}
-
 class ClusterTarget final : public MirrorTarget {
  public:
   ClusterTarget(Link& link, Cluster& source, const Options& options, std::uint64_t nonce)
@@ -57,7 +51,6 @@ class ClusterTarget final : public MirrorTarget {
   std::int64_t listed_at() const override { return listed_at_; }
 
   Result<MirrorState> open(const MirrorOrigin& origin) override {
-    if (Result<void> apart = check_namespaces_apart(); !apart) return apart.error();
     Result<MirrorState> state = initial_state(origin);
     if (!state) return state;
     // This write changes the state key, which fences off any earlier mirror.
@@ -153,7 +146,11 @@ class ClusterTarget final : public MirrorTarget {
       forget.success.emplace_back(Delete{.key = state_key_});
       static_cast<void>(target_.link().txn(forget, target_.timeout()));
     }
-    if (is_same_cluster) return copied_again();
+    if (is_same_cluster) {
+      return Error{Errc::invalid_argument,
+                   "--to is the same cluster, and the copy would be copied again: choose another "
+                   "--dest-prefix"};
+    }
     return Error{Errc::refused,
                  "another mirror copies these keys from --to back to the source, so they would go "
                  "round for ever: stop that one first, or choose another --dest-prefix"};
@@ -176,23 +173,6 @@ class ClusterTarget final : public MirrorTarget {
   }
 
  private:
-  // check_cycle() cannot see a state in another namespace, but leases belong to the whole cluster.
-  Result<void> check_namespaces_apart() {
-    if (was_open_ || options_.key_namespace == options_.dest_namespace ||
-        !overlap(options_.key_namespace + options_.prefix,
-                 options_.dest_namespace + options_.dest_prefix)) {
-      return {};
-    }
-    const LeaseId mark = (static_cast<LeaseId>(nonce_ >> 1) & ~kTtlBits) | kShortestTtl.count();
-    if (Result<void> granted = grant(mark); !granted) return granted;
-    renewals_.erase(mark);
-    const Result<LeaseInfo> seen = source_.call(Cluster::Size::small, [&](Duration timeout) {
-      return source_.link().lease_info(mark, timeout);
-    });
-    if (seen && seen->granted > Duration(0)) return copied_again();
-    return seen || seen.error().code == Errc::not_found ? Result<void>() : seen.error();
-  }
-
   Result<MirrorState> initial_state(const MirrorOrigin& origin) {
     const Result<GetResult> got = target_.get({.key = state_key_});
     if (!got) return got.error();
@@ -465,7 +445,7 @@ class ClusterTarget final : public MirrorTarget {
     // Rounds up by a sixteenth at most, so that there are few leases however many TTLs there are.
     const std::uint64_t step = std::max<std::uint64_t>(std::bit_floor(seconds) / 16, 1);
     seconds = (seconds + step - 1) / step * step;
-    return static_cast<LeaseId>(digest_of(options_.dest_namespace + state_key_) >> 33 << 32 |
+    return static_cast<LeaseId>(digest_of(options_.key_namespace + state_key_) >> 33 << 32 |
                                 seconds);
   }
 

@@ -13,7 +13,6 @@ namespace {
 
 constexpr TextFlag kToFlag{"to", ValueKind::path};
 constexpr TextFlag kDestPrefixFlag{"dest-prefix", ValueKind::prefix};
-constexpr TextFlag kDestNamespaceFlag{"dest-namespace", ValueKind::exclusive_name};
 constexpr TextFlag kDestCacertFlag{"dest-cacert", ValueKind::path};
 constexpr TextFlag kDestCertFlag{"dest-cert", ValueKind::path};
 constexpr TextFlag kDestKeyFlag{"dest-key", ValueKind::path};
@@ -26,14 +25,10 @@ bool names_directory(const std::string& to) {
   return to.find('/') != std::string::npos || std::filesystem::is_directory(to, unknown);
 }
 
-std::string dest_namespace_of(const Arguments& arguments) {
-  return arguments.get(arguments.has(kDestNamespaceFlag) ? kDestNamespaceFlag : kNamespaceFlag);
-}
-
 ClientOptions destination_flags(const Arguments& arguments) {
   ClientOptions options;
   options.endpoints = arguments.list(kToFlag);
-  options.key_namespace = dest_namespace_of(arguments);
+  options.key_namespace = arguments.get(kNamespaceFlag);
   options.auto_sync_interval = arguments.get(kAutoSyncIntervalFlag);
   options.dial_timeout = arguments.get(kDialTimeoutFlag);
   options.request_timeout = arguments.get(kCommandTimeoutFlag);
@@ -57,8 +52,7 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
                .timeout = arguments.get(kCommandTimeoutFlag),
                .once = arguments.get(kMirrorOnceFlag),
                .replaces = arguments.get(kReplaceFlag),
-               .key_namespace = arguments.get(kNamespaceFlag),
-               .dest_namespace = dest_namespace_of(arguments)},
+               .key_namespace = arguments.get(kNamespaceFlag)},
       .to = to,
       .destination =
           names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
@@ -76,8 +70,6 @@ int run_mirror(const Arguments& arguments) {
 constexpr Flag kMirrorFlags[] = {
     {kToFlag, {.help = "endpoints of another cluster, separated by commas, or a directory"}},
     {kDestPrefixFlag, {.help = "prefix of the copied keys, instead of PREFIX"}},
-    {kDestNamespaceFlag,
-     {.help = "namespace of the copy in the other cluster, instead of --namespace"}},
     {kDestUserFlag, {.help = "NAME:PASSWORD for the other cluster"}},
     {kDestPasswordFileFlag, {.help = "file whose first line is the password of --dest-user NAME"}},
     {kDestCacertFlag,
