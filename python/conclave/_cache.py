@@ -394,7 +394,9 @@ class Cache:
             if not self._follower or self._follower is former:
                 view = former.view._stale() if former and is_same_cluster else View()
                 # In an outage, a server that forks for each request must not wait in each one.
-                is_outage = former and former.answered and not former.view.current
+                # A follower of an earlier ancestor stopped at that fork, and may be very old.
+                parents = former if former and former.pid == os.getppid() else None
+                is_outage = parents and parents.answered and not parents.view.current
                 is_known = is_outage and time.monotonic() < _forked_at + _OUTAGE_MEMORY_S
                 keys = {"key": self._key, "prefix": self._prefix}
                 self._follower = _Follower(link, keys, view, _Goal(0, 0 if is_known else math.inf))

@@ -288,6 +288,25 @@ class Cost(Caching):
             """))
         self.succeed(program)
 
+    def test_an_outage_that_only_a_grandparent_has_noticed_is_not_trusted(self) -> None:
+        program = self.start(sys.executable, "-c", textwrap.dedent(f"""
+            import conclave, os, signal, sys, time
+            conclave._cache._CATCH_UP_MAX_S = conclave._cache._OUTAGE_MEMORY_S = 3600
+            c = conclave.connect(command_timeout=600)
+            cache = c.cache("config/a").__enter__()
+            os.kill({self.store.pid}, signal.SIGSTOP)
+            while cache.view().current:
+                time.sleep(0.1)
+            if os.fork():
+                sys.exit(os.wait()[1] != 0)
+            os.kill({self.store.pid}, signal.SIGCONT)
+            c.put("config/a", "2")
+            if os.fork():
+                sys.exit(os.wait()[1] != 0)
+            assert cache.view()["config/a"] == b"2"
+            """))
+        self.succeed(program)
+
     def test_a_burst_of_an_earlier_package_gets_no_key_again(self) -> None:
         request = {"op": "cache", "name": "n", "key": "config/", "prefix": True}
         request["seen"] = self.c._link.call(request).answer["version"]
