@@ -16,6 +16,7 @@ inline constexpr std::string_view kSemaphores = "+sem/";
 inline constexpr std::string_view kServices = "+svc/";
 inline constexpr std::string_view kShards = "+shards/";
 inline constexpr std::string_view kSilences = "+silence/";
+inline constexpr std::string_view kTasks = "+tasks/";
 
 struct Root {
   std::string_view prefix;
@@ -36,6 +37,7 @@ inline constexpr Root kAll[] = {
     {.prefix = kServices},
     {.prefix = kShards, .is_always_leased = true},
     {.prefix = kSilences, .is_always_leased = true},
+    {.prefix = kTasks},
 };
 
 }  // namespace conclave::roots
