@@ -51,6 +51,8 @@ case "$what" in
     if [ "$what" = releases ]; then packages+=(gunicorn); fi
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
     peers+=(promtool:bin/promtool) # since Debian 13, it is not in the package prometheus
+    peers+=(openssh-server:sbin/sshd sudo:bin/sudo) # for the test at a terminal, which also needs the next two
+    packages+=(openssh-client vim)
     packages+=(fish zsh groff-base) # for completion and the man pages
     packages+=(systemd tzdata) # to verify the units, and for the windows of rollouts
     packages+=(git curl strace python3 procps util-linux iproute2 openssl clang-format mold)

@@ -19,7 +19,7 @@ namespace conclave {
 Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
                                                GuardOptions options, std::span<char> command_line) {
   // If the guardian is killed, its descendants become children of this process instead of init's.
-  if (!options.repeated) adopt_orphans();
+  if (!options.repeated || options.own_group) adopt_orphans();
   // While SIGCHLD is ignored, the kernel discards exit statuses.
   ::signal(SIGCHLD, SIG_DFL);
   // Children are inherited over exec, such as the `tee` of a script's log.
@@ -43,6 +43,7 @@ int GuardedCommand::send(const ToGuardian& message) {
 void GuardedCommand::start(Duration ttl, Instant valid_until,
                            std::vector<std::pair<std::string, std::string>> environment) {
   end_.reset();
+  is_started_ = true;
   told_until_ = valid_until;
   const int failure = send({.kind = ToGuardian::Kind::start,
                             .valid_until = valid_until,

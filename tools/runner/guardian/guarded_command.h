@@ -53,7 +53,8 @@ class GuardedCommand {
   // Moves the deadline. Sends nothing if `valid_until` has not changed.
   void extend(Instant valid_until);
   void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
-  void pass_foreground() { send({.kind = ToGuardian::Kind::foreground}); }
+  // Tells the guardian of a signal that this process has got.
+  void report_signal(int signal) { send({.kind = ToGuardian::Kind::heard, .signal = signal}); }
   // The lock is lost: the command is killed without grace.
   void end_now() { send({.kind = ToGuardian::Kind::end}); }
   // Sends SIGTERM to the command and its descendants, and SIGKILL after its grace.
@@ -61,6 +62,8 @@ class GuardedCommand {
   // The same within 2 s, because the process that held the lock is gone.
   void orphan() { send({.kind = ToGuardian::Kind::orphan}); }
 
+  // From start() until poll_end() has a result.
+  bool is_running() const { return is_started_ && !end_; }
   // Becomes readable when poll_end() may have a result.
   int fd() const { return connection_.get(); }
   // How the command ended; nullopt while any of its processes may still run. If the guardian itself
@@ -80,6 +83,7 @@ class GuardedCommand {
   UniqueFd connection_;
   pid_t guardian_ = -1;
   bool repeated_ = false;
+  bool is_started_ = false;
   std::vector<pid_t> strangers_;  // descendants of this process that are older than the guardian
   Instant told_until_{};
   std::optional<CommandEnd> end_;

@@ -4,6 +4,7 @@
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -24,6 +25,7 @@
 #include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/process_tree.h"
+#include "conclave/runner/guardian/terminal.h"
 
 namespace conclave {
 namespace {
@@ -32,15 +34,7 @@ namespace {
 // it has the terminal as its standard input.
 bool is_terminal_job(pid_t group) {
   if (::tcgetpgrp(STDIN_FILENO) >= 0) return true;
-  return group != ::getsid(0) &&
-         UniqueFd(::open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC)).valid();
-}
-
-// Passes the terminal on standard input from one process group to another, if the first has it. The
-// command borrows it from the shell's job, so that it can read from it and gets ^C and ^Z itself.
-// The caller must block SIGTTOU, because it acts from the background.
-void pass_terminal(pid_t from, pid_t to) {
-  if (::tcgetpgrp(STDIN_FILENO) == from) ::tcsetpgrp(STDIN_FILENO, to);
+  return group != ::getsid(0) && open_terminal().valid();
 }
 
 void discard_if_unread(int output) {
@@ -52,13 +46,14 @@ void discard_if_unread(int output) {
 
 class Guardian {
  public:
-  Guardian(UniqueFd connection, pid_t job, std::vector<std::string> command,
+  Guardian(UniqueFd connection, pid_t keeper, pid_t job, std::vector<std::string> command,
            const GuardOptions& options)
       : connection_(std::move(connection)),
-        shared_group_(options.repeated && is_terminal_job(job) ? job : 0),
+        shared_group_(options.repeated && !options.own_group && is_terminal_job(job) ? job : 0),
         command_(std::move(command)),
         options_(options),
-        job_(job) {}
+        terminal_(shared_group_ == 0 ? options.supervisor : 0,
+                  options.supervisor == keeper && !options.repeated) {}
 
   [[noreturn]] void run() {
     take_signals();
@@ -88,7 +83,11 @@ class Guardian {
 
   void act() {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
-    if (decision.action == KillSchedule::Action::terminate) end_family(SIGTERM);
+    if (decision.action == KillSchedule::Action::terminate) {
+      // `elect` with hooks answers a signal with this order, and does not pass the signal on.
+      const bool has_had_it = schedule_->cause() == EndCause::abandoned && held_.erase(SIGTERM) > 0;
+      if (!has_had_it) end_family(SIGTERM);
+    }
     if (decision.action == KillSchedule::Action::kill) {
       const Signalled killed = end_family(SIGKILL);
       if (killed.out_of_reach && !end_.out_of_reach) {
@@ -114,7 +113,7 @@ class Guardian {
 
   // Where /proc is missing, or hides processes, the command's process group is all that is known.
   Signalled signal_family(int signal) const {
-    Signalled signalled = signal_descendants(signal);
+    Signalled signalled = signal_descendants(signal, {terminal_.listener()});
     if (signalled.reached || signalled.out_of_reach) return signalled;
     if (shared_group_ != 0 && command_ended_) return signalled;
     const pid_t addressee = shared_group_ != 0 ? pid_ : -pid_;
@@ -155,18 +154,20 @@ class Guardian {
       const pid_t pid = ::waitpid(-1, &status, WNOHANG | WUNTRACED);
       if (pid < 0 && errno == ECHILD) return true;
       if (pid <= 0) break;
-      if (pid != pid_) {
+      if (pid == terminal_.listener()) {
+        terminal_.on_listener_status(status);
+      } else if (pid != pid_) {
         if (cuts_off_leftover(status) && !ended_agents_.contains(pid)) name_leftovers();
-        continue;
-      }
-      if (WIFSTOPPED(status)) {
-        stopped(WSTOPSIG(status));
-      } else {
+      } else if (!WIFSTOPPED(status)) {
         end_.wait_status = status;
         command_ended_ = true;
+        terminal_.end();
+      } else if (!options_.repeated || options_.own_group) {
+        terminal_.on_command_stop(WSTOPSIG(status));
       }
     }
     if (gives_up()) return true;
+    if (terminal_.listener() != 0) return false;
     if (left_at_) end_if_only_agents(descendants());
     if (!command_ended_ || schedule_->cause() != EndCause::none) return false;
     if (options_.leave_running) return true;
@@ -174,7 +175,6 @@ class Guardian {
     const std::vector<pid_t> left = descendants();
     leftovers_ = names_of(without_agents(left));
     end_if_only_agents(left);
-    pass_terminal(pid_, job_);  // a shell's background processes ignore ^C
     schedule_->end(EndCause::leftovers, *left_at_, linger());
     act();
     return false;
@@ -203,49 +203,86 @@ class Guardian {
   }
 
   Duration linger() const {
-    if (end_.signal != 0 || !WIFEXITED(end_.wait_status)) return KillSchedule::kLinger;
+    if (end_.signal != 0 || key_for_job() != 0 || !WIFEXITED(end_.wait_status)) {
+      return KillSchedule::kLinger;
+    }
     return end_.wait_status == 0 ? options_.linger_after_success : options_.linger_after_failure;
   }
 
-  // Continues a command that ^Z has suspended: it would do nothing while it keeps others from the
-  // lock. The shell cannot continue it, because the shell's job is the keeper.
-  void stopped(int signal) {
-    if (signal != SIGTSTP || options_.repeated) return;
-    tell_in_passing("conclave: the command cannot be suspended while it holds the lock");
-    ::kill(-pid_, SIGCONT);
+  int key_for_job() const {
+    const bool is_own_end =
+        schedule_->cause() == EndCause::none || schedule_->cause() == EndCause::leftovers;
+    return is_own_end ? terminal_.key_that_ended(end_.wait_status) : 0;
   }
 
   [[noreturn]] void finish() {
-    pass_terminal(pid_, job_);
+    terminal_.end();
     end_.started = true;
     end_.cause = schedule_->cause();
     // A shutdown may end the leftovers before its signal gets here.
     note_exit_before_signal();
-    report();
+    const int key = key_for_job();
+    if (key != 0) end_.signal = key;
+    report(key);
   }
 
-  [[noreturn]] void report() {
+  // The keeper must find the key's signal no later than the report, and `register` would begin to
+  // drain if it found it earlier. Only the keeper of a single run waits for this process's exit.
+  [[noreturn]] void report(int key = 0) {
+    const auto send_key = [&] {
+      ::sigqueue(options_.supervisor, key, {.sival_int = kFromGuardian});
+    };
+    if (key != 0 && options_.repeated) send_key();
     send_packet(connection_, encode(end_), /*may_block=*/true);
+    if (key != 0 && !options_.repeated) send_key();
     ::_exit(0);
   }
 
   void wait_for_something() {
-    pollfd sources[3] = {
-        {connection_.get(), POLLIN, 0}, {signals_.get(), POLLIN, 0}, {timer_.get(), POLLIN, 0}};
-    if (::poll(sources, 3, -1) < 0) return;
+    pollfd sources[4] = {{connection_.get(), POLLIN, 0},
+                         {signals_.get(), POLLIN, 0},
+                         {timer_.get(), POLLIN, 0},
+                         {terminal_.fd(), POLLIN, 0}};
+    const bool is_busy = schedule_ && (terminal_.attend() || !held_.empty());
+    if (::poll(sources, 4, is_busy ? 100 : -1) < 0) return;
+    if (sources[3].revents != 0) terminal_.hear_listener();
     if (sources[2].revents != 0) {
       std::uint64_t expirations = 0;
       [[maybe_unused]] const ssize_t size = ::read(timer_.get(), &expirations, sizeof(expirations));
     }
     if (sources[1].revents != 0) hear_signals();
-    if (sources[0].revents != 0) hear_keeper();
+    if (sources[0].revents != 0) return hear_keeper();
+    std::erase_if(held_, [this](const auto& held) {
+      const bool is_due = BootClock::now() >= held.second;
+      if (is_due) pass_on(held.first);
+      return is_due;
+    });
   }
 
   void hear_signals() {
     signalfd_siginfo info{};
     while (::read(signals_.get(), &info, sizeof(info)) == sizeof(info)) {
       const auto signal = static_cast<int>(info.ssi_signo);
-      if (signal != SIGCHLD && pid_ > 0) pass_on(signal);
+      if (signal == SIGCHLD || pid_ <= 0) continue;
+      if (options_.supervisor != 0 && !command_ended_ && asks_for_end(signal) &&
+          info.ssi_code == SI_USER && has_signalled_unit(static_cast<pid_t>(info.ssi_pid), pid_)) {
+        end_.signal = signal;
+        held_.emplace(signal, BootClock::now() + std::chrono::seconds(1));
+      } else {
+        pass_on(signal);
+      }
+    }
+  }
+
+  void on_keepers_signal(int signal) {
+    if (asks_for_stop(signal) || signal == kTerminalRequest) {
+      terminal_.on_job_stop(signal);
+    } else if (!asks_for_end(signal)) {
+      if (!command_ended_) ::kill(-pid_, signal);  // SIGCONT or SIGWINCH
+    } else if (held_.erase(signal) > 0) {
+      sent_to_all_.insert(signal);
+    } else {
+      sent_to_all_.erase(signal);
     }
   }
 
@@ -262,12 +299,15 @@ class Guardian {
     if (asks_for_end(signal)) end_.signal = signal;
     // SIGUSR1 and SIGUSR2 mean something only to the command, and would kill its children.
     const pid_t addressee = shared_group_ != 0 || !asks_for_end(signal) ? pid_ : -pid_;
-    if (::kill(addressee, signal) != 0 && errno == EPERM) {
+    if (sent_to_all_.erase(signal) == 0) ::kill(addressee, signal);
+    if (::kill(pid_, 0) != 0 && errno == EPERM) {
       tell_in_passing("conclave: " + command_.front() +
                       " runs as another user and does not get signal " + std::to_string(signal));
     }
     // A stopped process handles the signal only after it has been continued.
-    if (signal == SIGTERM || signal == SIGHUP) ::kill(addressee, SIGCONT);
+    if (signal == SIGTERM || signal == SIGHUP || (terminal_.exists() && asks_for_end(signal))) {
+      ::kill(addressee, SIGCONT);
+    }
   }
 
   void hear_keeper() {
@@ -296,15 +336,14 @@ class Guardian {
         schedule_->extend(message.valid_until);
         break;
       case ToGuardian::Kind::signal:
+        if (held_.erase(message.signal) > 0) sent_to_all_.insert(message.signal);
         pass_on(message.signal);
         break;
       case ToGuardian::Kind::end:
         schedule_->end(EndCause::lost, BootClock::now());
         break;
-      case ToGuardian::Kind::foreground:
-        if (command_ended_) break;
-        pass_terminal(job_, pid_);
-        ::kill(-pid_, SIGCONT);
+      case ToGuardian::Kind::heard:
+        on_keepers_signal(message.signal);
         break;
       case ToGuardian::Kind::orphan:
         // A keeper that is restarted may take its turn back before the lease has expired.
@@ -334,33 +373,38 @@ class Guardian {
   // Forks, and blocks until exec has succeeded or failed. Returns 0, or else errno; no process is
   // left then.
   int start_command(const ToGuardian& message) {
-    int pipe_ends[2];
-    if (::pipe2(pipe_ends, O_CLOEXEC) != 0) return errno;
-    const UniqueFd read_end(pipe_ends[0]);
-    UniqueFd write_end(pipe_ends[1]);
+    int ends[2];
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return errno;
+    const UniqueFd own_end(ends[0]);
+    UniqueFd commands_end(ends[1]);
     const pid_t guardian = ::getpid();
     pid_ = ::fork();
     if (pid_ < 0) return errno;
-    if (pid_ == 0) become_command(message, write_end.get(), guardian);
+    if (pid_ == 0) become_command(message, commands_end.get(), guardian);
     ::setpgid(pid_, shared_group_ == 0 ? pid_ : shared_group_);
-    write_end.reset();
+    commands_end.reset();
+    terminal_.begin(pid_);
+    ::shutdown(own_end.get(), SHUT_WR);
     int error_number = 0;
     ssize_t size = 0;
     do {
-      size = ::read(read_end.get(), &error_number, sizeof(error_number));
+      size = ::read(own_end.get(), &error_number, sizeof(error_number));
     } while (size < 0 && errno == EINTR);
     if (size != sizeof(error_number)) return 0;
     ::waitpid(pid_, nullptr, 0);
-    pass_terminal(pid_, job_);
+    terminal_.end();
+    if (terminal_.listener() != 0) ::waitpid(terminal_.listener(), nullptr, 0);
     return error_number;
   }
 
   // If the guardian is killed, the kernel kills the command.
-  [[noreturn]] void become_command(const ToGuardian& message, int failure_fd, pid_t guardian) {
+  [[noreturn]] void become_command(const ToGuardian& message, int to_guardian, pid_t guardian) {
     ::setpgid(0, shared_group_);
-    if (shared_group_ == 0) pass_terminal(job_, ::getpid());
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != guardian) ::_exit(127);
+    terminal_.prepare_command();
+    // The program must not start before the guardian has seen to the terminal.
+    if (char none = 0; terminal_.exists()) ::recv(to_guardian, &none, 1, 0);
     if (options_.outlasts_readers) {
       discard_if_unread(STDOUT_FILENO);
       discard_if_unread(STDERR_FILENO);
@@ -378,7 +422,7 @@ class Guardian {
     ::pthread_sigmask(SIG_SETMASK, &none, nullptr);
     ::execvp(arguments[0], arguments.data());
     const int error_number = errno;
-    [[maybe_unused]] const ssize_t told = ::write(failure_fd, &error_number, sizeof(error_number));
+    [[maybe_unused]] const ssize_t told = ::write(to_guardian, &error_number, sizeof(error_number));
     ::_exit(127);
   }
 
@@ -391,7 +435,11 @@ class Guardian {
   pid_t shared_group_;
   std::vector<std::string> command_;
   GuardOptions options_;
-  pid_t job_;                             // the process group that the shell knows
+  SharedTerminal terminal_;
+  // systemd signals each process of a unit, and the command must not get a second signal from here.
+  // So one that systemd sends to the guardian is held back until the given time. If the keeper reports it too, it counts as sent to all, and is left out once.
+  std::map<int, Instant> held_;
+  std::set<int> sent_to_all_;
   std::optional<KillSchedule> schedule_;  // null until the command starts
   pid_t pid_ = -1;
   bool command_ended_ = false;
@@ -424,7 +472,7 @@ void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> co
                   const GuardOptions& options) {
   const pid_t job = ::getpgid(keeper);
   if (options.repeated) fork_for_each_start(connection);
-  Guardian(std::move(connection), job, std::move(command), options).run();
+  Guardian(std::move(connection), keeper, job, std::move(command), options).run();
 }
 
 }  // namespace conclave

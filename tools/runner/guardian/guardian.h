@@ -18,6 +18,9 @@ struct GuardOptions {
   // The command runs many times, one after another. If the keeper is a terminal's job, the command
   // is a part of it: it stays in that process group, reads from the terminal and is suspended too.
   bool repeated = false;
+  // With `repeated`: each run gets its own process group, like a command that runs once. It gets the
+  // terminal only when it needs it, so that ^C normally reaches the keeper.
+  bool own_group = false;
   // Standard output or error that is closed or full at the start is replaced by /dev/null: a hook
   // or a check must not die or hang at its first `echo`.
   bool outlasts_readers = false;
@@ -28,6 +31,10 @@ struct GuardOptions {
   // How long the processes that are left may go on after the command has exited by itself.
   Duration linger_after_success = KillSchedule::kLinger;
   Duration linger_after_failure = KillSchedule::kLinger;
+  // For a user's COMMAND, the process that the user has started; 0 for hooks and checks. COMMAND
+  // shares the terminal with that process's group. If COMMAND fails after a ^C that only it has
+  // got, that process gets the signal from sigqueue(), with the value kFromGuardian.
+  pid_t supervisor = 0;
 };
 
 // Runs the guardian, in a process of its own with one thread: waits for a `start` on the
@@ -36,7 +43,7 @@ struct GuardOptions {
 // and exits. With `repeated`, forks such a guardian for each `start`, until the connection closes.
 //
 // `keeper` is the process at the other end of the connection. Signals sent to the guardian itself
-// are passed on to the command.
+// are passed on to the command, unless systemd has sent them to all processes.
 [[noreturn]] void run_guardian(UniqueFd connection, pid_t keeper, std::vector<std::string> command,
                                const GuardOptions& options);
 

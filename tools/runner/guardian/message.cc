@@ -27,6 +27,16 @@ bool asks_for_end(int signal) {
   return signal == SIGINT || signal == SIGTERM || signal == SIGHUP || signal == SIGQUIT;
 }
 
+bool asks_for_stop(int signal) {
+  return signal == SIGTSTP || signal == SIGTTIN || signal == SIGTTOU;
+}
+
+bool is_ignored(int signal) {
+  struct sigaction action {};
+  ::sigaction(signal, nullptr, &action);
+  return action.sa_handler == SIG_IGN;
+}
+
 std::string encode(const ToGuardian& message) {
   std::string out;
   append_le(out, static_cast<std::uint8_t>(message.kind));

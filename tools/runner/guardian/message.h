@@ -16,13 +16,13 @@ namespace conclave {
 // A message from the keeper of the lock to its guardian: one packet of a SOCK_SEQPACKET pair.
 struct ToGuardian {
   enum class Kind : std::uint8_t {
-    start = 1,       // run the command: `ttl`, `valid_until`, `environment`
-    extend = 2,      // `valid_until`
-    signal = 3,      // pass `signal` on to the command
-    end = 4,         // the lock is lost: end the command at once
-    foreground = 5,  // the shell has put this job into the foreground
-    terminate = 6,   // the command is no longer wanted: end it, with time to clean up
-    orphan = 7,      // the process that held the lock is gone: the same, but within 2 s
+    start = 1,   // run the command: `ttl`, `valid_until`, `environment`
+    extend = 2,  // `valid_until`
+    signal = 3,  // pass `signal` on to the command
+    end = 4,     // the lock is lost: end the command at once
+    heard = 5,   // the keeper has got `signal`, which is not to be passed on for that reason alone
+    terminate = 6,  // the command is no longer wanted: end it, with time to clean up
+    orphan = 7,     // the process that held the lock is gone: the same, but within 2 s
   };
   Kind kind = Kind::extend;
   Instant valid_until{};
@@ -49,6 +49,10 @@ struct CommandEnd {
 
 // SIGINT, SIGTERM, SIGHUP and SIGQUIT.
 bool asks_for_end(int signal);
+// SIGTSTP, SIGTTIN and SIGTTOU.
+bool asks_for_stop(int signal);
+// Whether this process ignores the signal, as it ignores SIGHUP under nohup.
+bool is_ignored(int signal);
 
 std::string encode(const ToGuardian& message);
 std::string encode(const CommandEnd& end);

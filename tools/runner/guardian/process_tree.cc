@@ -20,6 +20,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/os/file.h"
+
 namespace conclave {
 namespace {
 
@@ -27,6 +29,7 @@ struct ProcessLine {
   pid_t pid;
   pid_t parent;
   bool zombie;
+  bool stopped;
 };
 
 // /proc/<pid>/stat is "pid (comm) state ppid …"; comm may hold anything, so the last ')' counts.
@@ -49,7 +52,7 @@ std::optional<ProcessLine> read_process(const char* pid_text) {
   long long threads = 0;
   for (int i = 0; i < 16; ++i) threads = std::strtoll(field, &field, 10);
   return ProcessLine{static_cast<pid_t>(std::strtol(pid_text, nullptr, 10)), parent,
-                     (state == 'Z' || state == 'X') && threads <= 1};
+                     (state == 'Z' || state == 'X') && threads <= 1, state == 'T'};
 }
 
 // The numbers in the /proc of another namespace would name other processes here.
@@ -125,6 +128,23 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
     }
   }
   return found;
+}
+
+bool is_stopped(pid_t process) {
+  const auto line = read_process(std::to_string(process).c_str());
+  return line && line->stopped;
+}
+
+std::string name_of_process(pid_t process) {
+  return first_line(process, "comm");
+}
+
+// `su -` and `systemd-run --scope` move a process out of its unit.
+bool has_signalled_unit(pid_t sender, pid_t process) {
+  const auto groups_of = [](pid_t pid) {
+    return read_file("/proc/" + std::to_string(pid) + "/cgroup").value_or("");
+  };
+  return name_of_process(sender) == "systemd" && groups_of(process) == groups_of(::getpid());
 }
 
 std::string names_of(const std::vector<pid_t>& processes) {

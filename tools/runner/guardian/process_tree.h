@@ -21,6 +21,16 @@ void continue_if_stopped(pid_t child);
 // or is that of another namespace of process ids.
 std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
 
+// Whether a signal has stopped that process.
+bool is_stopped(pid_t process);
+
+// As `ps` shows it. Empty if there is no such process.
+std::string name_of_process(pid_t process);
+
+// Whether a signal that this process has got from `sender` has gone to `process` too, provided that
+// it has gone to this process's whole unit.
+bool has_signalled_unit(pid_t sender, pid_t process);
+
 // "4711 (sleep), 4712 (nginx)", without those that have ended. A long list is cut.
 std::string names_of(const std::vector<pid_t>& processes);
 

@@ -235,7 +235,9 @@ class HookGuardian {
   }
 
   void start_command() {
-    auto command = GuardedCommand::prepare(setting_.command, setting_.guard, command_line_);
+    GuardOptions guard = setting_.guard;
+    guard.supervisor = supervisor_;
+    auto command = GuardedCommand::prepare(setting_.command, guard, command_line_);
     if (!command) return on_command_end({.error_number = EAGAIN});
     command->start(setting_.rules.ttl, valid_until_, of_term_);
     command_.emplace(*std::move(command));
@@ -326,6 +328,7 @@ class HookGuardian {
   const HookSetting& setting_;
   std::span<char> command_line_;
   HookMachine machine_;
+  pid_t supervisor_ = ::getppid();
   UniqueFd signals_;
   UniqueFd timer_;
   bool is_signalled_ = false;  // by SIGTERM, since the last wait

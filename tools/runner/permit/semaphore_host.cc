@@ -183,7 +183,8 @@ Error SemaphoreHostMachine::no_limit() const {
                                  ", with its holders and failures: see who is still at work, " +
                                  "then start again"};
   }
-  return {Errc::not_found, "there is no semaphore " + name + " yet: give it a limit with --limit"};
+  return {Errc::not_found,
+          "there is no semaphore " + name + " yet: give it a limit with --initial-limit N"};
 }
 
 // `cause` is the error of a wait that ends during the pause.

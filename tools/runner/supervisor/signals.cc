@@ -8,28 +8,58 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "conclave/runner/guardian/terminal.h"
+
 namespace conclave {
 
-Signals::Signals(bool with_command) {
+Signals::Signals(bool with_command) : has_terminal_(with_command && open_terminal().valid()) {
   sigset_t blocked;
   sigemptyset(&blocked);
   const auto block = [&blocked](int signal) {
-    struct sigaction action {};
-    ::sigaction(signal, nullptr, &action);
-    if (action.sa_handler != SIG_IGN) sigaddset(&blocked, signal);
+    if (!is_ignored(signal)) sigaddset(&blocked, signal);
   };
   for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGQUIT}) block(signal);
   if (with_command) {
     for (const int signal : {SIGUSR1, SIGUSR2, SIGCONT}) block(signal);
+  }
+  if (has_terminal_) {
+    for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGWINCH, kTerminalRequest}) block(signal);
   }
   ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
   signals_ = UniqueFd(::signalfd(-1, &blocked, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 std::optional<int> Signals::next() const {
+  while (const auto info = next_info()) {
+    const auto signal = static_cast<int>(info->ssi_signo);
+    if (!asks_for_stop(signal)) return signal;
+    stop_by(signal);
+  }
+  return std::nullopt;
+}
+
+std::optional<signalfd_siginfo> Signals::next_info() const {
   signalfd_siginfo info{};
   if (::read(signals_.get(), &info, sizeof(info)) != sizeof(info)) return std::nullopt;
-  return static_cast<int>(info.ssi_signo);
+  const auto signal = static_cast<int>(info.ssi_signo);
+  const bool is_for_job = info.ssi_code == SI_QUEUE && info.ssi_int == kFromGuardian;
+  if (has_terminal_ && asks_for_end(signal) && (is_for_job || info.ssi_code == SI_KERNEL)) {
+    key_ = signal;
+    job_lacks_key_ = is_for_job;
+  }
+  // The job was stopped just before COMMAND ended and gave the terminal back.
+  if ((signal == SIGTTIN || signal == SIGTTOU) && info.ssi_code == SI_KERNEL &&
+      ::tcgetpgrp(open_terminal().get()) == ::getpgrp()) {
+    ::kill(0, SIGCONT);
+    info.ssi_signo = SIGCONT;
+  }
+  return info;
+}
+
+void Signals::end_job_after_key(bool may_die) const {
+  while (has_terminal_ && next_info()) continue;
+  if (job_lacks_key_) pass_key_to_own_group(key_);
+  if (key_ != 0 && may_die) die_by(key_);
 }
 
 void ignore_broken_pipes() {
@@ -71,6 +101,15 @@ void StopOnSignal::listen(const Signals& signals, std::chrono::milliseconds pati
       return;
     }
   }
+}
+
+void stop_by(int signal) {
+  sigset_t mask;
+  sigemptyset(&mask);
+  sigaddset(&mask, signal);
+  ::raise(signal);
+  ::pthread_sigmask(SIG_UNBLOCK, &mask, nullptr);
+  ::pthread_sigmask(SIG_BLOCK, &mask, nullptr);
 }
 
 void die_by(int signal) {

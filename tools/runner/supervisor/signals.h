@@ -7,6 +7,8 @@
 #include <stop_token>
 #include <thread>
 
+#include <sys/signalfd.h>
+
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/runner/guardian/message.h"
@@ -18,15 +20,27 @@ namespace conclave {
 // start (nohup) stay ignored.
 class Signals {
  public:
-  // `with_command`: also SIGUSR1, SIGUSR2 and SIGCONT, which are passed on to the command.
+  // `with_command`: also SIGUSR1, SIGUSR2 and SIGCONT, which are passed on to the command. If there
+  // is a terminal, then also SIGWINCH and the signals that would stop this process.
   explicit Signals(bool with_command);
 
   // Readable when next() has something.
   int fd() const { return signals_.get(); }
+  // A signal that asks for a stop is not returned, but stops this process.
   std::optional<int> next() const;
+  // The next signal of any kind, with its sender.
+  std::optional<signalfd_siginfo> next_info() const;
+
+  // If the terminal has interrupted a process with a command, as ^C does, ends this process by that
+  // signal: only then does bash end a script. The rest of the job gets the signal too, if only the
+  // command has had it. With `may_die` false, this process goes on.
+  void end_job_after_key(bool may_die) const;
 
  private:
   UniqueFd signals_;
+  bool has_terminal_;
+  mutable std::atomic<int> key_ = 0;
+  mutable std::atomic<bool> job_lacks_key_ = false;
 };
 
 // Ignores SIGPIPE, for a process that waits in a queue or holds a lock: it must leave or release in
@@ -77,6 +91,9 @@ class EitherStop {
   std::stop_callback<Forward> one_;
   std::stop_callback<Forward> other_;
 };
+
+// Stops this process as that blocked signal would have. Returns when the process is continued.
+void stop_by(int signal);
 
 // Ends this process by that signal, so that its parent sees the same wait status as the command's.
 [[noreturn]] void die_by(int signal);

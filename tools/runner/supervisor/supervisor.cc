@@ -12,6 +12,8 @@
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/process_tree.h"
+#include "conclave/runner/guardian/terminal.h"
 #include "conclave/runner/hooks/hook_file.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/runner/supervisor/retry.h"
@@ -32,6 +34,19 @@ void await_renewal(const Session& session, const std::stop_token& stop) {
   while (session.core()->is_catching_up() && sleep_for(pause, stop)) {
     pause = std::min<Duration>(pause + pause / 4, milliseconds(100));
   }
+}
+
+// systemd signals a unit's processes one by one, and `timeout` signals its child and then its
+// group. Waits until such a sender is done, and takes a repetition for the same signal.
+void await_other_addressees(const signalfd_siginfo& signal) {
+  const std::string sender = name_of_process(static_cast<pid_t>(signal.ssi_pid));
+  if (sender != "systemd" && sender != "timeout") return;
+  sleep_for(milliseconds(100), std::stop_token());
+  sigset_t same;
+  sigemptyset(&same);
+  sigaddset(&same, static_cast<int>(signal.ssi_signo));
+  const timespec no_wait{};
+  ::sigtimedwait(&same, nullptr, &no_wait);
 }
 
 }  // namespace
@@ -65,6 +80,7 @@ Result<Outcome> supervise(const SupervisorOptions& options, const Supervisor::Po
 
 Result<void> Supervisor::fork_guardian() {
   if (options_.command.empty()) return {};
+  options_.guard.supervisor = ::getpid();
   auto prepared = GuardedCommand::prepare(options_.command, options_.guard, options_.command_line);
   if (!prepared) return prepared.error();
   command_.emplace(*std::move(prepared));
@@ -85,6 +101,7 @@ Result<Outcome> Supervisor::run(const Policy& policy) {
   Result<Outcome> outcome = policy(*this);
   session_.reset();
   client_.reset();
+  signals_->end_job_after_key(/*may_die=*/outcome && !outcome->failed_wait);
   if (outcome && outcome->signal != 0) die_by(outcome->signal);
   return outcome;
 }
@@ -239,7 +256,7 @@ Outcome Supervisor::outcome_of(const CommandEnd& end, const HeldTurn& turn) cons
   Report report = report_of(end, program, turn.lost.stop_requested() ? turn.what : "",
                             turn.asked_back.stop_requested() ? turn.what : "");
   // With `#!/usr/bin/env bash`, env starts, and it is env that fails.
-  if (end.error_number == ENOENT ||
+  if (end.error_number == ENOENT || end.error_number == EACCES ||
       (report.line.empty() && report.outcome.status != 0 && report.outcome.signal == 0)) {
     const std::string flaw = flaw_of_script(program);
     if (!flaw.empty())
@@ -262,13 +279,24 @@ Result<void> Supervisor::hold_until_signal(const HeldTurn& turn) {
 }
 
 std::optional<int> Supervisor::next_signal() {
-  // The shell's `fg` gives the terminal to this process group. It sends SIGCONT only to a job that
-  // is stopped, so the terminal's owner is checked each time.
-  bool is_foreground = command_ && ::tcgetpgrp(STDIN_FILENO) == ::getpgrp();
-  std::optional<int> signal = signals_.value().next();
-  for (; signal == SIGCONT; signal = signals_.value().next()) is_foreground = true;
-  if (is_foreground && command_) command_->pass_foreground();
-  return signal;
+  while (const auto info = signals_.value().next_info()) {
+    const auto signal = static_cast<int>(info->ssi_signo);
+    const bool runs = command_ && command_->is_running();
+    if (signal == SIGUSR1 || signal == SIGUSR2) return signal;
+    // The guardian passes a new size on to the job, and must not get it back.
+    if (signal == SIGWINCH && info->ssi_code != SI_KERNEL) continue;
+    if (asks_for_end(signal) && (command_ ? runs : !options_.command.empty()))
+      await_other_addressees(*info);
+    if (asks_for_stop(signal) && info->ssi_code == SI_QUEUE && info->ssi_int == kFromGuardian) {
+      stop_by(signal);  // the guardian continues this process
+      continue;
+    }
+    if (runs) command_->report_signal(signal);
+    if (asks_for_end(signal)) return signal;
+    // While COMMAND runs, this process has a lease to renew.
+    if (asks_for_stop(signal) && !runs) stop_by(signal);
+  }
+  return std::nullopt;
 }
 
 void Supervisor::sleep(Duration most, std::initializer_list<int> descriptors) const {

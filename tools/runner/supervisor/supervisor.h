@@ -148,7 +148,7 @@ class Supervisor {
   // The steps of run_command() follow, for policies that have a loop of their own.
 
   GuardedCommand* command() { return command_ ? &*command_ : nullptr; }
-  // The next signal that has arrived. SIGCONT is not returned: it gives COMMAND the terminal.
+  // The next signal that has arrived. Those of job control are dealt with, and not returned.
   std::optional<int> next_signal();
   // Sleeps until a signal arrives, a descriptor is readable or `most` has passed.
   void sleep(Duration most, std::initializer_list<int> descriptors) const;

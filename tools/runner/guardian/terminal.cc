@@ -1,0 +1,239 @@
+#include "conclave/runner/guardian/terminal.h"
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <utility>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "conclave/runner/guardian/message.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/process_tree.h"
+
+namespace conclave {
+namespace {
+
+bool has_file_type(int descriptor, mode_t type) {
+  struct stat status {};
+  return ::fstat(descriptor, &status) == 0 && (status.st_mode & S_IFMT) == type;
+}
+
+// Whether nobody else in the job is likely to need the terminal. Such a process would be stopped
+// together with a calling script, and the shell would notice that.
+bool is_only_user(pid_t supervisor, pid_t job) {
+  if (has_file_type(STDOUT_FILENO, S_IFIFO)) return false;
+  return ::tcgetpgrp(STDIN_FILENO) >= 0 ||
+         (supervisor == job && has_file_type(STDIN_FILENO, S_IFREG));
+}
+
+// Reports signals until the connection is shut down, and also those that have come by then.
+[[noreturn]] void run_listener(int connection) {
+  ::prctl(PR_SET_NAME, "lock-terminal");
+  sigset_t heard;
+  sigemptyset(&heard);
+  for (const int signal :
+       {SIGINT, SIGQUIT, SIGHUP, SIGTSTP, SIGTTIN, SIGTTOU, SIGWINCH, kTerminalRequest}) {
+    sigaddset(&heard, signal);
+  }
+  const int signals = ::signalfd(-1, &heard, SFD_NONBLOCK);
+  for (;;) {
+    pollfd sources[2] = {{connection, POLLIN, 0}, {signals, POLLIN, 0}};
+    ::poll(sources, 2, -1);
+    signalfd_siginfo info{};
+    while (::read(signals, &info, sizeof(info)) > 0) ::send(connection, &info, sizeof(info), 0);
+    if (sources[0].revents != 0) ::_exit(0);
+  }
+}
+
+}  // namespace
+
+UniqueFd open_terminal() {
+  return UniqueFd(::open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+}
+
+void pass_key_to_own_group(int signal) {
+  ::kill(0, kTerminalRequest);
+  ::kill(0, signal);
+}
+
+SharedTerminal::SharedTerminal(pid_t supervisor, bool may_lend_at_start) : supervisor_(supervisor) {
+  job_ = supervisor != 0 ? ::getpgid(supervisor) : -1;
+  if (job_ >= 0) terminal_ = open_terminal();
+  command_waits_ = exists() && may_lend_at_start && is_only_user(supervisor, job_);
+}
+
+void SharedTerminal::prepare_command() const {
+  if (!exists() || command_waits_ || ::tcgetpgrp(terminal_.get()) != job_) return;
+  // bash ignores these in `$(…)`. COMMAND's reads would then fail, and nobody would hear of it.
+  ::signal(SIGTTIN, SIG_DFL);
+  ::signal(SIGTTOU, SIG_DFL);
+}
+
+void SharedTerminal::begin(pid_t command) {
+  command_ = command;
+  int pair[2];
+  if (!exists() || ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) return;
+  connection_ = UniqueFd(pair[0]);
+  const UniqueFd listeners_end(pair[1]);
+  const pid_t child = ::fork();
+  if (child == 0) {
+    connection_.reset();
+    run_listener(listeners_end.get());
+  }
+  listener_ = std::max(child, 0);
+  if (child > 0) ::setpgid(child, command);
+  attend();
+}
+
+void SharedTerminal::end() {
+  if (!exists()) return;
+  ended_at_ = std::min(ended_at_, BootClock::now());
+  command_waits_ = false;
+  hand_to(job_);
+  attend();
+  ::shutdown(connection_.get(), SHUT_WR);
+}
+
+void SharedTerminal::hear_listener() {
+  signalfd_siginfo info{};
+  ssize_t size = 0;
+  while ((size = ::recv(fd(), &info, sizeof(info), MSG_DONTWAIT)) > 0) on_signal(info);
+  if (size == 0) connection_.reset();
+}
+
+void SharedTerminal::on_listener_status(int wait_status) {
+  if (WIFSTOPPED(wait_status)) {
+    ::kill(listener_, SIGCONT);
+    return;
+  }
+  hear_listener();
+  listener_ = 0;
+}
+
+void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
+  const auto number = static_cast<int>(signal.ssi_signo);
+  const bool is_from_terminal = signal.ssi_code == SI_KERNEL;
+  if (number == SIGWINCH) {
+    if (is_from_terminal) signal_job(SIGWINCH);
+    return;
+  }
+  if (!asks_for_end(number)) on_command_stop(number == kTerminalRequest ? SIGTTIN : number);
+  if (number == kTerminalRequest) last_request_ = signal;
+  if (asks_for_end(number)) last_end_ = signal;
+  // Pending signals are read in the order of their numbers, so either of the two may come first.
+  if (last_end_.ssi_code == SI_KERNEL ||
+      (last_end_.ssi_pid != 0 && last_end_.ssi_pid == last_request_.ssi_pid)) {
+    const auto key = static_cast<int>(last_end_.ssi_signo);
+    if (is_ignored(key)) return;
+    key_ = key;
+    if (asks_for_end(number)) key_at_ = BootClock::now();
+  }
+}
+
+// A command may use a key for itself: psql cancels a query, and Java prints its threads.
+int SharedTerminal::key_that_ended(int wait_status) const {
+  constexpr std::chrono::seconds kTimeToTidy{10};
+  const int signal =
+      WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : WEXITSTATUS(wait_status) - 128;
+  const bool has_failed_soon =
+      wait_status != 0 && key_ != SIGQUIT && ended_at_ < key_at_ + kTimeToTidy;
+  return signal == key_ || has_failed_soon ? key_ : 0;
+}
+
+void SharedTerminal::on_command_stop(int signal) {
+  if (signal == SIGTSTP) {
+    refuse_suspension();
+    continue_command();
+  } else if (exists() && (signal == SIGTTIN || signal == SIGTTOU)) {
+    command_waits_ = true;
+    if (std::exchange(command_is_stopped_, true)) return;
+    stop_job_at_ = BootClock::now() + std::chrono::milliseconds(300);
+    tell_wait_at_ = stop_job_at_ + std::chrono::seconds(1);
+    const pid_t owner = ::tcgetpgrp(terminal_.get());
+    if (owner != job_ && owner != command_) signal_job(kTerminalRequest);
+  }
+}
+
+void SharedTerminal::on_job_stop(int signal) {
+  if (!exists()) return;
+  if (signal == SIGTSTP) {
+    refuse_suspension();
+    // COMMAND may depend on the rest of its pipeline.
+    signal_job(SIGCONT);
+  } else if (signal != kTerminalRequest || ::tcgetpgrp(terminal_.get()) == command_) {
+    job_waits_ = true;
+  }
+}
+
+bool SharedTerminal::attend() {
+  const Instant now = BootClock::now();
+  if (job_waits_ && hand_to(job_)) {
+    job_waits_ = false;
+    signal_job(SIGCONT);
+  } else if (command_waits_ && hand_to(command_)) {
+    command_waits_ = false;
+    if (std::exchange(command_is_stopped_, false)) continue_command();
+  }
+  if (command_waits_ && command_is_stopped_) ask_job_for_terminal(now);
+  const bool has_stopped_job = continue_supervisor_at_ != Instant::max();
+  if (now >= continue_supervisor_at_) {
+    ::kill(supervisor_, SIGCONT);
+    if (now > continue_supervisor_at_ + std::chrono::seconds(1))
+      continue_supervisor_at_ = Instant::max();
+  }
+  const bool keeps_running = !command_waits_ && now < keep_running_until_;
+  if (keeps_running && std::ranges::any_of(descendants(), is_stopped)) ::kill(-command_, SIGCONT);
+  return job_waits_ || command_waits_ || keeps_running || has_stopped_job;
+}
+
+// Stops the job, as the kernel would have if COMMAND were a part of it. A shell, sudo or another
+// `conclave` of the job then knows that the terminal is needed. The supervisor has a lease to
+// renew, so it stops only for a moment.
+void SharedTerminal::ask_job_for_terminal(Instant now) {
+  if (now >= stop_job_at_) {
+    stop_job_at_ = Instant::max();
+    continue_supervisor_at_ = now + std::chrono::milliseconds(200);
+    ::sigqueue(supervisor_, SIGTTIN, {.sival_int = kFromGuardian});
+    signal_job(SIGTTIN);
+  }
+  if (now < tell_wait_at_) return;
+  tell_wait_at_ = Instant::max();
+  tell_in_passing(
+      "conclave: the command waits for the terminal; if it is in the background, type fg");
+}
+
+// In a container the group can be 0 or 1, which kill() would take for this group or for all.
+void SharedTerminal::signal_job(int signal) const {
+  ::kill(job_ > 1 ? -job_ : supervisor_, signal);
+}
+
+// False while the terminal belongs to somebody else. If it has been closed, nobody has to wait.
+bool SharedTerminal::hand_to(pid_t group) const {
+  const pid_t owner = ::tcgetpgrp(terminal_.get());
+  if (owner != job_ && owner != command_) return owner < 0;
+  ::tcsetpgrp(terminal_.get(), group);
+  return true;
+}
+
+// Programs such as sudo and less catch the signal, tidy up, and only then stop themselves.
+void SharedTerminal::continue_command() {
+  ::kill(-command_, SIGCONT);
+  if (exists()) keep_running_until_ = BootClock::now() + std::chrono::seconds(2);
+}
+
+// A suspended command would do nothing while it keeps others from the lock.
+void SharedTerminal::refuse_suspension() {
+  const Instant now = BootClock::now();
+  // One key may be reported both by the listener and by COMMAND's status.
+  if (now < std::exchange(refused_at_, now) + std::chrono::milliseconds(500)) return;
+  tell_in_passing("conclave: the command cannot be suspended while it holds the lock");
+}
+
+}  // namespace conclave

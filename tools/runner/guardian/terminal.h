@@ -1,0 +1,95 @@
+#pragma once
+
+#include <csignal>
+
+#include <sys/signalfd.h>
+#include <sys/types.h>
+
+#include "conclave/base/clock.h"
+#include "conclave/base/os/unique_fd.h"
+
+namespace conclave {
+
+// The value of a signal that the guardian queues for the supervisor, which is to take it as if the
+// terminal had sent it.
+inline constexpr int kFromGuardian = 0x6b6579;
+
+// How a `conclave` calls the others that share its terminal. Other processes ignore this signal.
+// Alone it asks for the terminal. With SIGINT from the same sender, it says that a key was pressed.
+inline constexpr int kTerminalRequest = SIGURG;
+
+// The controlling terminal of this process, whatever its standard input is. Invalid if it has none.
+UniqueFd open_terminal();
+
+// Sends a key's signal to this process's group, so that a guardian further out, whose COMMAND this
+// process is a part of, takes it for the key.
+void pass_key_to_own_group(int signal);
+
+// Lets the shell's job and COMMAND, which are two process groups, use one terminal: whichever needs
+// it gets it, as long as one of them has it.
+//
+// The kernel tells only the members of a group about keys, and about a use of the terminal from the
+// background. So the keeper reports what the job hears, and a small process, the *listener*, what
+// COMMAND's group hears. Without a terminal there is no listener, and only SIGTSTP has an effect.
+//
+// For the guardian, which has one thread and blocks all signals.
+class SharedTerminal {
+ public:
+  // `supervisor`: a process of the job; 0: COMMAND is not to use the terminal.
+  // `may_lend_at_start`: otherwise COMMAND gets the terminal only when it needs it.
+  SharedTerminal(pid_t supervisor, bool may_lend_at_start);
+
+  bool exists() const { return terminal_.valid(); }
+  // In COMMAND's process, before exec.
+  void prepare_command() const;
+  // COMMAND's group exists, and does not yet run the program. Forks the listener.
+  void begin(pid_t command);
+  // COMMAND has exited. The job gets the terminal back, and the listener is told to exit.
+  void end();
+
+  // The listener is a child of this process. 0 if there is none.
+  pid_t listener() const { return listener_; }
+  int fd() const { return connection_.get(); }
+  // Call this when fd() is readable.
+  void hear_listener();
+  void on_listener_status(int wait_status);
+
+  // SIGTSTP, SIGTTIN or SIGTTOU has come for COMMAND's group, or for the job. So may kTerminalRequest.
+  void on_command_stop(int signal);
+  void on_job_stop(int signal);
+  // Does what is due. True: it must be called again within a tenth of a second or so.
+  bool attend();
+
+  // The SIGINT, SIGQUIT or SIGHUP from the terminal that has ended COMMAND; 0: none.
+  int key_that_ended(int wait_status) const;
+
+ private:
+  void on_signal(const signalfd_siginfo& signal);
+  bool hand_to(pid_t group) const;
+  void signal_job(int signal) const;
+  void ask_job_for_terminal(Instant now);
+  void continue_command();
+  void refuse_suspension();
+
+  UniqueFd terminal_;
+  UniqueFd connection_;  // to the listener
+  pid_t supervisor_;
+  pid_t job_ = 0;
+  pid_t command_ = 0;
+  pid_t listener_ = 0;
+  bool job_waits_ = false;
+  bool command_waits_ = false;
+  bool command_is_stopped_ = false;
+  Instant stop_job_at_ = Instant::max();
+  Instant continue_supervisor_at_ = Instant::max();
+  Instant tell_wait_at_ = Instant::max();
+  Instant refused_at_{};
+  Instant keep_running_until_{};
+  signalfd_siginfo last_request_{};  // SIGURG
+  signalfd_siginfo last_end_{};      // a signal that asks for an end
+  int key_ = 0;
+  Instant key_at_{};
+  Instant ended_at_ = Instant::max();
+};
+
+}  // namespace conclave
