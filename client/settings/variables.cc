@@ -7,6 +7,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
 #include "conclave/client/settings/assignments.h"
@@ -48,18 +49,24 @@ Result<bool> Variables::add_settings_file() {
                  printable(origin("CONCLAVE_ENDPOINTS") +
                            " has an unset variable, a command or an open quote: " + list)};
   }
+  std::string complaint = path + " has no CONCLAVE_ENDPOINTS";
+  std::string advice;
+  int line_number = 0;
+  for (std::string_view line : split_at(text, '\n')) {
+    const std::string place = path + ":" + std::to_string(++line_number);
+    line = line.substr(0, line.find('#'));
+    const std::string_view name = line.substr(0, line.find('='));
+    const std::string invisible = invisible_character_in(name);
+    if (!invisible.empty() && name.find("CONCLAVE") != name.npos) {
+      warnings_.push_back((place + " is ignored, because it has ").append(invisible));
+      complaint += "; " + warnings_.back();
+    } else if (advice.empty() && line.find("ENDPOINT") != line.npos) {
+      advice = "; write " + place + " as CONCLAVE_ENDPOINTS=HOST:PORT";
+    }
+  }
   // The default address may be another store, with other locks.
   if (!value("CONCLAVE_ENDPOINTS").empty()) return true;
-  std::string complaint = path + " has no CONCLAVE_ENDPOINTS";
-  int line_number = 0;
-  for (const std::string_view line : split_at(text, '\n')) {
-    ++line_number;
-    if (line.substr(0, line.find('#')).find("ENDPOINT") == std::string_view::npos) continue;
-    complaint +=
-        "; write " + path + ":" + std::to_string(line_number) + " as CONCLAVE_ENDPOINTS=HOST:PORT";
-    break;
-  }
-  return Error{Errc::io, complaint};
+  return Error{Errc::io, complaint + advice};
 }
 
 // A password belongs to its user, and a key to its certificate. A certificate names a user too,

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "conclave/base/result.h"
 
@@ -47,6 +48,8 @@ class Variables {
   std::string value(const std::string& name) const;
   // Names the variable in a message: "CONCLAVE_KEY", or "CONCLAVE_KEY (FILE:LINE)".
   std::string origin(const std::string& name) const;
+  // The lines of the settings file that look like a setting, but are ignored.
+  const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
   struct Setting {
@@ -58,6 +61,7 @@ class Variables {
 
   Reader environment_;
   std::map<std::string, Setting> from_file_;  // only the variables that the environment lacks
+  std::vector<std::string> warnings_;
 };
 
 }  // namespace conclave::client

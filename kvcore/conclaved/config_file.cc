@@ -10,9 +10,11 @@
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/split.h"
 #include "conclave/conclaved/flag_list.h"
 
 namespace conclave::server {
@@ -25,6 +27,18 @@ constexpr int kEntriesMax = 10'000;
 Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& what) {
   const std::string place = mark.is_null() ? "" : ":" + std::to_string(mark.line + 1);
   return {Errc::invalid_argument, path + place + ": " + what};
+}
+
+// YAML takes an invisible character for a letter, and may complain only some lines later.
+Error with_invisible_character(Error error, std::string_view text) {
+  for (int number = 1; !text.empty(); ++number) {
+    const std::string_view line = take_until(text, '\n');
+    const std::string name = invisible_character_in(line.substr(0, line.find('#')));
+    if (name.empty()) continue;
+    error.message += "; line " + std::to_string(number) + " has " + name;
+    break;
+  }
+  return error;
 }
 
 // The sections of the file, whose keys are flags without their prefix.
@@ -152,6 +166,10 @@ class Reader {
   }
 
   Result<void> take(const std::string& name, const YAML::Node& value) {
+    // With a no-break space after the colon, a whole line can become a key without a value.
+    if (value.IsNull() && !invisible_character_in(name).empty())
+      file_.unknown_keys.push_back(name.substr(0, name.find(':')) + " with " +
+                                   invisible_character_in(name));
     if (value.IsNull()) return {};
     const bool is_known = is_known_flag(name);
     const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
@@ -189,14 +207,17 @@ class Reader {
 Result<FileSettings> read_config_file(const std::string& path) {
   const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, "--config-file: " + bytes.error().message};
+  const std::string text = saved_text(*bytes);
   Reader reader(path);
   try {
     // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.
-    if (Result<void> read = reader.read(YAML::Load(saved_text(*bytes))); !read) return read.error();
+    if (Result<void> read = reader.read(YAML::Load(text)); !read)
+      return with_invisible_character(read.error(), text);
   } catch (const YAML::Exception& refused) {
     // yaml-cpp says this at its own limit of depth, and does not export that exception's type.
     const bool is_too_deep = refused.msg == YAML::ErrorMsg::BAD_FILE;
-    return wrong(path, refused.mark, is_too_deep ? "is nested too deeply" : refused.msg);
+    return with_invisible_character(
+        wrong(path, refused.mark, is_too_deep ? "is nested too deeply" : refused.msg), text);
   }
   FileSettings file = reader.take_file();
   // It is a file for another program. With all defaults, the server would begin a new cluster.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
+#include "conclave/base/text/invisible.h"
 
 namespace conclave::server {
 
@@ -28,7 +29,7 @@ std::vector<std::string> split_list(std::string_view text);
 
 // The error for a flag that cannot be used.
 inline Error invalid_flag(std::string message) {
-  return {Errc::invalid_argument, std::move(message)};
+  return {Errc::invalid_argument, naming_invisible_character(std::move(message))};
 }
 
 }  // namespace conclave::server

@@ -8,6 +8,7 @@
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/conclaved/config_file.h"
@@ -24,7 +25,7 @@ constexpr std::string_view kDefaultPrefix = "CONCLAVE_DEFAULT_";
 
 std::string unknown(const std::string& origin, std::string_view name, std::string_view prefix) {
   const auto nearest = nearest_flag(name);
-  return origin + " is no flag of conclaved or etcd" +
+  return naming_invisible_character(origin + " is no flag of conclaved or etcd") +
          (nearest ? "; did you mean " + std::string(prefix) + *nearest + "?" : "");
 }
 
@@ -156,7 +157,9 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
     } else if (i + 1 < arguments.size()) {
       flag.text = arguments[++i];
     } else {
-      return invalid_flag(flag.origin + " needs a value");
+      const Flag* const known = find_flag(current_name(flag.name));
+      return invalid_flag(flag.origin + " needs a value" +
+                          (known != nullptr ? std::string(": ") + known->help : ""));
     }
     all.push_back(std::move(flag));
   }

@@ -151,6 +151,8 @@ struct CandidateStatus {
   bool is_position_stale = false;
   // How much the service has received but not applied. It is 0 unless the replay is slow.
   std::int64_t replay_lag = 0;
+  // How `max_lag`, or the TTL in failsafe mode, differs from the leader's; for display.
+  std::string differences{};
 };
 
 struct PauseStatus {

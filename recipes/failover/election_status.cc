@@ -5,6 +5,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
 #include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/differences.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
@@ -355,6 +356,11 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
   if (const election::Signal* request = snapshot.pending_request()) {
     if (const election::Place* to = snapshot.find(request->to)) status.successor = to->kv.value;
   }
+  const election::Place* leader = snapshot.acting_leader();
+  const auto differences_of = [leader](const election::Entry& entry) {
+    if (leader == nullptr || !leader->entry) return std::string();
+    return election::differences_from(*leader->entry, entry, /*only_values=*/true);
+  };
   status.candidates.reserve(state.contenders.size());
   // `state.contenders` and `snapshot.queue` come from the same read, so their indexes match.
   for (std::size_t i = 0; i < state.contenders.size(); ++i) {
@@ -367,11 +373,13 @@ Result<ElectionStatus> Election::status(Store& store, const std::string& name) {
         i == 0 && snapshot.ready ? snapshot.ready->since_ms : entry->process.since_ms;
     status.candidates.push_back(
         candidate_status(std::move(state.contenders[i]), *entry, memory, since_ms));
+    status.candidates.back().differences = differences_of(*entry);
     if (i == 0) add_leaders_warnings(status.candidates.back().warnings, *entry, snapshot);
   }
   status.aside.reserve(snapshot.ineligible.size());
   for (const election::Entry& entry : snapshot.ineligible) {
     status.aside.push_back(status_outside_queue(entry, memory));
+    status.aside.back().differences = differences_of(entry);
   }
   status.failsafe = failsafe_status(snapshot);
   if (read->has_history()) add_memory(status, snapshot, memory);

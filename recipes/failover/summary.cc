@@ -324,6 +324,12 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
     add_troubles(out, all);
   }
   add_hook_findings(out, status);
+  const auto differs = [](const CandidateStatus& one) { return !one.differences.empty(); };
+  if (const CandidateList all = running_with(status, differs); !all.empty()) {
+    out.notice("flags_differ",
+               "has candidates with different flags: " + all.front()->contender.value + " has " +
+                   all.front()->differences);
+  }
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
     // Skip the leader while failover is paused: if its process is down, its settings are unknown.

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -15,7 +16,8 @@ using session::Fields;
 Keys::Keys(std::string_view name)
     : root(std::string(roots::kJobs) + session::encode_part(name) + "/"),
       lock(root + "lock"),
-      runs(root + "run/") {}
+      runs(root + "run/"),
+      skipped(root + "skipped/") {}
 
 std::string Keys::run(std::int64_t number) const {
   return runs + session::hex16(static_cast<std::uint64_t>(number));
@@ -40,6 +42,35 @@ LaterAsks decode_asks(std::string_view value) {
           .left_out = fields.bounded_number("left_out"),
           .tick_ms = fields.bounded_number("tick_ms"),
           .regular_ms = fields.bounded_number("regular_ms")};
+}
+
+std::string encode(const SkippedStart& start) {
+  Fields fields = Fields::of(start.info.encode());
+  fields.set("every_ms", start.every_ms);
+  fields.set("run_every_ms", start.run_every_ms);
+  fields.set("run", start.run_number);
+  return fields.encode();
+}
+
+SkippedStart decode_skipped(std::string_view value) {
+  const Fields fields = Fields::of(value);
+  return {.info = HolderInfo::decode(value).value_or(HolderInfo()),
+          .every_ms = fields.bounded_number("every_ms"),
+          .run_every_ms = fields.bounded_number("run_every_ms"),
+          .run_number = fields.bounded_number("run")};
+}
+
+std::string skipped_text(const SkippedStart& start) {
+  const auto flag = [](std::int64_t ms) {
+    for (const auto& [unit_ms, unit] :
+         {std::pair(86'400'000, "d"), {3'600'000, "h"}, {60'000, "m"}, {1'000, "s"}}) {
+      if (ms % unit_ms == 0) return "--every " + std::to_string(ms / unit_ms) + unit;
+    }
+    return "--every " + std::to_string(ms) + "ms";
+  };
+  return "has two schedules: " + flag(start.every_ms) + " on " + printable(start.info.host) +
+         " did not run because of a run with " + flag(start.run_every_ms) +
+         "; give each job its own name, or all machines the same --every";
 }
 
 std::string name_of(JobRun::State state) {

@@ -22,8 +22,9 @@ struct Keys {
   explicit Keys(std::string_view name);
 
   std::string root{};
-  std::string lock{};  // the name of the Mutex
-  std::string runs{};  // "…/run/"
+  std::string lock{};     // the name of the Mutex
+  std::string runs{};     // "…/run/"
+  std::string skipped{};  // "…/skipped/"
 
   std::string run(std::int64_t number) const;
   std::string asks(std::int64_t number) const;
@@ -38,6 +39,23 @@ std::optional<JobRun> decode(const KeyValue& kv);
 std::string encode(const LaterAsks& later);
 // What cannot be read counts as 0.
 LaterAsks decode_asks(std::string_view value);
+
+// A machine began no run, because of a run that had another period.
+struct SkippedStart {
+  HolderInfo info{};  // since_ms: when it asked
+  std::int64_t every_ms = 0;
+  std::int64_t run_every_ms = 0;
+  std::int64_t run_number = 0;
+};
+std::string encode(const SkippedStart& start);
+// What cannot be read counts as 0.
+SkippedStart decode_skipped(std::string_view value);
+// Whether `run` is known to have another period than `every_ms`.
+inline bool has_other_period(const JobRun& run, std::int64_t every_ms) {
+  return run.every_ms != 0 && run.every_ms != every_ms;
+}
+// Says what has happened and what to do, to follow the job's name.
+std::string skipped_text(const SkippedStart& start);
 
 // The newest run of a job, if it has had one, with its key.
 struct Newest {

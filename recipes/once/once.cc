@@ -81,6 +81,13 @@ TickAnswer not_here(Store& store, const Keys& keys, Newest newest, const once::A
   const once::LaterAsks later = once::with_ask(newest.later, *answer.newest, ask, state);
   answer.newest->left_out = later.left_out;
   answer.newest->left_out_ms = later.tick_ms;
+  if (once::has_other_period(*answer.newest, ask.every_ms)) {
+    // This is a key of its own, because each run begins with a new `asks` key.
+    const once::SkippedStart start{HolderInfo::of_this_process({}), ask.every_ms,
+                                   answer.newest->every_ms, answer.newest->number};
+    const Put put{.key = keys.skipped + std::to_string(ask.every_ms), .value = once::encode(start)};
+    static_cast<void>(session::commit(store, {.success = {put}}, kFinishTry));
+  }
   if (later == newest.later) return answer;
   const std::string key = keys.asks(answer.newest->number);
   Txn txn;

@@ -29,7 +29,8 @@ class WriteOrder;
 
 struct OnceOptions {
   // The period between ticks, which is how often the machines call begin(). At least 1 s. All
-  // machines should use the same value. If the gaps between ticks vary, give the shortest.
+  // machines should use the same value: `conclave status` notes a machine that began no run because
+  // of a run with another one. If the gaps between ticks vary, give the shortest.
   std::chrono::milliseconds every{0};
   // The maximum number of runs per tick, including retries of runs that failed or died.
   int attempts = 5;

@@ -6,9 +6,11 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
 #include "conclave/once/entries.h"
 #include "conclave/once/once.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/summary.h"
 
 namespace conclave {
@@ -102,19 +104,39 @@ inline void add_missed_periods(summary::Summary& out, const std::string& name,
   }
 }
 
+// Reports a start that a run with another period has suppressed, until that schedule gets a run or
+// stops starting. It is only a notice, since a longer period may be meant as a fallback.
+inline void add_skipped_start(summary::Summary& out, const once::SkippedStart& start,
+                              std::int64_t now_ms) {
+  constexpr std::int64_t kLongestMs = 8 * 86'400'000LL;
+  const std::int64_t shown_ms = std::min(start.every_ms + (start.every_ms / 2), kLongestMs);
+  const bool has_run = std::ranges::any_of(out.as<JobRecord>().runs, [&](const JobRun& run) {
+    return run.number > start.run_number && run.every_ms == start.every_ms;
+  });
+  if (has_run || start.info.since_ms <= now_ms - shown_ms) return;
+  out.changes_at(std::min(start.info.since_ms, now_ms) + shown_ms, now_ms);
+  out.notice("two_schedules", once::skipped_text(start));
+}
+
 inline Result<summary::Summary> read_job_summary(Store& store, const std::string& name,
                                                  const summary::Summary* earlier,
                                                  std::int64_t now_ms) {
-  Result<JobList> list = Once::list(store, name);
-  if (!list || list->jobs.empty()) return Error{Errc::not_found, name + " has not run"};
+  const once::Keys keys(name);
+  const auto read = session::read(store, {.key = keys.root, .range_end = prefix_end(keys.root)});
+  JobList list = read ? once::job_list(*read, now_ms) : JobList();
+  if (list.jobs.empty()) return Error{Errc::not_found, name + " has not run"};
   // Start from the last known success, because the store keeps only the newest runs of the job, and
   // all of those may have failed.
-  JobRecord job{std::move(list->jobs.front().runs),
+  JobRecord job{std::move(list.jobs.front().runs),
                 earlier == nullptr ? 0 : earlier->as<JobRecord>().last_success_ms};
   const auto success = std::ranges::find(job.runs, JobRun::State::succeeded, &JobRun::state);
   if (success != job.runs.end()) job.last_success_ms = JobRecord::end_ms(*success);
   summary::Summary out = summarize(std::move(job));
   add_missed_periods(out, name, now_ms);
+  for (const KeyValue& kv : read->kvs) {
+    if (kv.key.starts_with(keys.skipped))
+      add_skipped_start(out, once::decode_skipped(kv.value), now_ms);
+  }
   return out;
 }
 

@@ -22,15 +22,17 @@ Error bad_plan(std::string why) {
   return {Errc::invalid_argument, std::move(why)};
 }
 
+Error lacks_fleet(const std::string& flag, const Share& share) {
+  return bad_plan(flag + " " + share.text() +
+                  " needs --fleet or --hosts, to say how many 100% are");
+}
+
 Result<void> check_waves(const RolloutPlan& plan) {
   for (const Share& wave : plan.waves) {
     if (wave.value < 1 || wave.value > (wave.percent ? 100 : kLargestWave)) {
       return bad_plan("the wave " + wave.text() + " must be from 1 host to 100%");
     }
-    if (wave.percent && wave.value < 100 && plan.fleet == 0) {
-      return bad_plan("the wave " + wave.text() +
-                      " is a percentage, so fleet must say how many 100% are");
-    }
+    if (wave.percent && wave.value < 100 && plan.fleet == 0) return lacks_fleet("--waves", wave);
   }
   const std::vector<std::int64_t> sizes = plan.wave_sizes();
   for (std::size_t i = 1; i < plan.waves.size(); ++i) {
@@ -113,6 +115,9 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
   } else if (!waves.empty() || !canaries.empty() || soak.count() != 0) {
     return bad_plan("waves, canaries and a soak need a version: a standing plan has none");
   }
+  if (fleet == 0 && limit.percent) return lacks_fleet("--limit", limit);
+  if (fleet == 0 && zone_limit && zone_limit->percent)
+    return lacks_fleet("--zone-limit", *zone_limit);
   if (Result<void> good = SemaphoreLimit{limit, zone_limit, fleet, failure_budget}.check(); !good) {
     return good;
   }

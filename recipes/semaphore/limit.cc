@@ -21,7 +21,7 @@ Result<void> check_share(std::string_view field, const Share& share, std::int64_
                             ", not " + share.text());
   }
   if (share.percent && fleet == 0) {
-    return wrong(field, "is a percentage, so fleet must say how many 100% are");
+    return wrong(field, share.text() + " needs --fleet, which says how many 100% are");
   }
   return {};
 }

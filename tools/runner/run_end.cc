@@ -95,12 +95,9 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
     return report(ExitStatus::overtime, "--max-runtime has passed; " + fate);
   }
   if (!end.started) {
-    const bool is_shell_line =
-        end.error_number == ENOENT && command.find_first_of(" \t\n=|&;<>$`") != std::string::npos;
-    return report(end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
-                  "cannot run " + command + ": " +
-                      std::generic_category().message(end.error_number) +
-                      (is_shell_line ? "; to run a shell line, write -- sh -c 'LINE'" : ""));
+    return report(
+        end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
+        "cannot run " + command + ": " + std::generic_category().message(end.error_number));
   }
   if (WIFSIGNALED(end.wait_status)) {
     return {{.status = 128 + WTERMSIG(end.wait_status), .signal = WTERMSIG(end.wait_status)}};

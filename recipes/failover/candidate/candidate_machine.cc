@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
+#include "conclave/failover/rules/differences.h"
 #include "conclave/failover/rules/followers.h"
 #include "conclave/failover/rules/holders.h"
 
@@ -207,6 +208,19 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
                                  .deadline = place_.deadline()});
   copies_.advance(moment.now);
   note_objection(moment.now);
+  log_differences();
+}
+
+void CandidateMachine::log_differences() {
+  const Snapshot* snapshot = context_.reader.snapshot();
+  const Place* leader = snapshot != nullptr ? snapshot->acting_leader() : nullptr;
+  if (leader == nullptr || !leader->entry || context_.config.has_no_service) return;
+  Entry own = position_.entry();
+  failsafe_.add_to(own);
+  const std::string text = differences_from(*leader->entry, own, /*only_values=*/false);
+  if (std::exchange(differences_, text) == text || text.empty()) return;
+  context_.actions.emplace_back(
+      Remark{"warning: this candidate has " + text + "; give all candidates the same flags"});
 }
 
 Verdict CandidateMachine::verdict(Instant now) const {

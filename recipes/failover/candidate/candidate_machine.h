@@ -74,6 +74,7 @@ class CandidateMachine {
   void note_objection(Instant now);
   void note_wait(Instant now, const Verdict& verdict);
   void log_long_vacancy(Instant now, const Verdict& verdict);
+  void log_differences();
   void shorten_outage(Instant now);
   void follow_or_detach(Instant now, const Snapshot& snapshot);
   bool may_campaign() const;
@@ -109,6 +110,7 @@ class CandidateMachine {
   bool is_drained_ = false;   // a rollout wants this candidate's host out of service
   std::string wait_text_;     // why we are first in the queue but do not lead yet
   std::string vacancy_text_;  // what log_long_vacancy() has logged, while that still holds
+  std::string differences_;   // what log_differences() has last found
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
   std::optional<ReplayWait> replay_wait_;

@@ -193,6 +193,8 @@ Clearance CandidateFailsafe::clearance(Instant now) const {
 
 void CandidateFailsafe::add_to(Entry& entry) const {
   entry.failsafe = {self_.address, self_.run, released_roster_, leads_without_key()};
+  if (context_.config.failsafe)
+    entry.failsafe.ttl_ms = context_.config.ttl / std::chrono::milliseconds(1);
   entry.supports.promises_across_terms = context_.config.failsafe.has_value();
 }
 

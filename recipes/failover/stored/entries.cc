@@ -177,6 +177,7 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("restored", pause.is_restored);
   codec.if_set("failsafe", failsafe.address);
   codec.if_set_unbounded("failsafe_run", failsafe.run);
+  codec.if_set("failsafe_ttl_ms", failsafe.ttl_ms);
   codec.if_set_unbounded("released_roster", failsafe.released_roster);
   codec.if_set("carries_term", failsafe.leads_without_key);
   codec.if_set("new", in_first_ttl);

@@ -151,6 +151,7 @@ struct Entry {
     // announces that every promise it gave that leader (not to lead) has expired.
     std::int64_t released_roster = 0;
     bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
+    std::int64_t ttl_ms = 0;  // 0: the mode is off, or the candidate runs release 0.8 or earlier
   };
 
   HolderInfo process{};  // `process.label` is the candidate's value, cut to kLabelBytesMax

@@ -250,6 +250,8 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
 Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
                       std::int64_t now_ms) {
   const bool starts = order.kind == OrderKind::start;
+  if (!snapshot.plan && order.kind == OrderKind::erase)
+    return Error{Errc::not_found, "there is no rollout " + keys.name};
   if (!snapshot.plan && !starts) return no_such_rollout(keys);
   if (order.kind == OrderKind::erase) return erase_txn(keys, snapshot, order.force);
   StoredPlan plan = snapshot.plan.value_or(StoredPlan{});

@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/rollout/plan/windows.h"
@@ -349,7 +350,9 @@ Result<SavedPermit> SavedPermit::decode(std::string_view saved) {
 }
 
 Error no_such_rollout(const Keys& keys) {
-  return {Errc::not_found, "there is no rollout " + keys.name};
+  return {Errc::not_found, "there is no rollout " + keys.name +
+                               "; plan it with conclave rollout start " + shell_word(keys.name) +
+                               " --version VERSION"};
 }
 
 }  // namespace conclave::rollout

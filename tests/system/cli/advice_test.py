@@ -87,6 +87,61 @@ class Advice(Rig):
         for line in "lock a -- 'true && true'", "lock a -- FOO=1 true", "once a --every 1h -- 'date|cat'":
             self.assertIn("; to run a shell line, write -- sh -c 'LINE'\n", self.said(line, 127))
 
+    def test_a_script_of_this_folder_or_a_word_of_the_shell_in_the_place_of_a_program(self) -> None:
+        self.script("job.sh", "#!/bin/sh\n")
+        self.said("rollout start up --limit 9 --failure-budget 9", 0)
+        for number, (command, advice) in enumerate((("job.sh", "did you mean ./job.sh?"), ("cd /tmp", "write -- sh -c 'LINE'"),
+                                                    (". job.sh", "write -- sh -c 'LINE'"), ("source x", "write -- bash -c 'LINE'"))):
+            for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --drain 0", "once a --every 1h",
+                         f"rollout run up --id h{number} --state-dir h{number}"):
+                self.assertIn(advice, self.said(f"{line} -- {command}", 126 if command[0] == "." else 127))
+            self.says(f"watch a -- {command}", advice)
+        for line in "register web 127.0.0.1:80 --drain 0 --check job.sh", "elect db a --stay --on-leader job.sh":
+            self.says(line, "job.sh is not in PATH; did you mean ./job.sh?")
+
+    def test_a_part_of_a_url_in_the_place_of_a_shell_line(self) -> None:
+        self.says("elect db a --stay --check 'localhost/up?a=1'", "for HTTP, write http://HOST:PORT/up?a=1\n")
+        self.says("rollout run up --state-dir up --until http://127.0.0.1:80/up -- true", "--until takes a shell line; for HTTP")
+        self.log.truncate(0)
+        self.conclave("register", "web", "127.0.0.1:80", "--check", "echo >> checks", "--check", "/health", "--check-interval", "10ms")
+        checks = self.folder / "checks"
+        self.until("several checks", lambda: checks.exists() and len(checks.read_text()) > 3)
+        said = (self.folder / "log").read_text()
+        self.assertEqual((said.count("for HTTP, write http://127.0.0.1:80/health\n"), said.count("/health: not found")), (1, 1), said)
+
+    def test_an_error_names_the_flag_or_command_that_is_missing(self) -> None:
+        for line, status, advice in (
+                ("rollout start u --version 1 --limit 10%", 123, "--limit 10% needs --fleet or --hosts"),
+                ("rollout start u --version 1 --zone-limit 10%", 123, "--zone-limit 10% needs --fleet or --hosts"),
+                ("rollout start u --version 1 --waves 1,10%", 123, "--waves 10% needs --fleet or --hosts"),
+                ("semaphore s --limit 10% -- true", 1, "limit 10% needs --fleet"),
+                ("lock deploy --break", 123, "write --break N: remove the holder whose fence is N; --list shows the fence"),
+                ("once a --every -- true", 123, "--every lacks its value; write --every TIME: the shortest time"),
+                ("get a -w", 123, "--write-out lacks its value; write --write-out TEXT: "),
+                ("semaphore backups -- true", 1, "give it a limit with --initial-limit N"),
+                ("rollout run u --state-dir u -- true", 1, "; plan it with conclave rollout start u --version VERSION\n"),
+                ("rollout set u --limit 2", 1, "; plan it with conclave rollout start u --version VERSION\n"),
+                ("rollout delete u", 1, "there is no rollout u\n")):
+            self.assertIn(advice, self.said(line, status))
+
+    def test_a_password_without_a_terminal(self) -> None:
+        for line, status, advice in ("--user ann get a", 0, "--password-file"), ("user add ann", 123, "--interactive=false"):
+            done = subprocess.run([BIN / "conclave", "--endpoints", self.endpoints, *line.split()], stdin=subprocess.DEVNULL,
+                                  capture_output=True, text=True, timeout=60, check=False, start_new_session=True)
+            self.assertEqual((done.returncode, done.stdout), (status, ""), done.stderr)
+            self.assertIn(advice, done.stderr)
+
+    def test_an_invisible_character_is_named(self) -> None:
+        name = "a no-break space (U+00A0)"
+        self.assertIn(name, self.said("lock a --ttl\u00a05 -- true", 123))
+        endpoints = f"CONCLAVE_ENDPOINTS={self.endpoints}\n"
+        for text, status, line in (f"export\u00a0{endpoints}", 1, 1), (f"{endpoints}\u00a0CONCLAVE_NAMESPACE=a\n", 0, 2):
+            (self.folder / "settings").write_text(text, encoding="utf-8")
+            done = subprocess.run([BIN / "conclave", "get", "a"], cwd=self.folder, env={"CONCLAVE_SETTINGS_FILE": "settings"},
+                                  capture_output=True, text=True, timeout=60, check=False)
+            self.assertEqual(done.returncode, status, done.stderr)
+            self.assertIn(f"settings:{line} is ignored, because it has {name}", done.stderr)
+
     def test_tls_to_a_plain_server(self) -> None:
         self.endpoints = "https://" + self.endpoints
         self.until("the cause", lambda: "the server does not use TLS" in self.said("get a --command-timeout 1s", 122))

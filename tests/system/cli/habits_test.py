@@ -108,7 +108,7 @@ class Habits(Rig):
         (self.folder / "slow").write_text("#!/bin/sh\nsleep 2\n")
         (self.folder / "slow").chmod(0o755)
         text = self.in_terminal("rollout run up --id a --only-if ./slow --timeout 1m -- true", 1)
-        self.assertEqual(text, "Error: there is no rollout up\n")
+        self.assertEqual(text, "Error: there is no rollout up; plan it with conclave rollout start up --version VERSION\n")
 
     def test_the_servers_short_help_fits_one_screen(self) -> None:
         short, full = (subprocess.check_output([BIN / "conclaved", flag], text=True) for flag in ("-h", "--help"))

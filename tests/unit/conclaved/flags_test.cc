@@ -270,7 +270,7 @@ INSTANTIATE_TEST_SUITE_P(
         Wrong{{"--no-such-flag"}, "--no-such-flag is no flag of conclaved or etcd"},
         Wrong{{"serve"}, "unexpected argument 'serve'"},
         Wrong{{"--client-cert-auth", "true"}, "unexpected argument 'true'"},
-        Wrong{{"--name"}, "--name needs a value"}));
+        Wrong{{"--name"}, "--name needs a value: name of this member"}));
 
 INSTANTIATE_TEST_SUITE_P(
     Values, WrongFlags,

@@ -299,6 +299,16 @@ TEST_F(ConfigFile, ThatLosesToAnotherIsNamed) {
                 "--config-file overrides ETCD_CONFIG_FILE, which has another value"});
 }
 
+TEST_F(ConfigFile, WithAnInvisibleCharacterNamesIt) {
+  const std::string space = "\xc2\xa0";
+  const std::string name = "a no-break space (U+00A0)";
+  for (const std::string& line : {"data-dir:" + space + "d\nlog-level: info", space + "data-dir: d",
+                                  "max-txn-ops: [1" + space}) {
+    EXPECT_NE(refusal("name: a\n" + line + "\n").find(name), std::string::npos) << line;
+  }
+  EXPECT_EQ(refusal("name: a # " + space + "\ndata-dir: {x: y}\n").find(name), std::string::npos);
+}
+
 TEST_F(ConfigFile, IsRefusedWithItsPlace) {
   EXPECT_EQ(refusal("name: a\ndata-dri: /d\n"),
             ": data-dri is no flag of conclaved or etcd; did you mean data-dir?");

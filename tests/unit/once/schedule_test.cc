@@ -44,6 +44,24 @@ bool is_problem_at(const JobRecord& job, std::int64_t now_ms) {
   return std::ranges::any_of(out.findings, &summary::Finding::is_problem);
 }
 
+TEST(Schedule, ASkippedStartIsANoticeUntilItsScheduleRunsOrStops) {
+  constexpr std::int64_t kDayMs = 24 * kCronHourMs;
+  const auto findings = [](std::int64_t every_ms, const JobRun& newest, std::int64_t after_ms) {
+    summary::Summary out = summarize(JobRecord{{newest}});
+    const SkippedStart start{{.label = "", .host = "a", .since_ms = 5}, every_ms, kCronHourMs, 7};
+    add_skipped_start(out, decode_skipped(encode(start)), 5 + after_ms);
+    EXPECT_TRUE(std::ranges::none_of(out.findings, &summary::Finding::is_problem));
+    return out.findings.size();
+  };
+  const JobRun hourly{.number = 8, .every_ms = kCronHourMs};
+  EXPECT_EQ(findings(kDayMs, hourly, kDayMs), 1U);
+  EXPECT_EQ(findings(kDayMs, hourly, 36 * kCronHourMs), 0U);
+  EXPECT_EQ(findings(7 * kDayMs, hourly, 7 * kDayMs), 1U);
+  EXPECT_EQ(findings(28 * kDayMs, hourly, 8 * kDayMs), 0U);
+  EXPECT_EQ(findings(kDayMs, {.number = 8, .every_ms = kDayMs}, 0), 0U);
+  EXPECT_EQ(findings(kDayMs, {.number = 6, .every_ms = kDayMs}, 0), 1U);
+}
+
 // The rule of the alert ConclaveJobLate.
 bool is_late_at(const JobRecord& job, std::int64_t now_ms) {
   return now_ms - job.last_success_ms >

@@ -95,7 +95,7 @@ TEST(Admission, PercentagesAreOfTheFleet) {
   EXPECT_EQ(limit.zone_weight(), 1) << "one at least";
   EXPECT_EQ(limit.text(), "6 (10% of 65), 1 (1% of 65) in each zone");
   EXPECT_EQ((SemaphoreLimit{.total = {10, true}}.check().error().message),
-            "limit is a percentage, so fleet must say how many 100% are");
+            "limit 10% needs --fleet, which says how many 100% are");
   EXPECT_EQ(Share::parse("limit", "3x").error().message,
             "limit must be a number or a percentage, as in 3 or 10%");
 }

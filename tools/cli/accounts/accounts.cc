@@ -95,7 +95,10 @@ Result<std::string> read_new_password(const std::string& user, bool is_interacti
     return password_in(text != nullptr ? text : "");
   };
   const std::string password = typed("Password of " + user + ": ");
-  if (password.empty()) return usage_error("the password is empty");
+  if (password.empty())
+    return usage_error(
+        "the password is empty; in a script, give --interactive=false and the password on standard "
+        "input");
   if (typed("Type password of " + user + " again for confirmation: ") == password) return password;
   return usage_error("the passwords differ");
 }

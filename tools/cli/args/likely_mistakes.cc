@@ -150,6 +150,9 @@ void add_script_flaws(const Arguments& arguments, std::vector<std::string>& hint
     if (flag.kind != ValueKind::line || (verb.name == "elect" && flag.name != "check")) continue;
     const std::string lines = arguments.raw_text(flag);
     for (const std::string_view line : split_at(lines, '\0')) {
+      if (flag.name != "check" && (line.starts_with("http://") || line.starts_with("https://"))) {
+        hints.push_back(dashed(flag) + " takes a shell line; for HTTP, write 'curl -fsS URL'");
+      }
       if (const auto program = runner::program_of(std::string(line))) programs.push_back(*program);
     }
   }

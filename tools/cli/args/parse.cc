@@ -420,6 +420,16 @@ class Parser {
     return wrong("unknown flag " + typed + hint + suggested_flag(flags_, typed));
   }
 
+  // A flag's help says what its value is.
+  Error lacks_value(const std::string& word) const {
+    const Flag* const flag = flag_given_by(word, flags_);
+    if (flag == nullptr || flag->kind == ValueKind::boolean)
+      return wrong(word + " lacks its value after the =");
+    const std::string form = flag_form(*flag);
+    return wrong(dashed(*flag) + " lacks its value; write " + form.substr(form.find("--")) + ": " +
+                 std::string(flag->help));
+  }
+
   Result<void> read_words() {
     options::options_description description;
     for (const Flag& flag : flags_) {
@@ -444,7 +454,7 @@ class Parser {
     } catch (const options::unknown_option& error) {
       return unknown_flag(error.get_option_name());
     } catch (const options::error_with_option_name& error) {
-      return wrong("flag " + error.get_option_name() + " lacks its value or has one too many");
+      return lacks_value(error.get_option_name());
     } catch (const std::exception& error) {
       return wrong(error.what());
     }

@@ -42,6 +42,7 @@ Result<Arguments> parse_with_settings(std::span<const std::string> words,
       words, verbs, [&](const std::string& name) { return variables.value(name); },
       [&](const std::string& name) { return variables.origin(name); });
   if (!arguments) return Error{Errc::io, arguments.error().message};
+  for (const std::string& warning : variables.warnings()) arguments->warnings.push_back(warning);
   return arguments;
 }
 

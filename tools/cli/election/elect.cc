@@ -139,7 +139,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   auto check = check_options(arguments);
   if (!check) return check.error();
   const bool has_folder = arguments.has(kHooksFlag);
-  check->prints_errors_once = has_folder;
+  check->prints_errors_once |= has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
   identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());

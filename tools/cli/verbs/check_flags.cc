@@ -11,10 +11,12 @@
 
 #include <unistd.h>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/health/probe.h"
+#include "conclave/runner/hooks/hook_file.h"
 
 namespace conclave::cli {
 namespace {
@@ -105,6 +107,12 @@ bool is_check_address(std::string_view text) {
          !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
 }
 
+// Whether a shell line is one word such as "/health" or "localhost/health", which names no file.
+bool is_path_of_url(const std::string& line) {
+  return line.find('/') != line.npos && !line.starts_with('.') &&
+         line.find_first_of(" \t\n$`'\"\\~*;|<>") == line.npos && ::access(line.c_str(), F_OK) != 0;
+}
+
 // `what` is one value of --check.
 Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what,
                                             bool allows_blank) {
@@ -136,6 +144,14 @@ Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allo
     if (what.empty() && &what != &values.back()) continue;
     Result<runner::CheckTarget> target = check_target_of(arguments, what, allows_blank);
     if (!target) return target.error();
+    if (std::holds_alternative<std::string>(*target) && is_path_of_url(what)) {
+      const bool has_address = arguments.verb->name == "register";
+      say("hint: --check " + printable(what) +
+          " is taken as a program, which does not exist; for HTTP, write http://" +
+          printable((has_address ? arguments.operands.at(1) : "HOST:PORT") +
+                    what.substr(what.find('/'))));
+      options.prints_errors_once = true;
+    }
     options.checks.push_back(*std::move(target));
   }
   const Result<void> good = refuse_flags_without_effect(arguments, options.checks);

@@ -18,7 +18,9 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/read_failure.h"
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/input_limits.h"
+#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
@@ -155,6 +157,7 @@ int fail(const Error& error) {
   } else if (client::tells_of_no_server(text) && !advice().has_said_line) {
     text.append("; ").append(kNoServerAdvice);
   }
+  text = naming_invisible_character(std::move(text));
   std::fprintf(stderr, "Error: %s\n", abridged_message(with_namespace(std::move(text))).c_str());
   return static_cast<int>(status_of(error.code));
 }
@@ -239,16 +242,20 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   for (const std::string& warning : std::exchange(advice().connection_warnings, {})) {
     say("warning: " + warning);
   }
-  advice().has_said_line = false;
   const bool has_password =
       arguments.has(kPasswordFlag) || options.user != arguments.get(kUserFlag);
   if (!options.user.empty() && !has_password) {
+    if (::isatty(STDIN_FILENO) != 1 && !UniqueFd(::open("/dev/tty", O_RDWR | O_CLOEXEC)).valid()) {
+      say("hint: there is no terminal, so the password is read from standard input; give it with "
+          "--password-file");
+    }
     const char* typed = ::getpass("Password: ");  // NOLINT(concurrency-mt-unsafe): one thread yet
     if (typed == nullptr) return usage_error("--user needs --password or --password-file");
     // Without a terminal the answer comes from standard input, which may have Windows line ends.
     options.password = password_in(typed);
     options.fallback_password = typed;
   }
+  advice().has_said_line = false;
   if (const auto notice = advice().unreachable_notice) {
     options.on_event = [notice](const ClientEvent& event) { notice->observe(event); };
     // Other verbs may run a check or a hook first, so their second begins with their first failure.

@@ -43,6 +43,28 @@ std::string found_in_path(const std::string& program) {
   return {};
 }
 
+// What the user may have meant by a program that does not exist. Empty: there is no likely guess.
+std::string advice_for_missing(const std::string& program) {
+  constexpr std::string_view kShellWords =
+      ". : ! { ( alias bg break case cd command continue eval exec exit export fg for getopts hash "
+      "if jobs local read readonly return set shift times trap type ulimit umask unalias unset "
+      "until wait while";
+  constexpr std::string_view kBashWords =
+      "[[ (( bind builtin caller compgen complete compopt coproc declare dirs disown enable fc "
+      "function help history let logout mapfile popd pushd readarray select shopt source suspend "
+      "time typeset";
+  struct stat status {};
+  if (::stat(program.c_str(), &status) == 0 && S_ISREG(status.st_mode)) {
+    return "; did you mean " + printable(shell_word("./" + program)) + "?";
+  }
+  const bool is_bash = std::ranges::count(split_at(kBashWords, ' '), program) > 0;
+  const bool is_shell = is_bash || std::ranges::count(split_at(kShellWords, ' '), program) > 0 ||
+                        program.starts_with('~') ||
+                        program.find_first_of(" \t\n=|&;<>$`(*") != program.npos;
+  if (!is_shell) return {};
+  return std::string("; to run a shell line, write -- ") + (is_bash ? "bash" : "sh") + " -c 'LINE'";
+}
+
 // Empty if the file cannot be read, which a binary does not need.
 std::string first_line_of(const std::string& path) {
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
@@ -87,8 +109,9 @@ std::optional<std::string> program_of(const std::string& line) {
 
 std::string why_cannot_start(const std::string& program) {
   const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
-  if (path.empty()) return "is not in PATH";
-  if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) return "does not exist";
+  if (path.empty()) return "is not in PATH" + advice_for_missing(program);
+  if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT)
+    return "does not exist" + advice_for_missing(program);
   if (!is_executable_file(path)) return "is not an executable file";
   const std::string line = first_line_of(path);
   return line.starts_with("#!") ? why_interpreter_cannot_start(std::string_view(line).substr(2))
@@ -107,6 +130,8 @@ std::string why_may_misbehave(const std::string& path) {
 
 std::string flaw_of_script(const std::string& program) {
   const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
+  if (::access(path.c_str(), F_OK) != 0 && !advice_for_missing(program).empty())
+    return why_cannot_start(program);
   if (!is_executable_file(path)) return {};
   const std::string why = why_cannot_start(path);
   return why.empty() ? why_may_misbehave(path) : why;

@@ -18,8 +18,8 @@ std::optional<std::string> program_of(const std::string& line);
 std::string why_cannot_start(const std::string& program);
 // What a Windows editor has done to a script that starts all the same. Empty: nothing.
 std::string why_may_misbehave(const std::string& path);
-// Either of the two, but only for a file that exists and is executable. The system reports these
-// flaws as "No such file or directory".
+// Either of the two, but only where the system's "No such file or directory" would mislead: for an
+// executable file, for a file of this folder that lacks its "./", and for a shell's own words.
 std::string flaw_of_script(const std::string& program);
 
 }  // namespace conclave::runner

@@ -9,6 +9,7 @@
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/machine/actions.h"
+#include "conclave/once/entries.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/policies/once_text.h"
 #include "conclave/runner/supervisor/queue_text.h"
@@ -88,6 +89,12 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
       // A period that is left out is worth a mail from one of the machines.
       if (tells || (tick.first_to_notice && !options.quiet))
         try_to_tell(with_namespace(not_here_text(name, tick)));
+      if (!options.quiet && tick.newest &&
+          once::has_other_period(*tick.newest, job.every.count())) {
+        remark("warning: " + name_text(name) + " " +
+               once::skipped_text(
+                   {HolderInfo::of_this_process({}), job.every.count(), tick.newest->every_ms}));
+      }
       return Outcome{};
     }
     if (tells) supervisor.tell(early_text(name, tick.run->record()));
