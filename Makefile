@@ -10,7 +10,7 @@ LAST_RELEASE = $(shell awk '/^[0-9]/ {commit = $$2} END {print commit}' tests/re
 
 help:
 	@echo "make tour        build only the server and four recipes, then watch them at work (half a minute once built)"
-	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow (two minutes once built)"
+	@echo "make demo        build, then watch masters fail over, hosts upgrade, gateways follow, tasks go on (two minutes once built)"
 	@echo "make test        build, then test the server, the recipes and each job once (two minutes at most, once built)"
 	@echo "make test-all    the same, and the tests with etcd, databases, gateways and a browser; test-rest runs only these"
 	@echo "make build       $(BUILD)/bin/conclaved and $(BUILD)/bin/conclave"
@@ -65,11 +65,12 @@ tour: $(BUILD)/build.ninja
 demo: export DEMO_CONSOLE = on
 demo: $(BUILD)/build.ninja
 	@scripts/setup.sh demo
-	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway
+	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave master_slave os_upgrade api_gateway batch_of_tasks
 	@$(BUILD)/bin/master_slave
 	@$(BUILD)/bin/master_slave --redis build/peers/usr/bin
 	@$(BUILD)/bin/os_upgrade --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
+	@$(BUILD)/bin/batch_of_tasks
 
 test:
 	@scripts/setup.sh quick

@@ -1,6 +1,6 @@
 # find_package(Conclave) for programs that use an install gives Conclave::lock, Conclave::election, Conclave::semaphore,
-# Conclave::rollout, Conclave::once, Conclave::registry, Conclave::shards, Conclave::cache, Conclave::session and
-# Conclave::client. Conclave::election consists of Conclave::plain_election and Conclave::failover. There is also
+# Conclave::rollout, Conclave::once, Conclave::registry, Conclave::shards, Conclave::tasks, Conclave::cache,
+# Conclave::session and Conclave::client. Conclave::election consists of Conclave::plain_election and Conclave::failover. There is also
 # Conclave::embedded, a server inside the program, if its packages are installed: LMDB, libnghttp2, libcrypt and
 # zlib. COMPONENTS embedded makes the lack of one an error.
 include(CMakeFindDependencyMacro)

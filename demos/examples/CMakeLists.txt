@@ -17,5 +17,8 @@ target_link_libraries(service PRIVATE Conclave::registry)
 add_executable(service_client service_client.cc)
 target_link_libraries(service_client PRIVATE Conclave::registry)
 
+add_executable(tasks tasks.cc)
+target_link_libraries(tasks PRIVATE Conclave::tasks)
+
 add_executable(barrier barrier.cc)
 target_link_libraries(barrier PRIVATE Conclave::session)

@@ -114,6 +114,9 @@ struct Recipe {
   Result<std::vector<std::string>> (*names)(Store& store) = nullptr;
   // The sub-prefix under which an item stores the user's own data. The web console skips it.
   std::string_view data_folder{};
+  // An item may have millions of keys. The console then keeps none of them, and calls `read` on the
+  // real store every few seconds.
+  bool is_polled = false;
 };
 
 }  // namespace conclave::summary

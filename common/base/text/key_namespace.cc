@@ -50,8 +50,9 @@ std::string with_namespace(std::string message) {
   if (!chosen) return message;
   const std::string& prefix = *chosen;
   const auto works_on_keys = [](std::string_view rest) {
-    constexpr std::array kVerbs{"del ",     "elect ",     "lock ",    "once ",  "override ",
-                                "rollout ", "semaphore ", "silence ", "status", "unlock "};
+    constexpr std::array kVerbs{"del ",      "elect ",   "lock ",      "once ",
+                                "override ", "rollout ", "semaphore ", "silence ",
+                                "status",    "tasks ",   "unlock "};
     return std::ranges::any_of(kVerbs, [rest](const char* verb) { return rest.starts_with(verb); });
   };
   for (const std::string lead : {"run", "use", "see", "with", ":"}) {

@@ -53,6 +53,20 @@ add_test(NAME shards_sim_long COMMAND recipes_sim_test --gtest_filter=ShardsSimu
 set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=20000")
 
+file(GLOB tasks_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/tasks/*.cc)
+conclave_test(tasks_sim_test
+  SOURCES tasks_checker.cc tasks_process.cc tasks_sim_test.cc ${tasks_sources}
+  LINKS bug_switches recipe_process
+  LABELS sim core
+  TIMEOUT 300)
+if(CONCLAVE_SANITIZE)
+  set_tests_properties(tasks_sim_test PROPERTIES
+    ENVIRONMENT "CONCLAVE_SIM_SEEDS=100;GTEST_FILTER=-*.FindsEachPlantedBug")
+endif()
+add_test(NAME tasks_sim_long COMMAND tasks_sim_test --gtest_filter=TasksSimulation.Holds*)
+set_tests_properties(tasks_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=10000")
+
 if(CONCLAVE_CORE_ONLY)
   return()
 endif()

@@ -100,6 +100,9 @@ class Examples(Project):
             at_work = [sum(1 if line.endswith("begins") else -1 for line in lines[:end + 1]) for end in range(len(lines))]
             self.assertEqual((len(lines), at_work[-1]), (8, 0))
             self.assertLessEqual(max(at_work), 2)
+        with self.subTest("tasks"):
+            lines = self.lines_of(*[[built / "tasks", self.endpoints]] * 2)
+            self.assertEqual((len(lines), len(set(lines))), (30, 30))
         with self.subTest("registry"):
             addresses = ["127.0.0.1:81", "127.0.0.1:82"]
             services = [self.enterContext(subprocess.Popen([built / "service", self.endpoints, address], text=True,

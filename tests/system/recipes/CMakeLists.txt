@@ -80,6 +80,10 @@ conclave_test(recipes_shards_test
 target_compile_definitions(recipes_shards_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_shards_test conclaved)
 recipe_on_our_stores(shards)
+conclave_test(recipes_tasks_test SOURCES tasks_test.cc LINKS conclave_client conclave_tasks LABELS etcd)
+target_compile_definitions(recipes_tasks_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+add_dependencies(recipes_tasks_test conclaved)
+recipe_on_store(tasks conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 # Readers, several locks, tokens and the waits without a thread.
 conclave_test(recipes_lock_modes_test
   SOURCES handles_test.cc lock_modes_test.cc
@@ -123,7 +127,7 @@ foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes librar
   behind_etcd_proxy(recipes_${recipe} recipes_${recipe}_test)
 endforeach()
 # The recipes in a namespace, on both stores, as a user who has no right outside it.
-foreach(recipe IN ITEMS etcd cluster semaphore registry shards lock_modes library)
+foreach(recipe IN ITEMS etcd cluster semaphore registry shards tasks lock_modes library)
   recipe_on_store(${recipe} namespace CONCLAVE_TEST_NAMESPACE=/team-a/ CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
   set_tests_properties(recipes_${recipe}_namespace_test PROPERTIES LABELS etcd)
   recipe_on_store(${recipe} etcd_namespace CONCLAVE_TEST_NAMESPACE=/team-a/)

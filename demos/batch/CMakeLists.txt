@@ -1,0 +1,4 @@
+conclave_program(batch_of_tasks SOURCES main.cc LINKS conclave_play conclave_base)
+conclave_optimize_barely(batch_of_tasks)
+conclave_example(batch_of_tasks tasks tasks)
+add_dependencies(batch_of_tasks conclaved)

@@ -1,0 +1,220 @@
+// Adds tasks in batches. For each batch it reads which ids are new, and then writes those.
+//
+// The tasks themselves cannot tell whether a write without an answer was carried out, because a
+// worker may have finished them since. So each write also appends a nonce to a receipt, and
+// requires that the receipt is unchanged. Of all writes that have compared the same receipt at most
+// one is carried out, and its nonce says which. Each batch picks one of 256 receipts at random, so
+// that producers rarely meet.
+
+#include "conclave/tasks/add_machine.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "conclave/session/key_part.h"
+
+namespace conclave::tasks {
+namespace {
+
+using session::hex16;
+
+// A transaction may have 128 operations, of which a task needs three, and 1.5 MiB.
+constexpr std::int64_t kLargestBatch = 40;
+constexpr std::size_t kBatchBytes = std::size_t{512} * 1024;
+constexpr std::size_t kNonceSize = 16;
+constexpr std::int64_t kNoncesPerReceipt = 32;
+
+// The order of the reads in read_batch(). Those of the tasks come last.
+enum BatchRead : std::uint8_t { kTail, kReceipt, kCount, kFirstTask };
+
+bool has_nonce(std::string_view receipt, std::string_view nonce) {
+  for (std::size_t at = 0; at < receipt.size(); at += kNonceSize) {
+    if (receipt.substr(at, kNonceSize) == nonce) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+Result<void> check_tasks(const std::vector<NewTask>& tasks) {
+  for (std::size_t i = 0; i < tasks.size(); ++i) {
+    const NewTask& task = tasks[i];
+    if (const Result<void> valid = session::check_part("the id", task.id); !valid) {
+      return Error{Errc::invalid_argument, "task " + std::to_string(i + 1) + ": " +
+                                               valid.error().message + "; nothing was added"};
+    }
+    if (task.payload.size() <= Task::kLargestPayload) continue;
+    return Error{Errc::invalid_argument,
+                 "the payload of " + task.id + " has " + std::to_string(task.payload.size()) +
+                     " bytes, and the limit is " + std::to_string(Task::kLargestPayload) +
+                     "; nothing was added"};
+  }
+  return {};
+}
+
+AddMachine::AddMachine(const std::string& name, std::vector<NewTask> tasks, AddOptions options,
+                       Instant now, std::uint64_t seed)
+    : Exchange(options.timeout.deadline_from(now)),
+      keys_(name),
+      tasks_(std::move(tasks)),
+      options_(std::move(options)),
+      random_(seed),
+      report_{.outcomes = std::vector(tasks_.size(), AddOutcome::not_added)} {}
+
+Txn AddMachine::next(Clocks) {
+  std::optional<Txn> write = std::exchange(planned_, std::nullopt);
+  awaits_write_ = write.has_value();
+  return write ? *std::move(write) : read_batch();
+}
+
+Txn AddMachine::read_batch() {
+  if (writes_.empty()) receipt_key_ = keys_.receipt(static_cast<std::uint8_t>(random_.next()));
+  Txn txn{.success = {Get{.key = keys_.tail()}, Get{.key = receipt_key_},
+                      counts_tasks_ ? count_prefix(keys_.task()) : Get{.key = keys_.task()}}};
+  std::size_t bytes = 0;
+  for (batch_size_ = 0; first_ + batch_size_ < tasks_.size(); ++batch_size_) {
+    if (batch_size_ == kLargestBatch || bytes >= kBatchBytes) break;
+    const NewTask& task = tasks_[first_ + batch_size_];
+    bytes += task.payload.size();
+    txn.success.emplace_back(Get{.key = keys_.task(task.id)});
+    if (!options_.skip_done) continue;
+    for (const int folder : {0, 1}) txn.success.emplace_back(Get{keys_.done(folder, task.id)});
+  }
+  return txn;
+}
+
+void AddMachine::on_answer(Clocks clocks, const TxnResult& answer) {
+  if (awaits_write_) {
+    if (answer.succeeded) return finish_batch(clocks.now, std::vector(writes_.back().outcomes));
+    return writes_.pop_back();
+  }
+  if (!settle_doubts(clocks.now, key_at(answer, kReceipt))) return;
+  if (refusal_) return fail(*refusal_);
+  plan_write(clocks.now, answer);
+}
+
+// Returns whether the batch has still to be written.
+bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
+  for (const Write& write : writes_) {
+    if (!has_nonce(receipt.value, write.nonce)) continue;
+    finish_batch(now, std::vector(write.outcomes));
+    return false;
+  }
+  const KeyValue compared = std::exchange(receipt_, receipt);
+  if (receipt.mod_revision == compared.mod_revision) return true;
+  const std::int64_t newer_nonces = receipt.version - compared.version;
+  if (is_in_doubt_ && (newer_nonces < 1 || newer_nonces > kNoncesPerReceipt)) {
+    fail({Errc::unknown_outcome, "the queue no longer has its receipt"});
+    return false;
+  }
+  writes_.clear();
+  is_in_doubt_ = false;
+  return true;
+}
+
+void AddMachine::plan_write(Instant now, const TxnResult& answer) {
+  // Counting is slow, so the tail remembers a count. Each write since has added one batch at most.
+  const KeyValue& tail = key_at(answer, kTail);
+  session::Fields counted = session::Fields::of(tail.value);
+  if (counts_tasks_) {
+    counted.set("tasks", read_at(answer, kCount).count);
+    counted.set("version", tail.version);
+  }
+  std::int64_t room = std::max<std::int64_t>(options_.max_backlog, 0) -
+                      counted.bounded_number("tasks") -
+                      (tail.version - counted.bounded_number("version")) * kLargestBatch;
+  // A mirror's copy of the tail has a lower version than the original.
+  const bool is_copy = tail.version < counted.bounded_number("version");
+  if (!std::exchange(counts_tasks_, false) && (room < kLargestBatch || is_copy)) {
+    counts_tasks_ = true;
+    return;
+  }
+
+  const std::string number = hex16(static_cast<std::uint64_t>(tail.version));
+  Write write{.nonce = hex16(random_.next())};
+  Txn txn;
+  std::set<std::string_view> added;
+  for (std::size_t i = 0; i < batch_size_; ++i) {
+    const NewTask& task = tasks_[first_ + i];
+    const std::size_t at = kFirstTask + i * (options_.skip_done ? 3 : 1);
+    const auto has = [&answer](std::size_t index) { return key_at(answer, index).version != 0; };
+    if (has(at) || added.contains(task.id)) {
+      write.outcomes.push_back(AddOutcome::already_queued);
+    } else if (options_.skip_done && (has(at + 1) || has(at + 2))) {
+      write.outcomes.push_back(AddOutcome::recently_done);
+    } else if (room > 0) {
+      --room;
+      added.insert(task.id);
+      write.outcomes.push_back(AddOutcome::added);
+      add_task(txn, task, number + "-" + write.nonce + "-" + hex16(i).substr(kNonceSize - 2));
+    } else {
+      break;
+    }
+  }
+  // While an earlier write may still arrive, only a change of the receipt rules that out.
+  if (added.empty() && !is_in_doubt_) {
+    if (!write.outcomes.empty()) return finish_batch(now, write.outcomes);
+    return fail({Errc::resource_exhausted, "the queue " + keys_.name() +
+                                               " has reached its limit of " +
+                                               std::to_string(options_.max_backlog) + " tasks"});
+  }
+
+  // Other producers may write first, for as long as their batches surely fit too.
+  txn.compares.push_back(
+      {.key = keys_.tail(),
+       .relation = Compare::Relation::less,
+       .number = tail.version + 1 + std::max<std::int64_t>(room, 0) / kLargestBatch});
+  // After a restore, our number would let later calls go first.
+  txn.compares.push_back(
+      {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
+  txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));
+  std::string nonces = receipt_.value + write.nonce;
+  nonces.erase(0, nonces.size() - std::min(nonces.size(), kNonceSize * kNoncesPerReceipt));
+  txn.success.emplace_back(Put{receipt_key_, std::move(nonces)});
+  txn.success.emplace_back(Put{keys_.tail(), counted.encode()});
+  txn.success.emplace_back(Txn{.compares = {{.key = keys_.head(),
+                                             .target = Compare::Target::value,
+                                             .relation = Compare::Relation::greater,
+                                             .value = number}},
+                               .success = {Put{keys_.head(), number}}});
+  planned_ = std::move(txn);
+  writes_.push_back(std::move(write));
+}
+
+void AddMachine::add_task(Txn& txn, const NewTask& task, const std::string& order) const {
+  txn.compares.push_back(absent(keys_.task(task.id)));
+  if (options_.skip_done) {
+    for (const int folder : {0, 1}) txn.compares.push_back(absent(keys_.done(folder, task.id)));
+  }
+  append(txn.success, move_to(keys_, {.id = task.id, .order = order}, keys_.waiting(order)));
+  if (!task.payload.empty()) txn.success.emplace_back(Put{keys_.payload(task.id), task.payload});
+}
+
+void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcomes) {
+  for (const AddOutcome outcome : outcomes) report_.outcomes[first_++] = outcome;
+  writes_.clear();
+  refusal_.reset();
+  is_in_doubt_ = false;
+  deadline_ = options_.timeout.deadline_from(now);
+  if (first_ == tasks_.size()) end(std::move(report_));
+}
+
+// The next read shows whether the write was carried out.
+bool AddMachine::goes_on_when_full(const Error& refusal) {
+  refusal_ = refusal;
+  return true;
+}
+
+Result<AddReport> AddMachine::result_of(Error error) {
+  if (error.code == Errc::unknown_outcome) {
+    std::fill_n(report_.outcomes.begin() + static_cast<std::ptrdiff_t>(first_), batch_size_,
+                AddOutcome::unknown);
+  }
+  error.message += "; " + std::to_string(report_.count(AddOutcome::added)) + " of " +
+                   std::to_string(tasks_.size()) + " tasks were added";
+  report_.error = std::move(error);
+  return std::move(report_);
+}
+
+}  // namespace conclave::tasks

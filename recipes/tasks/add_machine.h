@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/base/random.h"
+#include "conclave/tasks/entries.h"
+#include "conclave/tasks/exchange.h"
+
+namespace conclave::tasks {
+
+// Returns invalid_argument for the first id or payload that is not allowed.
+Result<void> check_tasks(const std::vector<NewTask>& tasks);
+
+// The state machine of TaskQueue::add(). Its result is always a report. add_machine.cc explains it.
+class AddMachine final : public Exchange<AddReport> {
+ public:
+  // The tasks must pass check_tasks(). `seed` must never be the same for two calls.
+  AddMachine(const std::string& name, std::vector<NewTask> tasks, AddOptions options, Instant now,
+             std::uint64_t seed);
+
+ private:
+  // A transaction that adds the batch.
+  struct Write {
+    std::string nonce{};
+    std::vector<AddOutcome> outcomes{};  // of the batch's first tasks; the others did not fit
+  };
+
+  Txn next(Clocks clocks) override;
+  void on_answer(Clocks clocks, const TxnResult& answer) override;
+  bool goes_on_when_full(const Error& refusal) override;
+  Result<AddReport> result_of(Error error) override;
+
+  Txn read_batch();
+  bool settle_doubts(Instant now, const KeyValue& receipt);
+  void plan_write(Instant now, const TxnResult& answer);
+  void add_task(Txn& txn, const NewTask& task, const std::string& order) const;
+  void finish_batch(Instant now, const std::vector<AddOutcome>& outcomes);
+
+  Keys keys_;
+  std::vector<NewTask> tasks_;
+  AddOptions options_;
+  Random random_;
+  AddReport report_;
+
+  std::size_t first_ = 0;       // the batch begins with this task
+  std::size_t batch_size_ = 0;  // of the latest read
+  bool counts_tasks_ = false;   // the next read counts the whole backlog
+  std::string receipt_key_;
+  KeyValue receipt_;           // as all of `writes_` have compared it
+  std::vector<Write> writes_;  // that may have been carried out; at most one of them is
+  std::optional<Txn> planned_;
+  bool awaits_write_ = false;
+  std::optional<Error> refusal_;  // of a full store
+};
+
+}  // namespace conclave::tasks

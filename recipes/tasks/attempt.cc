@@ -1,0 +1,128 @@
+#include <utility>
+
+#include "conclave/base/text/utf8.h"
+#include "conclave/tasks/worker.h"
+
+namespace conclave::tasks {
+namespace {
+
+// A transaction may have 128 operations, and the queue needs the others.
+constexpr std::size_t kMostWrites = 120;
+constexpr std::size_t kLongestReason = 1000;
+
+class SaveMachine final : public Exchange<void> {
+ public:
+  SaveMachine(const Guard& claim, Put put, std::shared_ptr<session::WriteOrder> order,
+              Instant deadline)
+      : Exchange(deadline),
+        key_(put.key),
+        txn_{.compares = {claim.compare()}},
+        order_(std::move(order)) {
+    txn_.success.emplace_back(std::move(put));
+  }
+
+ private:
+  Txn next(Clocks) override { return sent_ = order_->ordered(txn_, key_); }
+  void on_answer(Clocks, const TxnResult& answer) override {
+    if (order_->needs_repeat(sent_, answer)) return;
+    if (answer.succeeded) return end({});
+    fail({Errc::not_held, "the task is not held any more"});
+  }
+
+  std::string key_;
+  Txn txn_;
+  Txn sent_;
+  std::shared_ptr<session::WriteOrder> order_;
+};
+
+Error not_held(const Terms& terms) {
+  return {Errc::not_held, "the task " + terms.record.id + " is not held any more"};
+}
+
+Error stopped() {
+  return {Errc::cancelled, "stopped before anything was sent"};
+}
+
+// Cuts it between two characters.
+void shorten(std::string& text) {
+  std::size_t size = 0;
+  while (size < text.size()) {
+    const std::size_t character = utf8_character_bytes(std::string_view(text).substr(size));
+    const std::size_t next = size + std::max<std::size_t>(character, 1);
+    if (next > kLongestReason) break;
+    size = next;
+  }
+  text.resize(size);
+}
+
+}  // namespace
+
+void save_checkpoint(Store& store, const Guard& claim, std::string key, std::string bytes,
+                     std::shared_ptr<session::WriteOrder> order, const AsyncOptions& options,
+                     Handler<void> done) {
+  if (bytes.size() > Task::kLargestCheckpoint) {
+    return done(Error{Errc::invalid_argument, "the checkpoint has " + std::to_string(bytes.size()) +
+                                                  " bytes, and the limit is " +
+                                                  std::to_string(Task::kLargestCheckpoint)});
+  }
+  if (options.stop.stop_requested()) return done(stopped());
+  start_exchange(
+      store,
+      std::make_shared<SaveMachine>(claim, Put{std::move(key), std::move(bytes)}, std::move(order),
+                                    options.deadline.value_or(Instant::max())),
+      options.stop, std::move(done));
+}
+
+void Attempt::save_checkpoint(std::string bytes, const AsyncOptions& options, Handler<void> done) {
+  if (!valid()) return done(not_held(*terms_));
+  tasks::save_checkpoint(claim_->store(), claim_->guard(),
+                         terms_->keys.checkpoint(terms_->record.id), std::move(bytes),
+                         checkpoint_order_, options, std::move(done));
+}
+
+void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done) {
+  if (!end.writes.failure.empty() || end.writes.success.size() > kMostWrites ||
+      end.writes.compares.size() > kMostWrites) {
+    return done(Error{Errc::invalid_argument,
+                      "finish() takes " + std::to_string(kMostWrites) +
+                          " conditions and operations at most, and none for a failure"});
+  }
+  if (has_end_under_way_) {
+    return done(Error{Errc::unknown_outcome, "an earlier call is still ending the attempt"});
+  }
+  if (!valid() && !is_end_in_doubt_) return done(not_held(*terms_));
+  if (options.stop.stop_requested() && !is_end_in_doubt_) return done(stopped());
+  shorten(end.reason);
+  terms_->is_ending = has_end_under_way_ = true;
+  const auto machine = std::make_shared<EndMachine>(
+      terms_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);
+  start_exchange(
+      claim_->store(), machine, options.stop,
+      [self = shared_from_this(), machine, done = std::move(done)](Result<TxnResult> result) {
+        self->on_end(*machine, result);
+        done(std::move(result));
+      });
+}
+
+void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result) {
+  has_end_under_way_ = false;
+  is_end_in_doubt_ = !result && machine.is_in_doubt();
+  terms_->has_ended = result.has_value();
+  if (machine.has_lost_claim()) {
+    // This is how a claim hears of any loss that its own machine has not seen.
+    claim_->on_session_lost(claim_->session().why_lost().value_or(not_held(*terms_)));
+  }
+  if (result || is_dropped_) return drop(claim_->executor().now(), [] {});
+  terms_->is_ending = is_end_in_doubt_;
+}
+
+void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
+  is_dropped_ = true;
+  if (has_end_under_way_) return done();
+  if (is_unused) terms_->owes_give_back = true;
+  // A claim that has no key to remove would wait for the deadline.
+  if (terms_->has_ended || is_unused) deadline = claim_->executor().now();
+  claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
+}
+
+}  // namespace conclave::tasks

@@ -1,0 +1,135 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <stop_token>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/machine/operation.h"
+#include "conclave/session/handler.h"
+
+namespace conclave::tasks {
+
+using machine::Clocks;
+
+// The base of an operation (machine/operation.h) that sends one transaction after the other, and
+// tries again until its deadline while the cluster is unreachable.
+template <class T>
+class Exchange {
+ public:
+  using Value = T;
+  using Fact = std::variant<machine::Ended<T>>;
+  using Action = std::variant<machine::SendTxn, machine::Ended<T>>;
+
+  virtual ~Exchange() = default;
+
+  void start(Clocks clocks) { send(clocks); }
+  void give_up(Clocks, bool cancelled) {
+    if (has_ended_) return;
+    if (is_writing_) is_in_doubt_ = true;
+    fail(cancelled ? Error{Errc::cancelled, "the call was cancelled"} : last_error_);
+  }
+  void on_txn(Clocks clocks, std::uint64_t, const Result<TxnResult>& answer) {
+    const bool was_write = std::exchange(is_writing_, false);
+    if (answer) {
+      backoff_.reset();
+      on_answer(clocks, *answer);
+      if (!has_ended_) send(clocks);
+      return;
+    }
+    const Error& error = answer.error();
+    const bool is_transient = machine::is_transient(error.code);
+    // etcd carries out the write that fills its database, although it refuses it.
+    const bool is_full = machine::is_store_full(error);
+    if (was_write && is_transient && error.code != Errc::unavailable) is_in_doubt_ = true;
+    if (!is_transient && !(is_full && was_write && goes_on_when_full(error))) return fail(error);
+    last_error_ = is_full ? error : Error{Errc::unavailable, error.message, error.reason};
+    retry_at_ = clocks.now + backoff_.next();
+  }
+  void on_timer(Clocks clocks) {
+    if (clocks.now >= deadline_) return give_up(clocks, /*cancelled=*/false);
+    if (clocks.now >= retry_at_) send(clocks);
+  }
+  Instant timer() const { return std::min(retry_at_, deadline_); }
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+
+  // Whether a write has got no answer, and may have been carried out or still be under way.
+  bool is_in_doubt() const { return is_in_doubt_; }
+
+ protected:
+  explicit Exchange(Instant deadline) : deadline_(deadline) {}
+
+  // The transaction to send: at the start, after an error, and after an answer that has not led to
+  // end().
+  virtual Txn next(Clocks clocks) = 0;
+  virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
+  // Called when a full store refuses a write, which it may have carried out all the same.
+  virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
+  virtual Result<T> result_of(Error error) { return error; }
+
+  void end(Result<T> result) {
+    has_ended_ = true;
+    actions_.emplace_back(machine::Ended<T>{std::move(result)});
+  }
+  void fail(Error error) {
+    if (is_in_doubt_) {
+      error = {Errc::unknown_outcome, "a write may have taken effect: " + error.message,
+               error.reason};
+    }
+    end(result_of(std::move(error)));
+  }
+
+  Instant deadline_;
+  bool is_in_doubt_ = false;
+
+ private:
+  void send(Clocks clocks) {
+    retry_at_ = Instant::max();
+    Txn txn = next(clocks);
+    is_writing_ = !is_read_only(txn);
+    actions_.emplace_back(
+        machine::SendTxn{0, std::move(txn), clocks.now + machine::kRequestTimeout});
+  }
+
+  std::vector<Action> actions_;
+  Error last_error_{Errc::unavailable, "no answer from the cluster"};
+  Backoff backoff_ = machine::kRetryBackoff;
+  Instant retry_at_ = Instant::max();
+  bool is_writing_ = false;  // the request that is under way is a write
+  bool has_ended_ = false;
+};
+
+// Runs `operation` to its end, without blocking. Call it in a task of the store's executor. `done`
+// is called once, also if the client is destroyed.
+template <class Operation>
+void start_exchange(Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,
+                    Handler<typename Operation::Value> done) {
+  using Callback = std::stop_callback<Executor::Task>;
+  struct Call {
+    std::shared_ptr<machine::OperationDriver<Operation>> driver;
+    std::unique_ptr<Callback> on_stop;
+    std::unique_ptr<Callback> on_shutdown;
+  };
+  Executor& executor = store.executor();
+  if (executor.shutdown_token().stop_requested()) return done(forked_child_error());
+  // The call and its driver own each other until the end.
+  const auto call = std::make_shared<Call>();
+  call->driver = std::make_shared<machine::OperationDriver<Operation>>(
+      store, std::move(operation),
+      [call, done = std::move(done)](Result<typename Operation::Value> result) {
+        *call = Call();
+        done(std::move(result));
+      });
+  const auto driver = call->driver;
+  const auto cancel = [weak = std::weak_ptr(driver)] {
+    if (const auto running = weak.lock()) running->give_up(/*cancelled=*/true);
+  };
+  call->on_stop = std::make_unique<Callback>(stop, [&executor, cancel] { executor.post(cancel); });
+  call->on_shutdown = std::make_unique<Callback>(executor.shutdown_token(), cancel);
+  driver->start();
+}
+
+}  // namespace conclave::tasks

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/tasks/entries.h"
+
+namespace conclave::tasks {
+
+// What a worker's searches have learnt. It only saves requests.
+struct Hints {
+  std::uint64_t head = 0;     // the number at which to look for waiting tasks
+  std::uint64_t width = 16;   // how many numbers one read covers
+  std::int64_t revision = 0;  // the highest one seen
+};
+
+// A generation of `done/` ends after this many first attempts, or after this time.
+struct DoneBounds {
+  std::int64_t tasks = 100'000;
+  std::chrono::milliseconds age = std::chrono::hours(24);
+};
+
+struct Finding {
+  enum class Kind : std::uint8_t {
+    read_again,
+    tidy,   // `txn` moves the tasks of dead workers, or forgets old ids
+    start,  // `task` may start, if the compares of `txn` hold and its operations are carried out
+    wait,   // for a change, or for `pause`
+    empty,  // no task waits, runs or pauses
+  };
+  Kind kind = Kind::read_again;
+  Txn txn{};
+  Record task{};
+  std::optional<std::chrono::milliseconds> pause{};
+};
+
+// Finds out what a worker should do next. etcd counts all keys of a range whatever the limit, so
+// the usual read covers only a few waiting tasks, and only the retries that are due.
+class Search {
+ public:
+  Search(Keys keys, Hints& hints, DoneBounds bounds)
+      : keys_(std::move(keys)), hints_(hints), bounds_(bounds) {}
+
+  // The caller may append reads of its own.
+  Txn request(std::int64_t wall_ms);
+  // Takes the answer to the latest request().
+  Finding read(const TxnResult& answer, std::int64_t wall_ms);
+
+ private:
+  Finding move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
+  std::optional<Finding> forget_old_ids(const GetResult& state) const;
+  void move_window(const GetResult& state, const GetResult& waiting, bool has_read_all);
+  Finding start(const KeyValue& place, const GetResult& state) const;
+
+  Keys keys_;
+  Hints& hints_;
+  DoneBounds bounds_;
+  // What the latest request has covered.
+  std::uint64_t window_begin_ = 0;
+  bool lists_started_ = false;
+  bool reads_all_ = false;  // all retries, and all waiting tasks from the window on
+};
+
+}  // namespace conclave::tasks

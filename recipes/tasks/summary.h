@@ -1,0 +1,112 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/text/display.h"
+#include "conclave/session/key_roots.h"
+#include "conclave/session/summary.h"
+#include "conclave/tasks/entries.h"
+#include "conclave/tasks/task_queue.h"
+
+namespace conclave {
+
+// The counts of a queue, and a few of its tasks. Its size does not depend on the backlog.
+struct TaskQueueRecord {
+  static constexpr std::int64_t kSampleSize = 50;
+
+  TaskQueueStatus status{};
+  std::vector<TaskInfo> running{};
+  std::vector<TaskInfo> failed{};
+
+  // Operators need not tell apart the tasks that wait for a first and for a further attempt.
+  std::int64_t waiting() const { return status.unfinished() - status.running; }
+  bool lacks_worker() const { return waiting() > 0 && !status.has_worker() && !status.paused; }
+};
+
+// "1 task", "3 tasks"
+inline std::string counted_tasks(std::int64_t count) {
+  return std::to_string(count) + (count == 1 ? " task" : " tasks");
+}
+
+// "12 waiting, 3 running, 0 failed; 4 workers, limit 3, paused"
+inline std::string task_counts_text(const TaskQueueStatus& status) {
+  return std::to_string(TaskQueueRecord{status}.waiting()) + " waiting, " +
+         std::to_string(status.running) + " running, " + std::to_string(status.failed) +
+         " failed; " + std::to_string(status.workers) +
+         (status.workers == 1 ? " worker" : " workers") +
+         (status.limit > 0 ? ", limit " + std::to_string(status.limit) : "") +
+         (status.paused ? ", paused" : "");
+}
+
+inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue) {
+  const TaskQueueStatus& status = queue.status;
+  summary::Summary out{.line = {task_counts_text(status)},
+                       .fields = {{"waiting", queue.waiting()},
+                                  {"running", status.running},
+                                  {"failed", status.failed},
+                                  {"workers", status.workers},
+                                  {"limit", status.limit},
+                                  {"paused", status.paused}},
+                       .gauges = {queue.waiting(), status.running, status.failed, status.workers,
+                                  status.paused ? 1 : 0}};
+  if (status.failed > 0) {
+    out.problem("failed", "has set aside " + counted_tasks(status.failed) +
+                              " as failed; see conclave tasks list " + shell_word(name) +
+                              " --state failed");
+    for (const TaskInfo& task : queue.failed) out.add_subject(task.id);
+    // A silence must not cover further failures that the sample leaves out.
+    if (status.failed > TaskQueueRecord::kSampleSize) out.add_subject(counted_tasks(status.failed));
+  }
+  if (queue.lacks_worker()) {
+    out.problem("no_worker", "has " + counted_tasks(queue.waiting()) + " waiting, and no worker");
+  }
+  if (status.paused) out.notice("paused", "is paused");
+  out.state = std::move(queue);
+  return out;
+}
+
+// Errors: not_found: the queue has never been used.
+inline Result<TaskQueueStatus> existing_queue_status(const TaskQueue& queue) {
+  Result<TaskQueueStatus> status = queue.status();
+  if (!status || status->exists) return status;
+  return Error{Errc::not_found, "there is no queue " + printable(queue.name())};
+}
+
+inline Result<summary::Summary> read_task_queue_summary(Store& store, const std::string& name,
+                                                        const summary::Summary* /*earlier*/,
+                                                        std::int64_t /*now_ms*/) {
+  const TaskQueue queue(store, name);
+  const Result<TaskQueueStatus> status = existing_queue_status(queue);
+  if (!status) return status.error();
+  const auto sample = [&](TaskState state, std::int64_t count) -> Result<std::vector<TaskInfo>> {
+    if (count == 0) return std::vector<TaskInfo>();
+    return queue.list(state, TaskQueueRecord::kSampleSize);
+  };
+  Result<std::vector<TaskInfo>> running = sample(TaskState::running, status->running);
+  if (!running) return running.error();
+  Result<std::vector<TaskInfo>> failed = sample(TaskState::failed, status->failed);
+  if (!failed) return failed.error();
+  return summarize(name, {*status, *std::move(running), *std::move(failed)});
+}
+
+inline constexpr summary::Gauge kTaskQueueGauges[] = {
+    {"conclave_queue_waiting_tasks", "Tasks that wait for their first or a further attempt."},
+    {"conclave_queue_running_tasks", "Tasks that a worker has taken."},
+    {"conclave_queue_failed_tasks", "Tasks that were set aside after their last attempt."},
+    {"conclave_queue_workers", "Workers, busy or idle."},
+    {"conclave_queue_paused", "1 while no task may start."}};
+
+inline constexpr summary::Recipe kTaskQueueRecipe{
+    .plural = "queues",
+    .root = roots::kTasks,
+    .prefixes_of = [](std::string_view name) { return std::vector{tasks::Keys(name).root()}; },
+    .gauges = kTaskQueueGauges,
+    .read = read_task_queue_summary,
+    .names = TaskQueue::names,
+    .is_polled = true};
+
+}  // namespace conclave

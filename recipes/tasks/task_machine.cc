@@ -1,0 +1,509 @@
+// The algorithm of a task queue; KEYS.md has its keys. A worker
+//
+//   1. takes the queue's lock, so that only one worker looks for a task while the others wait,
+//   2. searches for the next task, and watches the queue until one is free and the limit allows it,
+//   3. starts the task: one transaction moves it to started/, counts the attempt, puts a claim on
+//      the worker's lease, and releases the lock,
+//   4. ends the task in one transaction, which checks the claim and carries the user's writes.
+//
+// Only the lock's holder adds a claim, so the claims that it has counted can only become fewer, and
+// the limit holds. A dead worker's claim goes with its lease. More tasks are then started than
+// claimed, and step 2 makes those free again.
+//
+// These steps come first in this file, and the handling of failures follows.
+
+#include "conclave/tasks/task_machine.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/session/key_part.h"
+#include "conclave/session/session_machine.h"
+
+namespace conclave::tasks {
+namespace {
+
+using session::WatchId;
+using Kind = Finding::Kind;
+
+// Our watches have ids from here on, and the lock has the lower ones.
+constexpr std::uint32_t kFirstWatch = 2;
+constexpr std::uint32_t kWatches = 4;
+// Both branches of step 3 end with this many reads.
+constexpr std::size_t kReadsOfStart = 5;
+constexpr Duration kLookOfTry = std::chrono::milliseconds(50);
+constexpr Duration kLookUntilEmpty = std::chrono::milliseconds(500);
+
+std::string slot_of(LeaseId lease, std::uint64_t nonce) {
+  return hex(static_cast<std::uint64_t>(lease)) + "-" + hex(nonce);
+}
+
+// The lock has a lease of its own, and step 3 checks its key. So it needs no valid session.
+Moment for_lock(Moment moment) {
+  moment.valid_until = Instant::max();
+  return moment;
+}
+
+}  // namespace
+
+TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<Terms> terms,
+                         std::shared_ptr<Hints> hints, LeaseId lease, LeaseId lock_lease,
+                         std::uint64_t nonce)
+    : ClaimMachine("a task of " + worker.name, take.deadline),
+      worker_(std::move(worker)),
+      take_(take),
+      terms_(std::move(terms)),
+      hints_(std::move(hints)),
+      keys_(terms_->keys),
+      lease_(lease),
+      claim_key_(keys_.claim(slot_of(lease, nonce))),
+      lock_({.name = keys_.lock_name(),
+             .value = worker_.owner.encode(),
+             .lease = lock_lease,
+             .nonce = nonce}),
+      search_(keys_, *hints_, worker_.done_bounds) {
+  terms_->slot = slot_of(lease, nonce);
+  terms_->lock_key = lock_.key();
+}
+
+// Step 1: take the lock. Its machine runs inside this one.
+void TaskMachine::start(Moment moment) {
+  phase_ = Phase::waiting;
+  if (!moment.session_valid()) return leave({Errc::session_lost, "the session is lost"});
+  look_at_ = next_look(moment.now);
+  lock_.start(for_lock(moment));
+  follow_lock(moment);
+}
+
+void TaskMachine::follow_lock(Moment moment) {
+  for (session::ClaimAction& action : lock_.take_actions()) {
+    if (auto* request = std::get_if<session::SendTxn>(&action)) {
+      lock_request_ = request->request;
+      send(moment.now, std::move(request->txn));
+    } else if (auto* ended = std::get_if<session::Ended>(&action)) {
+      on_lock_lost(std::move(ended->error));
+    } else if (const auto* granted = std::get_if<session::Granted>(&action)) {
+      lock_fence_ = granted->fence;
+    } else {
+      actions_.push_back(std::move(action));
+    }
+  }
+  if (lock_.phase() != Phase::holding) return;
+  // The lock's machine has done its part. Its key stays until step 3, or until we leave.
+  lock_.release();
+  for (session::ClaimAction& action : lock_.take_actions()) {
+    if (auto* removal = std::get_if<session::RemoveKey>(&action)) {
+      lock_removal_ = std::move(*removal);
+    } else {
+      actions_.push_back(std::move(action));
+    }
+  }
+  step_ = Step::search;
+  search(moment);
+}
+
+void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
+  if (const std::uint64_t request = std::exchange(lock_request_, 0)) {
+    answered_ = answer.has_value();
+    if (!answer) last_error_ = answer.error();
+    lock_.on_txn(for_lock(moment), request, answer);
+    return follow_lock(moment);
+  }
+  if (!answer) return on_request_failed(moment.now, answer.error());
+  answered_ = true;
+  backoff_.reset();
+  if (answer->revision < seen_revision_) return on_restore();
+  hints_->revision = std::max(hints_->revision, answer->revision);
+  switch (step_) {
+    case Step::lock:
+    case Step::search:
+      return on_searched(moment, *answer);
+    case Step::tidy:
+      return search(moment);
+    case Step::start:
+      return on_started(moment, *answer);
+    case Step::hold:
+      if (key_at(*answer, 0).create_revision != terms_->fence.revision)
+        return on_claim_gone(moment);
+      return watch_claim(answer->revision);
+  }
+}
+
+// Step 2: search for the next task, and wait if there is none.
+void TaskMachine::search(Moment moment) {
+  if (step_ == Step::tidy) step_ = Step::search;
+  look_at_ = step_ == Step::lock ? next_look(moment.now) : Instant::max();
+  Txn txn = search_.request(moment.wall_clock_ms);
+  txn.success.emplace_back(Get{.key = lock_.key()});
+  lock_request_ = 0;
+  seen_revision_ = hints_->revision;
+  send(moment.now, std::move(txn));
+}
+
+void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
+  Finding finding = search_.read(answer, moment.wall_clock_ms);
+  if (finding.kind == Kind::read_again) return search(moment);
+  if (leaves_without_task(finding) || step_ == Step::lock) return;
+  if (key_at(answer, answer.results.size() - 1).create_revision != lock_fence_.revision) {
+    return take_again({Errc::not_held, "the queue's lock was lost"});
+  }
+  if (finding.kind == Kind::start) return start_task(moment, std::move(finding));
+  if (finding.kind != Kind::tidy) return wait_for_change(moment, answer.revision, finding);
+  step_ = Step::tidy;
+  send(moment.now, std::move(finding.txn));
+}
+
+// Each transaction that adds tasks puts a key in state/, so no payload passes these watches.
+void TaskMachine::wait_for_change(Moment moment, std::int64_t revision, const Finding& finding) {
+  if (changed_revision_ > revision) return search(moment);
+  look_at_ = next_look(moment.now);
+  if (finding.pause) look_at_ = std::min<Instant>(look_at_, moment.now + *finding.pause);
+  if (std::exchange(is_watching_, true)) return;
+  std::uint32_t id = kFirstWatch;
+  for (const std::string& key : {keys_.state(), keys_.claim(), keys_.retry(), lock_.key()}) {
+    Watch watch = session::watch_of_key(key, revision);
+    if (key.ends_with('/')) watch.range_end = prefix_end(key);
+    actions_.emplace_back(session::StartWatch{WatchId{id++}, std::move(watch)});
+  }
+}
+
+void TaskMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& notice) {
+  using Notice = WatchNotice::Kind;
+  if (phase_ != Phase::waiting && phase_ != Phase::holding) return;
+  if (notice.error.reason == ErrorReason::store_replaced) return on_restore();
+  if (step_ == Step::lock) {
+    lock_.on_watch(for_lock(moment), watch, notice);
+    return follow_lock(moment);
+  }
+  if (!is_watching_ || notice.kind == Notice::created || notice.kind == Notice::progress) return;
+  if (notice.kind != Notice::events) {
+    // Events may have been missed, so read again.
+    stop_watches();
+    if (!pending_) retry(moment.now, notice.error);
+    return;
+  }
+  if (step_ == Step::hold) return on_claim_gone(moment);
+  changed_revision_ = std::max(changed_revision_, notice.revision);
+  if (!pending_ && retry_at_ == Instant::max()) search(moment);
+}
+
+// Step 3: start the task, and release the lock.
+//
+// Both branches delete the lock's key, and the first one requires it. So if the answer is lost, the
+// same transaction can be sent again: whichever arrives first decides, and the claim shows how.
+void TaskMachine::start_task(Moment moment, Finding finding) {
+  if (!moment.session_valid())
+    return leave({Errc::session_lost, "the session ran out while waiting"});
+  Record& task = finding.task;
+  ++task.attempts;
+  task.slot = terms_->slot;
+  task.worker = worker_.owner;
+  task.worker.since_ms = moment.wall_clock_ms;
+  task.retries = worker_.options.retries;
+  task.retry_pause = worker_.options.retry_pause;
+  terms_->record = task;
+
+  const std::string place = keys_.started(task.slot);
+  const std::vector<Op> reads{Get{claim_key_}, Get{place}, Get{keys_.task(task.id)},
+                              Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}};
+  // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
+  Txn& txn = start_txn_ = {.compares = std::move(finding.txn.compares),
+                           .success = {Delete{lock_.key()}},
+                           .failure = {Delete{lock_.key()}}};
+  txn.compares.push_back(created_at(lock_.key(), lock_fence_.revision));
+  txn.compares.push_back(absent(place));
+  append(txn.success, std::move(finding.txn.success));
+  append(txn.success, move_to(keys_, task, place));
+  txn.success.emplace_back(Put{.key = claim_key_, .value = task.id, .lease = lease_});
+  append(txn.success, reads);
+  append(txn.failure, reads);
+  stop_watches();
+  step_ = Step::start;
+  look_at_ = Instant::max();
+  send(moment.now, txn);
+}
+
+void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
+  // A key that a late request may create once more needs the session to watch for it.
+  if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
+  lock_removal_.reset();
+  const std::size_t first = answer.results.size() - kReadsOfStart;
+  const KeyValue& claim = key_at(answer, first);
+  const KeyValue& place = key_at(answer, first + 1);
+  const KeyValue& task = key_at(answer, first + 2);
+  const KeyValue& checkpoint = key_at(answer, first + 4);
+  const bool is_ours =
+      answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
+  // Only a restore brings back the task of a slot whose attempt has ended.
+  if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
+    return on_restore();
+  if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});
+  terms_->owes_give_back = !moment.session_valid();
+  if (terms_->owes_give_back)
+    return leave({Errc::session_lost, "the session ran out while waiting"});
+
+  terms_->record = Record::of(task);
+  terms_->record_revision = task.mod_revision;
+  terms_->added_revision = task.create_revision;
+  terms_->payload = key_at(answer, first + 3).value;
+  if (checkpoint.version != 0) terms_->checkpoint = checkpoint.value;
+  terms_->fence = {claim.create_revision};
+  phase_ = Phase::holding;
+  step_ = Step::hold;
+  // A short task is spared the watch of its claim.
+  seen_revision_ = answer.revision;
+  retry_at_ = moment.now + session::kFastPathHold;
+  actions_.emplace_back(session::Granted{terms_->fence});
+}
+
+// Step 4: end the task. Without its claim the transaction only reads, so it can be repeated.
+Txn EndMachine::next(Clocks clocks) {
+  const std::string claim = keys_.claim(terms_->slot);
+  Txn txn{.compares = {created_at(claim, terms_->fence.revision)},
+          .failure = {Get{claim}, Get{keys_.task(record_.id)}, Get{keys_.done(0, record_.id)},
+                      Get{keys_.done(1, record_.id)}}};
+  if (refusal_) return {.success = std::move(txn.failure)};
+  if (end_.kind != End::Kind::finish) {
+    // A worker that has outlived an earlier attempt may have changed the record.
+    txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
+    txn.success = end_.kind == End::Kind::fail
+                      ? after_failure(keys_, record_, end_.reason, clocks.wall_ms)
+                      : after_giving_back(keys_, record_, terms_->slot, clocks.wall_ms);
+    txn.success.emplace_back(Delete{claim});
+    return txn;
+  }
+  std::ranges::copy(end_.writes.compares, std::back_inserter(txn.compares));
+  txn.success = end_.writes.success;
+  append(txn.success, erase(keys_, record_));
+  if (is_store_full_) return txn;
+  session::Fields done;
+  done.set("fence", terms_->fence.revision);
+  done.set("added", terms_->added_revision);
+  txn.success.emplace_back(Txn{.compares = {{.key = keys_.generation(),
+                                             .target = Compare::Target::value,
+                                             .relation = Compare::Relation::greater,
+                                             .value = "1"}},
+                               .success = {Put{keys_.done(1, record_.id), done.encode()}},
+                               .failure = {Put{keys_.done(0, record_.id), done.encode()}}});
+  return txn;
+}
+
+void EndMachine::on_answer(Clocks, const TxnResult& answer) {
+  if (answer.succeeded && !refusal_) {
+    TxnResult result = answer;
+    result.results.resize(end_.writes.success.size());
+    return end(std::move(result));
+  }
+  if (key_at(answer, 0).create_revision != terms_->fence.revision) return settle(answer);
+  if (refusal_) return fail(*refusal_);
+  if (end_.kind == End::Kind::finish) {
+    return fail({Errc::mismatch, "a condition did not hold, so the task is not finished"});
+  }
+  const KeyValue& task = key_at(answer, 1);
+  if (task.version == 0) return settle(answer);
+  record_ = Record::of(task);
+  record_revision_ = task.mod_revision;
+}
+
+// The rest of this file handles lost answers, lost keys, a full store, a restore, and the waits
+// that end without a task.
+
+EndMachine::EndMachine(std::shared_ptr<Terms> terms, End end, Instant deadline, bool is_in_doubt)
+    : Exchange(deadline),
+      terms_(std::move(terms)),
+      keys_(terms_->keys),
+      end_(std::move(end)),
+      record_(terms_->record),
+      record_revision_(terms_->record_revision) {
+  is_in_doubt_ = is_in_doubt;
+}
+
+// The claim is gone, so no write of this attempt can arrive any more. Finds out whether one has.
+void EndMachine::settle(const TxnResult& answer) {
+  const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
+  const KeyValue& task = key_at(answer, 1);
+  const bool is_queued = task.create_revision == terms_->added_revision;
+  std::int64_t finished_by = 0;
+  for (const std::size_t index : {2, 3}) {
+    const auto done = session::Fields::of(key_at(answer, index).value);
+    if (done.number("added") == terms_->added_revision)
+      finished_by = done.number("fence").value_or(0);
+  }
+  const Record record = Record::of(task);
+  const bool has_finished = finished_by == terms_->fence.revision;
+  const bool is_abandoned =
+      is_queued && ((record.state() == TaskState::running && record.slot == terms_->slot) ||
+                    std::ranges::count(record.dead_slots, terms_->slot) > 0);
+
+  const bool is_finish = end_.kind == End::Kind::finish;
+  const bool has_not_written =
+      !may_have_written ||
+      (is_finish ? !has_finished && (is_queued || finished_by != 0) : has_finished || is_abandoned);
+  // While a worker keeps its lease, only it and an operator's removal delete its claim.
+  const bool has_written = !has_not_written && (is_finish ? has_finished : !terms_->owes_give_back);
+  if (has_written) return end(TxnResult{answer.revision, true, {}});
+  has_lost_claim_ = true;
+  if (has_not_written) {
+    return fail({Errc::not_held, "the task " + record_.id + " is not held any more"});
+  }
+  fail({Errc::unknown_outcome,
+        "an answer was lost, and the queue no longer shows how the attempt at " + record_.id +
+            " has ended"});
+}
+
+// A finish tries once more, with nothing but the user's writes and deletes.
+bool EndMachine::goes_on_when_full(const Error& refusal) {
+  if (std::exchange(is_store_full_, true) || end_.kind != End::Kind::finish) refusal_ = refusal;
+  return true;
+}
+
+// The lock's holder may wait for ever. So a worker that is to leave also looks while it is in line.
+Instant TaskMachine::next_look(Instant now) const {
+  if (take_.only_if_free) return now + kLookOfTry;
+  return take_.until_empty ? now + kLookUntilEmpty : Instant::max();
+}
+
+bool TaskMachine::leaves_without_task(const Finding& finding) {
+  if (take_.until_empty && finding.kind == Kind::empty) {
+    leave({Errc::not_found, "the queue " + worker_.name + " has no task left"});
+  } else if (take_.only_if_free && (finding.kind == Kind::empty || finding.kind == Kind::wait)) {
+    leave({Errc::would_block, "no task of " + worker_.name + " can start now"});
+  }
+  return !underway();
+}
+
+Instant TaskMachine::timer() const {
+  if (!underway()) return ClaimMachine::timer();
+  return std::min({ClaimMachine::timer(), look_at_, lock_.timer()});
+}
+
+void TaskMachine::on_timer(Moment moment) {
+  if (phase_ == Phase::holding && moment.now >= retry_at_) {
+    retry_at_ = Instant::max();
+    if (!has_watched_claim_) return watch_claim(seen_revision_);
+    seen_revision_ = hints_->revision;
+    return send(moment.now, {.success = {Get{claim_key_}}});
+  }
+  if (!underway()) return;
+  if (moment.now >= take_.deadline) return leave(timeout_error());
+  if (step_ == Step::lock) {
+    lock_.on_timer(for_lock(moment));
+    follow_lock(moment);
+  }
+  if (!underway() || moment.now < std::min(retry_at_, look_at_)) return;
+  if (step_ == Step::start) return send(moment.now, start_txn_);
+  if (!pending_) return search(moment);
+  look_at_ = next_look(moment.now);
+}
+
+void TaskMachine::on_request_failed(Instant now, const Error& error) {
+  const bool is_full = machine::is_store_full(error);
+  const bool is_transient = machine::is_transient(error.code);
+  // etcd carries out the write that fills its database, although it refuses it.
+  if (step_ == Step::start && (is_full || (is_transient && error.code != Errc::unavailable))) {
+    is_start_in_doubt_ = true;
+  }
+  if (is_transient || step_ == Step::hold) return retry(now, error);
+  if (is_full) return take_again(error);
+  leave(error.code == Errc::not_found ? Error{Errc::session_lost, error.message} : error);
+}
+
+void TaskMachine::on_lock_lost(Error error) {
+  if (error.message == session::kStoreWentBack) return on_restore();
+  terms_->has_lost_lease = error.code == Errc::session_lost;
+  const bool passes =
+      terms_->has_lost_lease || error.code == Errc::not_held || machine::is_store_full(error);
+  passes ? take_again(std::move(error)) : leave(std::move(error));
+}
+
+void TaskMachine::watch_claim(std::int64_t revision) {
+  is_watching_ = has_watched_claim_ = true;
+  Watch watch = session::watch_of_key(claim_key_, revision);
+  watch.no_put = true;
+  actions_.emplace_back(session::StartWatch{WatchId{kFirstWatch}, std::move(watch)});
+}
+
+void TaskMachine::on_claim_gone(Moment moment) {
+  stop_watches();
+  // Step 4 may have deleted it, and only its answer tells.
+  if (terms_->is_ending) {
+    retry_at_ = moment.now + machine::kRequestTimeout / 10;
+    return;
+  }
+  if (!moment.session_valid()) return lose(session::overdue_renewal_error());
+  lose({Errc::not_held, "somebody has removed the task " + terms_->record.id + ", or its claim"});
+}
+
+// The store may have brought back any key of our leases, so the host ends both of them.
+void TaskMachine::on_restore() {
+  terms_->has_seen_restore = true;
+  on_session_lost({Errc::session_lost, session::kStoreWentBack, ErrorReason::store_replaced});
+}
+
+void TaskMachine::on_session_lost(const Error& reason) {
+  if (phase_ == Phase::holding) return lose(reason);
+  if (underway()) leave({Errc::session_lost, reason.message, reason.reason});
+  phase_ = Phase::ended;
+}
+
+// This process has outlived its claim, so the task has not killed it.
+void TaskMachine::lose(Error reason) {
+  phase_ = Phase::ended;
+  terms_->owes_give_back = true;
+  stop_watches();
+  actions_.emplace_back(session::ClaimLost{std::move(reason)});
+}
+
+// Without step 4 the task stays in started/, where the next search takes it for a dead worker's.
+void TaskMachine::release() {
+  if (phase_ != Phase::holding) return;
+  phase_ = Phase::ended;
+  stop_watches();
+  if (terms_->has_ended || terms_->owes_give_back) return;
+  actions_.emplace_back(session::RemoveKey{claim_key_, terms_->fence.revision});
+}
+
+void TaskMachine::take_again(Error error) {
+  terms_->takes_again = true;
+  leave(std::move(error));
+}
+
+void TaskMachine::leave(Error error) {
+  if (step_ == Step::start && (pending_ || is_start_in_doubt_)) terms_->owes_give_back = true;
+  lock_.cancel();
+  stop_lock();
+  if (lock_removal_) actions_.emplace_back(*std::exchange(lock_removal_, std::nullopt));
+  stop_watches();
+  phase_ = lock_.phase() == Phase::abandoned ? Phase::abandoned : Phase::ended;
+  actions_.emplace_back(session::Ended{std::move(error)});
+}
+
+void TaskMachine::settle_abandoned(const Result<TxnResult>& answer) {
+  lock_.on_txn({}, lock_request_, answer);
+  stop_lock();
+}
+
+// Passes on the last actions of the lock's machine, which remove its key and stop its watches.
+void TaskMachine::stop_lock() {
+  for (session::ClaimAction& action : lock_.take_actions()) {
+    if (!std::holds_alternative<session::Ended>(action)) actions_.push_back(std::move(action));
+  }
+}
+
+void TaskMachine::stop_watches() {
+  if (!std::exchange(is_watching_, false)) return;
+  for (std::uint32_t id = kFirstWatch; id < kFirstWatch + kWatches; ++id) {
+    actions_.emplace_back(session::StopWatch{WatchId{id}});
+  }
+}
+
+// A slot may be used again only if no record names it, and no late request can write its keys.
+bool TaskMachine::ended_cleanly() const {
+  const bool is_slot_free = step_ == Step::hold ? terms_->has_ended.load() : step_ != Step::start;
+  return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ && !terms_->takes_again &&
+         !terms_->owes_give_back && lock_.ended_cleanly();
+}
+
+}  // namespace conclave::tasks

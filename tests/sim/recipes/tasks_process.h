@@ -1,0 +1,73 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "conclave/tasks/worker.h"
+
+#include "tests/sim/recipes/recipe_process.h"
+#include "tests/sim/recipes/tasks_checker.h"
+
+namespace conclave::sim {
+
+// What all processes of a run share.
+struct TasksSetting {
+  Simulation& simulation;
+  TasksChecker& checker;
+  // No call gives up, and no worker hangs.
+  bool is_calm = false;
+  std::function<void()> on_exit{};
+  int sessions_lost = 0;
+  int payloads = 0;
+};
+
+// A process that adds tasks, and works on them in several threads. The payload says what a task
+// does: most succeed in the end, some always fail, and some kill the process.
+class TasksProcess final : public RecipeProcess {
+ public:
+  TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t threads);
+
+  // `kind` is "good", "fails" or "kills".
+  NewTask make_task(const std::string& id, const std::string& kind);
+  void add(std::vector<NewTask> tasks);
+  void die();
+  // Puts its tasks back, and exits.
+  void stop();
+  bool is_waiting() const;
+  bool is_adding() const { return adds_ > 0 && !executor_.crashed(); }
+  bool is_stopping() const { return is_stopping_ && !executor_.crashed(); }
+
+ private:
+  struct Thread {
+    std::stop_source stop{};
+    std::shared_ptr<tasks::Attempt> attempt{};
+    bool is_waiting = false;
+  };
+
+  void after(Duration pause, std::function<void()> action);
+  AsyncOptions draw_timeout();
+  void rest(Thread& thread);
+  void take(Thread& thread);
+  void on_no_task(const Error& error, const tasks::TakeConfig& config, Instant asked_at);
+  void work(Thread& thread);
+  void step(Thread& thread);
+  tasks::End draw_end(const tasks::Attempt& attempt);
+  void end(Thread& thread, const tasks::End& how);
+  void drop(Thread& thread);
+  void leave();
+
+  TasksSetting& setting_;
+  TasksChecker& checker_;
+  std::shared_ptr<tasks::Worker> worker_;
+  std::list<Thread> threads_;
+  int adds_ = 0;
+  bool is_stopping_ = false;
+};
+
+}  // namespace conclave::sim
