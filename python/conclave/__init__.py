@@ -1,4 +1,4 @@
-"""Locks, elections, semaphores and service discovery, on Conclave or etcd.
+"""Locks, elections, semaphores, task queues and service discovery, on Conclave or etcd.
 
     with conclave.connect() as c:
         with c.lock("deploy", timeout=30) as lock:
@@ -16,6 +16,7 @@ from ._errors import (
     InvalidArgument,
     Lost,
     NoInstance,
+    NoTask,
     PermissionDenied,
     ProgramError,
     Refused,
@@ -28,10 +29,12 @@ from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._link import Changes
 from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
+from ._tasks import AddOutcome, Task, TaskQueue, Work
 
 __version__ = "0.9.0"
 
 __all__ = [
+    "AddOutcome",
     "Cache",
     "Campaign",
     "Changes",
@@ -50,6 +53,7 @@ __all__ = [
     "Lock",
     "Lost",
     "NoInstance",
+    "NoTask",
     "PermissionDenied",
     "Permit",
     "ProgramError",
@@ -57,6 +61,8 @@ __all__ = [
     "Registration",
     "Semaphore",
     "Service",
+    "Task",
+    "TaskQueue",
     "Term",
     "Terms",
     "Timeout",
@@ -64,5 +70,6 @@ __all__ = [
     "UnknownOutcome",
     "Update",
     "View",
+    "Work",
     "connect",
 ]

@@ -78,6 +78,7 @@ class Ticket:
         self.owner: object = None  # It stays alive for as long as the request waits or holds.
         self.loss = ""
         self.is_released = False
+        self.is_task = False
         self.ends: Ticket | None = None  # of a release
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
@@ -223,13 +224,15 @@ class Child:
             ticket.give_answer(self._ended)
         self._wake_thread()
 
-    def release(self, ticket: Ticket, outcome: str | None = None) -> Ticket:
+    def release(self, ticket: Ticket, outcome: str | None = None, reason: str = "") -> Ticket:
         """Ends what the ticket waits for or holds, and returns the ticket of that request."""
         release = self.ticket()
         release.ends = ticket
         ticket.over._set()
         # An earlier `conclave` refuses the fields that it does not know.
         ending = {"outcome": outcome} if outcome else {}
+        if outcome == "failed":
+            ending["reason"] = reason[:1000].encode(errors="backslashreplace").decode()
         self.send(release, {"op": "release", "of": ticket.id, **ending})
         ticket.is_released = True
         return release
@@ -303,6 +306,7 @@ class Child:
     def _run(self) -> None:
         try:
             self._serve()
+            self._put_tasks_back()
             self._end("closed", "the connection was closed")
         finally:
             self._end("child_ended", "the thread that talks to conclave has failed")
@@ -314,6 +318,16 @@ class Child:
             for ticket in list(self._registrations.values()):
                 if ticket.on_state:
                     ticket.on_state(None)
+
+    def _put_tasks_back(self) -> None:
+        """The child takes the bare end of its input for a death, which uses an attempt."""
+        self._take_requests()
+        for ticket in (*self._holds.values(), *self._unanswered.values()):
+            if ticket.is_task:
+                self.send(self.ticket(), {"op": "release", "of": ticket.id})
+        if not self._ended:
+            self._take_requests()
+            self._write()
 
     def _serve(self) -> None:
         poll = select.poll()

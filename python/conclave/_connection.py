@@ -11,6 +11,7 @@ from ._holds import Lock, Semaphore, put_request, value_of
 from ._link import Link, milliseconds
 from ._monitoring import Counters, counters_of
 from ._registry import Registration, Service, Status
+from ._tasks import TaskQueue
 
 
 def connect(
@@ -142,6 +143,33 @@ class Connection:
         if id is not None:
             request["run"] = id
         return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat)
+
+    def tasks(
+        self,
+        name: str,
+        *,
+        initial_limit: int | None = None,
+        retries: int = 3,
+        retry_pause: float = 5,
+        label: str | None = None,
+        heartbeat: float | None = None,
+    ) -> TaskQueue:
+        """A queue of tasks. If a worker dies, another one continues from its checkpoint.
+
+        The arguments apply to the tasks that you take through this object.
+
+        initial_limit: how many tasks may run at once on all workers, unless a limit is stored.
+        retries: how often a task is tried again if it fails or its worker dies.
+        retry_pause: the seconds before the first retry. The pause doubles with each attempt.
+        heartbeat: count as dead if the task's heartbeat() is not called for this long.
+        """
+        options = {
+            "initial_limit": initial_limit,
+            "retries": retries,
+            "retry_pause_ms": milliseconds("retry_pause", retry_pause),
+            "label": label,
+        }
+        return TaskQueue(self._link, name, options, heartbeat)
 
     def election(self, name: str) -> Election:
         return Election(self._link, name)

@@ -6,11 +6,11 @@ class Error(Exception):
 
 
 class Timeout(Error, TimeoutError):
-    """Others held the lock, the leadership or the permits for the whole time-out."""
+    """Others held the lock, the leadership or the permits until the time-out, or no task came."""
 
 
 class Lost(Error):
-    """A lock, a leadership or a permit was lost. Another process may have it now."""
+    """A lock, a leadership, a permit or a task was lost. Another process may have it now."""
 
 
 class Unavailable(Error, ConnectionError):
@@ -35,6 +35,10 @@ class InvalidArgument(Error, ValueError):
 
 class NoInstance(Error, LookupError):
     """The service has no available instance."""
+
+
+class NoTask(Error, LookupError):
+    """No task of the queue waits, runs or pauses before a retry."""
 
 
 class ProgramError(Error):
@@ -64,6 +68,10 @@ _BY_CODE: dict[str, type[Error]] = {
 def error_of(op: str, code: str, message: str) -> Error:
     if (op, code) == ("pick", "not_found"):
         return NoInstance(message)
+    if (op, code) == ("take", "not_found"):
+        return NoTask(message)
+    if op in ("take", "add_tasks") and message.startswith("op must name"):
+        return ProgramError("a task queue needs release 0.9 or later of the program conclave")
     if (op, code) == ("counters", "invalid_argument"):
         return ProgramError("counters need release 0.6 or later of the program conclave")
     if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
@@ -74,7 +82,7 @@ def error_of(op: str, code: str, message: str) -> Error:
         return ProgramError(
             "publish() and view() need release 0.9 or later of the program conclave"
         )
-    is_write = op in ("put", "delete", "commit_and_release", "publish")
+    is_write = op in ("put", "delete", "commit_and_release", "publish", "add_tasks")
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
     if (is_write or op == "get") and code == "timed_out":

@@ -25,12 +25,12 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 H = TypeVar("H", bound="Hold")
 
 
-def _encoded(value: str | bytes) -> str:
+def encoded(value: str | bytes) -> str:
     return base64.b64encode(value.encode() if isinstance(value, str) else value).decode()
 
 
 def put_request(key: str, value: str | bytes) -> Message:
-    return {"op": "put", "key": key, "value": _encoded(value)}
+    return {"op": "put", "key": key, "value": encoded(value)}
 
 
 def value_of(answer: Message) -> bytes | None:
@@ -43,12 +43,14 @@ def _has_ended(owner: Any) -> bool:
 
 
 class Hold:
-    """A lock, a permit or a leadership that this process has got. Any thread may use it."""
+    """A lock, a permit, a leadership or a task that this process has got. Any thread may use it."""
 
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
     _outcome: str | None = "finished"  # what a release does with the run; None leaves it unfinished
+    _reason = ""  # of the outcome "failed"
+    _after_refused_commit: tuple[str, ...] = ()  # the outcome and the reason
 
     def __init__(self, ticket: Ticket, subject: str) -> None:
         ticket.subject = subject
@@ -157,14 +159,14 @@ class Hold:
                 if value is None:
                     request["delete"].append(key)
                 else:
-                    request["put"][key] = _encoded(value)
+                    request["put"][key] = encoded(value)
             ticket = held.child.ticket()
             held.over._set()
             held.child.send(ticket, request)
             return ticket
         finally:
             # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
-            held.child.release(held)
+            held.child.release(held, *self._after_refused_commit)
 
     def _send_guarded(self, request: Message) -> Ticket:
         self.check()
@@ -182,15 +184,19 @@ class Hold:
                 self._ticket.child.release(self._ticket)
             raise
 
+    def _leave_block(self, error: BaseException | None) -> None:
+        if error is not None:
+            self._outcome = None
+
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket
         self._is_given_back = True
         try:
             ticket.child.catch_up()
         finally:
-            outcome = self._outcome if "taken_up" in ticket.answer else None
+            outcome = self._outcome if "taken_up" in ticket.answer or ticket.is_task else None
             is_over = ticket.is_released or ticket.loss
-            release = None if is_over else ticket.child.release(ticket, outcome)
+            release = None if is_over else ticket.child.release(ticket, outcome, self._reason)
         return release
 
     def _finish_release(self, release: Ticket | None) -> None:
@@ -211,7 +217,20 @@ class HeldLock(Hold):
         return int(self._ticket.answer["fence"])
 
 
-class Permit(Hold):
+class Checkpointed(Hold):
+    def save_checkpoint(self, value: str | bytes) -> None:
+        """Stores up to 1 MiB of progress for the next holder of this id. Raises as put()."""
+        ticket = self._send_guarded({"op": "put_checkpoint", "value": encoded(value)})
+        ticket.wait()
+        self._finish_guarded(ticket, "put")
+
+    async def save_checkpoint_async(self, value: str | bytes) -> None:
+        ticket = self._send_guarded({"op": "put_checkpoint", "value": encoded(value)})
+        await ticket.answered
+        self._finish_guarded(ticket, "put")
+
+
+class Permit(Checkpointed):
     """With an id, release() and the end of a `with` block finish the run and delete its checkpoint.
 
     After a loss, or an exception that leaves the block, both stay, and the run counts as failed.
@@ -238,17 +257,6 @@ class Permit(Hold):
         await ticket.answered
         return value_of(self._finish_guarded(ticket, "get"))
 
-    def save_checkpoint(self, value: str | bytes) -> None:
-        """Stores up to 1 MiB of progress for the next holder of the id. Raises as put()."""
-        ticket = self._send_guarded({"op": "put_checkpoint", "value": _encoded(value)})
-        ticket.wait()
-        self._finish_guarded(ticket, "put")
-
-    async def save_checkpoint_async(self, value: str | bytes) -> None:
-        ticket = self._send_guarded({"op": "put_checkpoint", "value": _encoded(value)})
-        await ticket.answered
-        self._finish_guarded(ticket, "put")
-
     def release_paused(self) -> None:
         """Like release(), but keeps the run and its checkpoint, and counts no failure."""
         self._outcome = "paused"
@@ -265,7 +273,7 @@ def _statement() -> object:
     return id(frame), frame.f_code
 
 
-class _Block(Generic[H]):
+class Block(Generic[H]):
     """One `with` that has been entered."""
 
     def __init__(self, hold: H, statement: object, owner: object) -> None:
@@ -289,6 +297,41 @@ class _Block(Generic[H]):
         self.hold.lost._wakers.add(wake)
         if self.hold.lost._is_set:
             self.hold.lost._set()
+
+    def leave(self, error: BaseException | None) -> None:
+        self.is_left = True
+        self.hold._leave_block(error)
+        try:
+            self.hold.release()
+        except Lost:
+            if _may_replace(error):
+                raise
+
+    async def leave_async(self, error: BaseException | None) -> None:
+        import asyncio
+
+        self.is_left = True
+        self.hold._leave_block(error)
+        if _running_task() is None:
+            # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
+            self.hold._send_release()
+            return
+        # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
+        others = getattr(self.owner, "uncancel", int)() - self.cancels[0] if self.cancels else 1
+        try:
+            await self.hold.release_async()
+        except Lost:
+            if _may_replace(error) or (isinstance(error, asyncio.CancelledError) and others <= 0):
+                raise
+
+
+def _running_task() -> object:
+    import asyncio
+
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return None
 
 
 class Contender(Generic[H]):
@@ -314,7 +357,7 @@ class Contender(Generic[H]):
             "timeout_ms": milliseconds("timeout", timeout),
             "heartbeat_ms": milliseconds("heartbeat", heartbeat),
         }
-        self._blocks: list[_Block[H]] = []
+        self._blocks: list[Block[H]] = []
         self._acquired: dict[H, object] = {}  # by acquire(), with the thread or task
 
     def __getstate__(self) -> Message:
@@ -394,7 +437,7 @@ class Contender(Generic[H]):
         raise RuntimeError(f"this object has not got {self._subject} from acquire()")
 
     def __enter__(self) -> H:
-        block = _Block(self._get(), _statement(), threading.get_ident())
+        block = Block(self._get(), _statement(), threading.get_ident())
         self._blocks += [block]  # Ctrl-C could strike after a call of append().
         return block.hold
 
@@ -404,18 +447,13 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        hold = self._leave(_statement(), threading.get_ident(), kind).hold
-        try:
-            hold.release()
-        except Lost:
-            if _may_replace(error):
-                raise
+        self._leave(_statement(), threading.get_ident()).leave(error)
 
     async def __aenter__(self) -> H:
         import asyncio
 
         task = asyncio.current_task()
-        block = _Block(await self._get_async(), _statement(), task)
+        block = Block(await self._get_async(), _statement(), task)
         self._blocks.append(block)
         if task:
             block.cancel_on_loss(task)
@@ -427,26 +465,9 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        import asyncio
+        await self._leave(_statement(), _running_task()).leave_async(error)
 
-        try:
-            task = asyncio.current_task()
-        except RuntimeError:
-            task = None
-        block = self._leave(_statement(), task, kind)
-        if task is None:
-            # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
-            block.hold._send_release()
-            return
-        # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
-        others = getattr(block.owner, "uncancel", int)() - block.cancels[0] if block.cancels else 1
-        try:
-            await block.hold.release_async()
-        except Lost:
-            if _may_replace(error) or (isinstance(error, asyncio.CancelledError) and others <= 0):
-                raise
-
-    def _leave(self, statement: object, owner: object, raised: object) -> _Block[H]:
+    def _leave(self, statement: object, owner: object) -> Block[H]:
         # A generator can be resumed by another thread or task, so the `with` statement decides.
         # ExitStack has none.
         while True:
@@ -461,9 +482,6 @@ class Contender(Generic[H]):
                 raise RuntimeError(f"no block of {self._subject} has been entered")
             with suppress(ValueError):  # Another thread has taken it.
                 self._blocks.remove(block)
-                block.is_left = True
-                if raised:
-                    block.hold._outcome = None
                 return block
 
     def __call__(self, function: Function) -> Function:

@@ -116,7 +116,7 @@ class Link:
                 request, began = {**request, "timeout_ms": left_ms}, now
             yield ticket, request
             code = ticket.answer.get("error", {}).get("code")
-            if code != "child_ended" or request["op"] in ("put", "delete"):
+            if code != "child_ended" or request["op"] in ("put", "delete", "add_tasks"):
                 return
 
     def call(self, request: Message, prepare: Prepare | None = None) -> Ticket:

@@ -47,6 +47,9 @@ class Protocol(PythonRig):
                    b'"op":"semaphore","name":"s","limit":1,"run":""', b'"op":"put_checkpoint","while":1',
                    b'"op":"release","of":1,"x":1', b'"op":"put","key":"k","value":"!"', b'"op":"get","key":' + nested,
                    b'"op":"semaphore","name":"s","limit":0', b'"op":"semaphore","name":"s","limit":1,"weight":0',
+                   b'"op":"release","of":1,"reason":"x"', b'"op":"take"', b'"op":"take","name":"q","retries":-1',
+                   b'"op":"add_tasks","name":"q","ids":["a"]', b'"op":"add_tasks","name":"q","ids":["a"],"payloads":["!"]',
+                   b'"op":"add_tasks","name":"q","ids":[""],"payloads":[""]',
                    b'"op":"register","service":"web","address":"nowhere"', b'"op":"pick","service":"web","tags":' + nested,
                    b'"op":"register","service":"web","address":"a:1","status":"fine"', b'"op":"pick","service":"a\\n"']
         for expected_id, lines in ((None, without_id), (2, [b'{"id":2,%s}' % fields for fields in with_id])):
@@ -96,6 +99,18 @@ class Protocol(PythonRig):
         self.until("the lock", lambda: self.queue("a"))
         parent.kill()
         self.until("the release", lambda: not self.queue("a"))
+
+    def test_a_task_is_a_hold(self) -> None:
+        self.assertEqual(self.ask(id=1, op="add_tasks", name="q", ids=["a"], payloads=["eA=="]), {"id": 1, "outcomes": ["added"]})
+        for ending, attempt, checkpoint in (({}, 1, None), ({"outcome": "failed", "reason": "no"}, 1, "MQ=="),
+                                            ({"outcome": "finished"}, 2, "MQ==")):
+            task = self.ask(id=2, op="take", name="q", retries=1, retry_pause_ms=1)
+            self.assertEqual([task[field] for field in ("task", "payload", "attempt", "last_attempt", "checkpoint")],
+                             ["a", "eA==", attempt, attempt == 2, checkpoint])
+            self.assertEqual(self.ask(**{"id": 3, "op": "put_checkpoint", "value": "MQ==", "while": 2}), {"id": 3})
+            self.assertEqual(self.ask(id=3, op="release", of=2, **ending), {"id": 3})
+        self.assertEqual(self.ask(id=2, op="take", name="q", until_empty=True)["error"]["code"], "not_found")
+        self.assertEqual(self.ask(id=2, op="take", name="q", timeout_ms=0)["error"]["code"], "timed_out")
 
     def test_announced_tells_whether_any_process_has_the_instance(self) -> None:
         question = {"id": 1, "op": "announced", "service": "web", "instance": "rack/7"}

@@ -135,6 +135,21 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
   return acquire(call, request, "a permit of ", attempt, {keys.run(*run), keys.checkpoint(*run)});
 }
 
+Result<void> Holds::take(Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  TaskWorkerOptions options{.initial_limit = request.number("initial_limit").value_or(0),
+                            .label = request.text("label").value_or("")};
+  options.retries = request.number("retries").value_or(options.retries);
+  if (const auto pause_ms = request.number("retry_pause_ms"))
+    options.retry_pause = std::chrono::milliseconds(*pause_ms);
+  const auto attempt = [this, name = call.name, options, until_empty = request.flag("until_empty")](
+                           Session& session, const AsyncOptions& wait, Handler<Handle> done) {
+    workers_.take(session, name, options, {wait.stop, wait.deadline, until_empty},
+                  converting<HeldTask>(std::move(done)));
+  };
+  return acquire(call, request, "a task of ", attempt);
+}
+
 Result<void> Holds::acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
                             std::vector<std::string> run_keys) {
   const std::optional<Duration> timeout = request.duration("timeout_ms");
@@ -202,10 +217,16 @@ void Holds::queue(const WaitPointer& wait) {
   if (step.pause > Duration(0)) return go_on(wait, open_error_, step.pause);
   const auto ended = [this, wait, session = session_](Result<Handle> got) {
     if (wait->call.stop.stop_requested()) {
-      // The destructor of a handle that has come too late releases it.
+      const Error cancelled{Errc::cancelled, "the wait was cancelled"};
+      if (got && std::holds_alternative<HeldTask>(*got)) {
+        // The answer waits, so that the session is not closed before the task is back.
+        return std::get<HeldTask>(*got).async_release(
+            [this, wait, cancelled](const Result<void>&) { fail(*wait, cancelled); });
+      }
+      // The destructor of any other handle that has come too late releases it.
       if (got && !wait->run_keys.empty())
         static_cast<void>(std::get<Permit>(*got).release_unused());
-      return fail(*wait, {Errc::cancelled, "the wait was cancelled"});
+      return fail(*wait, cancelled);
     }
     if (got) {
       Hold hold{std::make_shared<Handle>(*std::move(got)), wait->what, wait->heartbeat,
@@ -249,6 +270,7 @@ void Holds::keep(const Wait& wait, Hold hold) {
   Json answer = std::visit(Overloaded{[](const Permit& permit) {
                                         return Json{{"slot", permit.slot()}};
                                       },
+                                      [](const HeldTask& task) { return task.description(); },
                                       [](const auto& turn) {
                                         return Json{{"fence", turn.fence().revision}};
                                       }},
@@ -319,6 +341,14 @@ Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
   if (call.op == "put_checkpoint") bytes = request.needed_bytes("value");
   if (Result<void> good = request.check(); !good) return good;
   if (!has(id)) return Error{Errc::not_held, "the hold has ended; nothing was written"};
+  if (task(id) != nullptr) {
+    if (!bytes)
+      return Error{Errc::invalid_argument, "a task's checkpoint is in the answer to take"};
+    task(id)->async_save_checkpoint(*std::move(bytes), {}, [this, call](const Result<void>& saved) {
+      calls_.answer(call, empty_answer(saved));
+    });
+    return {};
+  }
   if (held_.at(id).run_keys.empty()) {
     return Error{Errc::invalid_argument, "only a permit with the id of a run has a checkpoint"};
   }
@@ -331,7 +361,16 @@ Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
   return {};
 }
 
-void Holds::release(const Call& call, RequestId id, const std::string& outcome) {
+void Holds::release(const Call& call, RequestId id, const std::string& outcome,
+                    std::string reason) {
+  if (HeldTask* const held = task(id);
+      held != nullptr && (outcome == "finished" || outcome == "failed")) {
+    const auto ended = [this, call, handle = held_.extract(id).mapped().handle](const auto& end) {
+      calls_.answer(call, end ? Result<Json>(Json::object()) : end.error());
+    };
+    return outcome == "failed" ? held->async_fail(std::move(reason), {}, ended)
+                               : held->commit({}, ended);
+  }
   if (!held_.at(id).run_keys.empty()) {
     return use_run(call, held_.extract(id).mapped(),
                    [outcome](Permit& permit) { return empty_answer(end_run(permit, outcome)); });
@@ -347,13 +386,15 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   Result<GuardedTxn> last = txn(id);
   if (!last) return last.error();
   std::vector<std::string> keys;
+  Txn writes;
   for (const auto& [key, text] : puts) {
     keys.push_back(key);
     std::optional<std::string> value = from_base64(text);
     if (!value) return Error{Errc::invalid_argument, "the values of put must be in base64"};
-    last->then(Put{.key = key, .value = *std::move(value)});
+    writes.success.emplace_back(Put{.key = key, .value = *std::move(value)});
   }
-  for (const std::string& key : deletes) last->then(Delete{.key = key});
+  for (const std::string& key : deletes) writes.success.emplace_back(Delete{.key = key});
+  for (const Op& write : writes.success) last->then(write);
   keys.insert(keys.end(), deletes.begin(), deletes.end());
   if (!held_.at(id).run_keys.empty()) {
     // The run ends together with the write, so no successor repeats that if the release fails.
@@ -373,7 +414,9 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
     calls_.answer(call, done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error());
   };
   const AsyncOptions limit{.deadline = calls_.request_deadline()};
-  if (Permit* permit = std::get_if<Permit>(handle.get())) {
+  if (HeldTask* held = std::get_if<HeldTask>(handle.get())) {
+    held->commit(std::move(writes), answer);
+  } else if (Permit* permit = std::get_if<Permit>(handle.get())) {
     last->async_commit(limit, [permit, answer](const Result<TxnResult>& done) {
       permit->async_release([answer, done](const Result<void>&) { answer(done); });
     });
@@ -402,11 +445,16 @@ std::int64_t Holds::valid_until_ns() {
       lost.push_back(id);
   }
   for (const RequestId id : lost) lose(id);
+  // After an outage, a worker has attempts to give back.
+  if (session_ && session_->valid())
+    workers_.close_idle(calls_.executor().now(), calls_.options().ttl);
   return std::max(until, Instant()).time_since_epoch().count();
 }
 
 void Holds::close(std::function<void()> done) {
   waits_->close();
+  // The parent has died with these tasks. Ending their session first would excuse that as an outage.
+  std::erase_if(held_, [this](const auto& each) { return task(each.first) != nullptr; });
   if (!session_) return done();
   // Revoking the lease removes all keys in one step, before the handles would one by one.
   session_->async_close([done = std::move(done)](const Result<void>&) { done(); });

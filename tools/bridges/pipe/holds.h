@@ -14,6 +14,7 @@
 #include "conclave/lock/shared_mutex.h"
 #include "conclave/machine/wait_list.h"
 #include "conclave/pipe/calls.h"
+#include "conclave/pipe/tasks.h"
 #include "conclave/semaphore/permit.h"
 #include "conclave/session/session.h"
 
@@ -21,8 +22,8 @@ namespace conclave::pipe_bridge {
 
 SessionOptions session_options(const ServeOptions& options);
 
-// Locks, leaderships and permits, each under the id of the request that asked for it. They share
-// one session, which is opened again when a request finds it lost.
+// Locks, leaderships, permits and tasks, each under the id of the request that asked for it. They
+// share one session, which is opened again when a request finds it lost.
 class Holds {
  public:
   explicit Holds(Calls& calls);
@@ -31,6 +32,7 @@ class Holds {
   Result<void> lock(Call& call, Request& request);
   Result<void> campaign(Call& call, Request& request);
   Result<void> semaphore(Call& call, Request& request);
+  Result<void> take(Call& call, Request& request);
   Result<void> heartbeat(Call& call, Request& request);
   Result<void> commit_and_release(const Call& call, Request& request);
   // The operations get_checkpoint and put_checkpoint.
@@ -41,8 +43,8 @@ class Holds {
   const Leadership* term(RequestId id) const {
     return std::get_if<Leadership>(held_.at(id).handle.get());
   }
-  // `outcome` is that of the request, or empty. Only a permit with a run looks at it.
-  void release(const Call& call, RequestId id, const std::string& outcome);
+  // `outcome` is that of the request, or empty. Only a run and a task look at it.
+  void release(const Call& call, RequestId id, const std::string& outcome, std::string reason);
   // Errors: not_held.
   Result<GuardedTxn> txn(RequestId id) const;
   // Reports the holds that are lost, and returns until when all others are valid.
@@ -51,9 +53,11 @@ class Holds {
   std::optional<Error> refusal() const;
   // Ends all holds at once.
   void close(std::function<void()> done);
+  // From the main thread, after close().
+  void close_workers() { workers_.close(); }
 
  private:
-  using Handle = std::variant<ReadWriteLock, Leadership, Permit>;
+  using Handle = std::variant<ReadWriteLock, Leadership, Permit, HeldTask>;
   // One attempt to get a hold. A deadline that has passed asks for a single try.
   using Attempt = std::function<void(Session&, AsyncOptions, Handler<Handle>)>;
   struct Wait;
@@ -74,6 +78,7 @@ class Holds {
   void go_on(const WaitPointer& wait, const Error& error, std::optional<Duration> pause);
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
+  HeldTask* task(RequestId id) const { return std::get_if<HeldTask>(held_.at(id).handle.get()); }
   static void expect_heartbeat(const Hold& hold);
   void lose(RequestId id);
   void give_back(RequestId id, Handler<void> done);
@@ -87,6 +92,7 @@ class Holds {
   std::uint64_t openings_ = 0;  // that have ended
   Error open_error_;
   std::shared_ptr<machine::WaitList> waits_;  // for a session, or for the end of a pause
+  Workers workers_;
   std::map<RequestId, Hold> held_;
 };
 

@@ -26,6 +26,7 @@
 #include "conclave/pipe/output.h"
 #include "conclave/pipe/registrations.h"
 #include "conclave/pipe/services.h"
+#include "conclave/pipe/tasks.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -106,6 +107,7 @@ class Server {
     });
     closed->get_future().wait();
     calls_.join_workers();
+    holds_.close_workers();
     registrations_.close();
   }
 
@@ -143,6 +145,8 @@ class Server {
     if (op == "commit_and_release") return holds_.commit_and_release(call, request);
     if (op == "campaign") return holds_.campaign(call, request);
     if (op == "semaphore") return holds_.semaphore(call, request);
+    if (op == "take") return holds_.take(call, request);
+    if (op == "add_tasks") return add_tasks(calls_, call, request);
     if (op == "heartbeat") return holds_.heartbeat(call, request);
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);
@@ -170,13 +174,15 @@ class Server {
   Result<void> release(const Call& call, Request& request) {
     const RequestId id = request.needed_number("of");
     const std::optional<std::string> outcome = request.text("outcome");
+    std::string reason = outcome == "failed" ? request.text("reason").value_or("") : "";
     if (Result<void> good = request.check(); !good) return good;
-    if (outcome && outcome != "finished" && outcome != "paused" && outcome != "unused") {
-      return Error{Errc::invalid_argument, "outcome must be finished, paused or unused"};
+    if (outcome && outcome != "finished" && outcome != "paused" && outcome != "unused" &&
+        outcome != "failed") {
+      return Error{Errc::invalid_argument, "outcome must be finished, failed, paused or unused"};
     }
     const bool was_open = id != call.id && calls_.cancel(id);
     if (holds_.has(id)) {
-      holds_.release(call, id, outcome.value_or(""));
+      holds_.release(call, id, outcome.value_or(""), std::move(reason));
     } else if (registrations_.has(id)) {
       registrations_.withdraw(call, id);
     } else if (was_open) {

@@ -34,6 +34,10 @@ Error with_pipe_advice(const std::string& key_namespace, Error error, const std:
   if (op == "campaign" || op == "leader") command.front() = "elect";
   if (op == "instances" || op == "pick") command.front() = "discover";
   if (op == "leader") command.emplace_back("--leader");
+  if (op == "take" || op == "add_tasks") {
+    command.front() = "add";
+    command.insert(command.begin(), "tasks");
+  }
   return with_needed_rights(command, std::move(error));
 }
 
@@ -62,7 +66,8 @@ constexpr Flag kPipeFlags[] = {kTtlRow};
 constexpr std::string_view kPipeDetails =
     "Reads requests from standard input and writes answers to standard output, one JSON object on "
     "each line. A program in any language can start it as a child process, and then use locks, "
-    "elections, semaphores and the registry. Conclave's Python package works this way.\n"
+    "elections, semaphores, task queues and the registry. Conclave's Python package works this "
+    "way.\n"
     "\n"
     "When the input ends or the parent process is gone, everything is released. Unless the input "
     "is a terminal, SIGINT, SIGTERM and SIGHUP are ignored, because the parent may still be "

@@ -1,0 +1,262 @@
+from __future__ import annotations
+
+import base64
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Literal, Union
+
+from ._child import Message, Ticket
+from ._errors import Closed, Error, InvalidArgument, Lost, NoTask, Unavailable, UnknownOutcome
+from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
+from ._link import Link, answer_of
+
+AddOutcome = Literal["added", "already_queued", "recently_done"]
+NewTasks = Union[
+    Mapping[str, Union[str, bytes]], Iterable[Union[str, tuple[str, Union[str, bytes]]]]
+]
+
+# This keeps a request below the limit of a line, and short enough not to delay the renewals.
+_BATCH_MAX_BYTES = 1 << 18
+
+
+def _is_failure(error: BaseException) -> bool:
+    """Neither an orderly stop nor an outage uses an attempt."""
+    if isinstance(error, SystemExit):
+        return error.code not in (None, 0, 130, 143)  # The last two stand for SIGINT and SIGTERM.
+    return isinstance(error, Exception) and not isinstance(error, (Unavailable, UnknownOutcome))
+
+
+class Task(HeldLock, Checkpointed):
+    """One attempt at a task. A task runs at least once, so its work should be idempotent.
+
+    Work on it in `with task:` or `async with task:`. The end of the block finishes the task, and an
+    exception fails it. Ctrl-C, a cancellation, sys.exit() with the status 0, 130 or 143,
+    Unavailable and UnknownOutcome put it back. So do release() and dropping this object.
+    """
+
+    _outcome = None
+    _after_refused_commit = ("failed", "the writes of finish() are invalid")
+    _block: Block[Task]
+
+    def __init__(self, ticket: Ticket, subject: str) -> None:
+        super().__init__(ticket, subject)
+        ticket.is_task = True
+
+    @property
+    def id(self) -> str:
+        return str(self._ticket.answer["task"])
+
+    @property
+    def payload(self) -> bytes:
+        return base64.b64decode(self._ticket.answer["payload"])
+
+    @property
+    def attempt(self) -> int:
+        """1 for the first. An attempt that was put back leaves its number to the next one."""
+        return int(self._ticket.answer["attempt"])
+
+    @property
+    def is_last_attempt(self) -> bool:
+        """Whether a failure of this attempt sets the task aside."""
+        return bool(self._ticket.answer["last_attempt"])
+
+    def checkpoint(self) -> bytes | None:
+        """What earlier attempts had saved when this one began. It does not wait."""
+        saved = self._ticket.answer["checkpoint"]
+        return None if saved is None else base64.b64decode(saved)
+
+    def finish(self, changes: Mapping[str, str | bytes | None] | None = None) -> None:
+        """Removes the task from the queue, and writes up to 120 keys in the same transaction.
+
+        None deletes a key. Whatever the call raises, the attempt is over. After UnknownOutcome,
+        either all was written, or nothing was and the task runs again.
+        """
+        self.commit_and_release(changes or {})
+
+    async def finish_async(self, changes: Mapping[str, str | bytes | None] | None = None) -> None:
+        await self.commit_and_release_async(changes or {})
+
+    def fail(self, reason: str) -> None:
+        """Uses the attempt. The task is tried again after a pause, or set aside with `reason`."""
+        self._outcome, self._reason = "failed", str(reason)
+        self.release()
+
+    async def fail_async(self, reason: str) -> None:
+        self._outcome, self._reason = "failed", str(reason)
+        await self.release_async()
+
+    def put_back(self) -> None:
+        """For an orderly stop: the task keeps its checkpoint and its attempt, and starts next."""
+        self.release()
+
+    async def put_back_async(self) -> None:
+        await self.release_async()
+
+    def _leave_block(self, error: BaseException | None) -> None:
+        if error is None:
+            self._outcome = "finished"
+        elif _is_failure(error):
+            import traceback
+
+            self._outcome = "failed"
+            self._reason = "".join(traceback.format_exception_only(type(error), error)).strip()
+
+    def _finish_release(self, release: Ticket | None) -> None:
+        if release and self._outcome == "finished":
+            with suppress(Lost):  # The base class raises it.
+                answer_of(release, "commit_and_release")
+        super()._finish_release(release)
+
+    def __enter__(self) -> Task:
+        self.check()
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        Block(self, None, None).leave(error)
+
+    async def __aenter__(self) -> Task:
+        import asyncio
+
+        self.check()
+        self._block = Block(self, None, task := asyncio.current_task())
+        if task:
+            self._block.cancel_on_loss(task)
+        return self
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        await self._block.leave_async(error)
+
+
+class _Taker(Contender[Task]):
+    _hold_type = Task
+
+
+class Work:
+    """See TaskQueue.work()."""
+
+    def __init__(self, taker: _Taker) -> None:
+        self._taker = taker
+
+    def __iter__(self) -> Iterator[Task]:
+        with suppress(Closed, NoTask):
+            while True:
+                task = self._taker._get()
+                try:
+                    yield task
+                    self._check_ended(task)
+                finally:
+                    with suppress(Lost):
+                        task.put_back()
+
+    async def __aiter__(self) -> AsyncIterator[Task]:
+        with suppress(Closed, NoTask):
+            while True:
+                task = await self._taker._get_async()
+                try:
+                    yield task
+                    self._check_ended(task)
+                finally:
+                    with suppress(Lost):
+                        await task.put_back_async()
+
+    @staticmethod
+    def _check_ended(task: Task) -> None:
+        # The loop would otherwise get the same task for ever.
+        if task.held:
+            raise RuntimeError(
+                f"the loop's body has not ended the task {task.id}; use `with task:`"
+            )
+
+
+@contextmanager
+def _counting(outcomes: list[AddOutcome]) -> Iterator[None]:
+    """The child's message counts only the tasks of its own request."""
+    try:
+        yield
+    except Error as error:
+        if outcomes:
+            error.args = (
+                f"after adding {outcomes.count('added')} tasks, for the next ones: {error}",
+            )
+        raise
+
+
+class TaskQueue:
+    """See Connection.tasks(). Threads, asyncio's tasks and processes may share it."""
+
+    def __init__(self, link: Link, name: str, options: Message, heartbeat: float | None) -> None:
+        self._link = link
+        self._name = name
+        self._options = options
+        self._heartbeat = heartbeat
+
+    def add(self, id: str, payload: str | bytes = b"", *, skip_done: bool = False) -> AddOutcome:
+        """Adds a task with a payload of up to 64 KiB, unless the queue has a task with this id.
+
+        skip_done: also leave it out if a task with this id has finished recently.
+        """
+        return self.add_many([(id, payload)], skip_done=skip_done)[0]
+
+    async def add_async(
+        self, id: str, payload: str | bytes = b"", *, skip_done: bool = False
+    ) -> AddOutcome:
+        return (await self.add_many_async([(id, payload)], skip_done=skip_done))[0]
+
+    def add_many(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
+        """Takes ids, pairs of id and payload, or a mapping. Returns an outcome for each task.
+
+        After an error the first tasks may have been added, so repeat the call with `skip_done`.
+        """
+        outcomes: list[AddOutcome] = []
+        with _counting(outcomes):
+            for request in self._batches(tasks, skip_done):
+                outcomes += self._link.call(request).answer["outcomes"]
+        return outcomes
+
+    async def add_many_async(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
+        outcomes: list[AddOutcome] = []
+        with _counting(outcomes):
+            for request in self._batches(tasks, skip_done):
+                outcomes += (await self._link.call_async(request)).answer["outcomes"]
+        return outcomes
+
+    def _batches(self, tasks: NewTasks, skip_done: bool) -> list[Message]:
+        if isinstance(tasks, str):
+            raise InvalidArgument("add_many() takes several tasks; use add() for one")
+        common = {"op": "add_tasks", "name": self._name, "skip_done": skip_done}
+        batches: list[Message] = []
+        size = _BATCH_MAX_BYTES
+        for each in tasks.items() if isinstance(tasks, Mapping) else tasks:
+            id, payload = each if isinstance(each, (tuple, list)) and len(each) == 2 else (each, "")
+            if not isinstance(id, str) or not isinstance(payload, (str, bytes)):
+                raise InvalidArgument(f"the id {id!r:.100} must be a string, with text or bytes")
+            if size >= _BATCH_MAX_BYTES:
+                batches.append({**common, "ids": [], "payloads": []})
+                size = 0
+            batches[-1]["ids"].append(id)
+            batches[-1]["payloads"].append(text := encoded(payload))
+            size += len(id) + len(text) + 8
+        return batches
+
+    def take(self, *, timeout: float | None = None, until_empty: bool = False) -> Task:
+        """Waits for the next task, also through outages. A wait that is interrupted takes none.
+
+        timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
+        until_empty: raise NoTask once no task waits, runs or pauses before a retry.
+        """
+        return self._taker(timeout, until_empty)._get()
+
+    async def take_async(self, *, timeout: float | None = None, until_empty: bool = False) -> Task:
+        return await self._taker(timeout, until_empty)._get_async()
+
+    def work(self, *, until_empty: bool = False) -> Work:
+        """For `for` and `async for`: yields one task after another, and the body must end each.
+
+        Leaving the loop puts back a task that has not ended. The loop ends when the connection is
+        closed, and with `until_empty` also when take() would raise NoTask.
+        """
+        return Work(self._taker(None, until_empty))
+
+    def _taker(self, timeout: float | None, until_empty: bool) -> _Taker:
+        request = {"op": "take", "name": self._name, "until_empty": until_empty, **self._options}
+        return _Taker(self._link, f"a task of {self._name}", request, timeout, self._heartbeat)

@@ -1,0 +1,182 @@
+"""Task queues: what finishes a task, what uses an attempt, and what does not."""
+import asyncio
+import contextlib
+import signal
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from python_rig import PYTHON, PythonRig, conclave
+from rig import PEERS
+
+WORKER = """
+import conclave, signal, sys, time
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+with conclave.connect() as c:
+    for task in c.tasks("q").work():
+        with task:
+            task.save_checkpoint("half")
+            print("working", flush=True)
+            time.sleep(600)
+"""
+
+
+class Tasks(PythonRig):
+    def setUp(self) -> None:
+        super().setUp()
+        self.c = self.connect()
+        self.tasks = self.c.tasks("q", retry_pause=0.01)
+
+    def leased_keys(self) -> bool:
+        # The timer of a queue outlasts its workers.
+        self.do("del", "+tasks/q/state/timer")
+        return super().leased_keys()
+
+    def assert_resumes(self, attempt: int, checkpoint: bytes | None = b"half") -> None:
+        with self.tasks.take(timeout=60) as task:
+            self.assertEqual((task.id, task.attempt, task.checkpoint()), ("a", attempt, checkpoint))
+        self.assertRaises(conclave.NoTask, self.tasks.take, until_empty=True)
+
+    def test_tasks_start_in_their_order_and_finish_with_their_writes(self) -> None:
+        given = {"b": b"\0\xff", "été": b"", "a/'$x'": bytes(65536)}
+        self.assertEqual(self.tasks.add_many(given), ["added"] * 3)
+        self.assertEqual(self.tasks.add("b", "another"), "already_queued")
+        seen = []
+        for task in self.tasks.work(until_empty=True):
+            with task:
+                seen.append((task.id, task.payload))
+                task.finish({f"result/{task.id}": str(task.fence)})
+            self.assertEqual((task.held, bool(task.lost), self.c.get(f"result/{task.id}")), (False, False, b"%d" % task.fence))
+        self.assertEqual(seen, list(given.items()))
+        self.assertEqual(self.tasks.add_many(["b", ("c", "x")], skip_done=True), ["recently_done", "added"])
+        self.assertEqual(self.tasks.add("b"), "added")
+
+    def test_a_batch_may_be_larger_than_a_request(self) -> None:
+        self.assertEqual(self.tasks.add_many((str(n), bytes(60_000)) for n in range(80)), ["added"] * 80)
+        self.assertEqual(len(self.queue("+tasks/q/waiting")), 80)
+
+    def test_a_wrong_call_adds_nothing(self) -> None:
+        for tasks in ("ab", [7], [""], ["a", "b\n"], {"a": 7}, {"a": bytes(65537)}, ["\udc80"]):
+            self.assertRaises(conclave.InvalidArgument, self.tasks.add_many, tasks)
+        self.assertRaises(conclave.InvalidArgument, self.c.tasks("q", retries=-1).take)
+        self.assertRaises(conclave.NoTask, self.tasks.take, until_empty=True)
+        for timeout in (0, 1):
+            self.assertRaises(conclave.Timeout, self.tasks.take, timeout=timeout)
+
+    def test_an_exception_uses_an_attempt_and_the_last_one_sets_the_task_aside(self) -> None:
+        self.tasks.add("a")
+        seen = []
+        for task in self.tasks.work(until_empty=True):
+            with self.assertRaises(ValueError), task:
+                seen.append((task.attempt, task.is_last_attempt))
+                raise ValueError("no such codec")
+        self.assertEqual(seen, [(1, False), (2, False), (3, False), (4, True)])
+        self.assertIn(b"ValueError: no such codec", self.c.get("+tasks/q/failed/a"))
+
+    def test_an_orderly_stop_uses_no_attempt(self) -> None:
+        self.tasks.add("a")
+        for error in (KeyboardInterrupt(), SystemExit(0), SystemExit(143), conclave.Unavailable()):
+            with self.assertRaises(type(error)), self.tasks.take(timeout=60) as task:
+                task.save_checkpoint("half")
+                raise error
+        for task in self.tasks.work():
+            break
+        self.tasks.take(timeout=60)  # Nobody keeps this one.
+        with conclave.connect() as other:
+            task = other.tasks("q").take(timeout=60)
+        with self.assertRaisesRegex(RuntimeError, "with task"):
+            for task in self.tasks.work():
+                pass
+        self.assert_resumes(attempt=1)
+
+    def test_writes_that_are_refused_use_an_attempt(self) -> None:
+        self.tasks.add("a")
+        for changes in ({"k": 7}, {str(n): "" for n in range(121)}):
+            self.assertRaises(conclave.InvalidArgument, self.tasks.take(timeout=60).finish, changes)
+        self.assert_resumes(attempt=3, checkpoint=None)
+
+    def test_the_next_worker_carries_on_after_a_signal(self) -> None:
+        for stop, attempt in ((signal.SIGTERM, 1), (signal.SIGKILL, 2)):
+            self.tasks.add("a")
+            with subprocess.Popen([PYTHON, "-c", WORKER], stdout=subprocess.PIPE, stderr=self.log) as worker:
+                self.assertEqual(worker.stdout.readline(), b"working\n")
+                worker.send_signal(stop)
+            self.assert_resumes(attempt)
+
+    def test_a_worker_that_hangs_loses_its_task(self) -> None:
+        self.tasks.add("a")
+        with self.assertRaises(conclave.Lost), self.c.tasks("q", heartbeat=3).take() as task:
+            task.save_checkpoint("half")
+            task.lost.wait()
+        self.assert_resumes(attempt=2)
+
+    def test_an_outage_uses_no_attempt(self) -> None:
+        self.tasks.add("a")
+        for task in self.connect(ttl=3).tasks("q", retries=0).work():
+            if task.checkpoint():
+                self.assertEqual(task.attempt, 1)
+                task.finish()
+                break
+            with self.assertRaises(conclave.Lost), task:
+                task.save_checkpoint("half")
+                self.store.kill()
+                self.store.wait()
+                self.assertTrue(task.lost.wait(60))
+            self.restart_store()
+        self.assertEqual(self.queue("+tasks/q/task"), [])
+
+    def test_threads_share_a_queue_within_its_limit(self) -> None:
+        tasks, running, counts = self.c.tasks("q", initial_limit=2), set(), []
+        tasks.add_many(map(str, range(30)))
+
+        def work(_) -> None:
+            for task in tasks.work(until_empty=True):
+                with task:
+                    running.add(task.id)
+                    counts.append(len(running))
+                    time.sleep(0.02)
+                    running.remove(task.id)
+
+        with ThreadPoolExecutor(5) as pool:
+            list(pool.map(work, range(5)))
+        self.assertEqual(len(counts), 30)
+        self.assertLessEqual(max(counts), 2)
+
+    def test_a_program_that_has_stopped_taking_is_no_worker(self) -> None:
+        tasks = self.connect(ttl=3).tasks("q")
+        tasks.add("a")
+        with tasks.take():
+            self.assertEqual(len(self.queue("+tasks/q/worker")), 1)
+        self.until("the end of the worker", lambda: not self.queue("+tasks/q/worker"))
+
+    def test_asyncio(self) -> None:
+        async def hold(started: asyncio.Event) -> None:
+            async with await self.tasks.take_async() as task:
+                await task.save_checkpoint_async("half")
+                started.set()
+                await asyncio.sleep(600)
+
+        async def main() -> None:
+            self.assertEqual(await self.tasks.add_async("a"), "added")
+            # A cancellation uses no attempt, wherever it strikes.
+            for step in range(30):
+                holder = asyncio.create_task(hold(started := asyncio.Event()))
+                await (asyncio.sleep(step / 2000) if step else started.wait())
+                holder.cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await holder
+            with self.assertRaises(conclave.Lost):
+                async with await self.c.tasks("q", heartbeat=1).take_async():
+                    await asyncio.sleep(600)
+            await (await self.tasks.take_async()).fail_async("no")
+            seen = []
+            async for task in self.tasks.work(until_empty=True):
+                async with task:
+                    seen.append((task.id, task.attempt, task.checkpoint()))
+            self.assertEqual(seen, [("a", 3, b"half")])
+
+        asyncio.run(main())
+
+
+class TasksOnEtcd(Tasks):
+    store_program = PEERS / "etcd"
