@@ -3,7 +3,7 @@ set_source_files_properties(workloads/catalog_workload.cc workloads/election_wor
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_source_files_properties(workloads/rollout_workload.cc workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_batch(locks conclave_bench_locks locks/load_run.cc locks/lock_command.cc locks/lock_rows.cc locks/lock_workloads.cc locks/zookeeper.cc
-  zones/delay_thread.cc zones/relay.cc zones/slow_disk.cc)
+  tasks/task_workload.cc zones/delay_thread.cc zones/relay.cc zones/slow_disk.cc)
 set_source_files_properties(workloads/console_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 conclave_room(bench
@@ -21,10 +21,11 @@ conclave_room(bench
 target_include_directories(conclave_bench PUBLIC ${CMAKE_SOURCE_DIR})
 
 conclave_program(conclave-bench SOURCES main.cc LINKS conclave_bench)
-add_dependencies(conclave-bench conclave lock-load)
+add_dependencies(conclave-bench conclave lock-load task-load)
 target_compile_definitions(conclave-bench PRIVATE
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 file(MAKE_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/locks/python/lock_load.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/lock-load.py SYMBOLIC)
 conclave_program(lock-load SOURCES locks/lock_load.cc LINKS conclave_client conclave_election conclave_lock conclave_registry conclave_semaphore)
+conclave_program(task-load SOURCES tasks/task_load.cc LINKS conclave_client conclave_tasks)

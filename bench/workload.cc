@@ -1,6 +1,7 @@
 #include "conclave/bench/workload.h"
 
 #include "conclave/bench/locks/lock_workloads.h"
+#include "conclave/bench/tasks/task_workload.h"
 
 namespace conclave::bench {
 
@@ -44,6 +45,7 @@ constexpr Workload kWorkloads[] = {
     {"W33", "three zones: locks through the library", "w31-", 1, run_locks_in_zones, 1, true},
     {"W34", "console and status on a large store", "w34-", 1, run_console},
     {"W35", "locks through the Python package", "w31-", 1, run_python_locks, 1, true},
+    {"W36", "the task queue through the library", "w36-", 1, run_tasks, 1, true},
 };
 
 }  // namespace

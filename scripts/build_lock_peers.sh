@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds the twins of lock-load: FOLDER/lock-load-go, and Curator's with ZooKeeper's server in FOLDER/../share/zookeeper.
-# It also gets kazoo, for the twin in Python. The benchmark leaves out one that cannot be built.
+# Builds the twins of lock-load and task-load: FOLDER/lock-load-go, FOLDER/task-load-go, and Curator's with ZooKeeper's server in
+# FOLDER/../share/zookeeper. It also gets kazoo, for the twin in Python. The benchmark leaves out one that cannot be built.
 #
 #   scripts/build_lock_peers.sh FOLDER ETCD_VERSION
 set -euo pipefail
-sources=$(cd "$(dirname "$0")/.." && pwd)/bench/locks
+sources=$(cd "$(dirname "$0")/.." && pwd)/bench
 mkdir -p "$1"
 programs=$(cd "$1" && pwd)
 etcd_version=$2
@@ -12,15 +12,16 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 build_go() {
-  cp "$sources/go/main.go" . && go mod init lock-load-go && go get "go.etcd.io/etcd/client/v3@v$etcd_version" &&
-    CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$programs/lock-load-go" .
+  cp -r "$sources/locks/go" lock-load-go && cp -r "$sources/tasks/go" task-load-go &&
+    go mod init twins && go get "go.etcd.io/etcd/client/v3@v$etcd_version" &&
+    CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$programs/" ./...
 }
 
 build_curator() {
   local home=$programs/../share/zookeeper
-  cp "$sources"/curator/* . &&
+  cp "$sources"/*/curator/* . &&
     mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=made &&
-    javac -cp 'made/*' -d made LockLoad.java && cp logback.xml made &&
+    javac -cp 'made/*' -d made ./*.java && cp logback.xml made &&
     rm -rf "$home" && mkdir -p "$programs/../share" && mv made "$home"
 }
 
@@ -34,21 +35,21 @@ build_python() {
 build() {
   local name=$1 result=$2
   shift 2
-  if [ -e "$result" ] && [ -z "$(find "$sources/$name" -type f -newer "$result")" ]; then return; fi
+  if [ -e "$result" ] && [ -z "$(find "$sources"/*/"$name" -type f -newer "$result")" ]; then return; fi
   for tool in "$@"; do
     if ! command -v "$tool" >/dev/null; then
-      echo "setup: there is no $tool: the benchmark of locks will leave out the peer in bench/locks/$name"
+      echo "setup: there is no $tool: the benchmark will leave out the peers in bench/*/$name"
       return
     fi
   done
-  echo "setup: building bench/locks/$name (a minute on two cores)"
+  echo "setup: building bench/*/$name (a minute on two cores)"
   mkdir "$work/$name"
   if ! (cd "$work/$name" && "build_$name") > "$work/log" 2>&1; then
     tail -n 5 "$work/log"
-    echo "setup: bench/locks/$name was not built (above): the benchmark of locks will leave it out"
+    echo "setup: bench/*/$name was not built (above): the benchmark will leave it out"
   fi
 }
 
-build go "$programs/lock-load-go" go
-build curator "$programs/../share/zookeeper/LockLoad.class" java javac mvn
+build go "$programs/task-load-go" go
+build curator "$programs/../share/zookeeper/TaskLoad.class" java javac mvn
 build python "$programs/../share/kazoo" python3

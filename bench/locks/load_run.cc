@@ -13,14 +13,6 @@
 namespace conclave::bench {
 namespace {
 
-// Takes a line such as "lock:2 counted=812 rate=811.9 …".
-double figure_of(const std::string& line, const std::string& name) {
-  const std::size_t at = line.find(' ' + name + '=');
-  double value = 0;
-  if (at != std::string::npos) std::istringstream(line.substr(at + name.size() + 2)) >> value;
-  return value;
-}
-
 UniqueFd open_new_pipe(const std::filesystem::path& path, int mode) {
   CONCLAVE_CHECK(::mkfifo(path.c_str(), 0600) == 0, "no pipe can be made");
   UniqueFd end(::open(path.c_str(), mode | O_NONBLOCK | O_CLOEXEC));
@@ -29,6 +21,13 @@ UniqueFd open_new_pipe(const std::filesystem::path& path, int mode) {
 }
 
 }  // namespace
+
+double figure_of(const std::string& line, const std::string& name) {
+  const std::size_t at = line.find(' ' + name + '=');
+  double value = 0;
+  if (at != std::string::npos) std::istringstream(line.substr(at + name.size() + 2)) >> value;
+  return value;
+}
 
 std::string endpoints_for(const LockSystem& system, const std::string& round) {
   const LockServers& servers = system.servers;
@@ -107,7 +106,8 @@ Result<RoundFigures> LoadRun::finish() {
                  .client_cpu_us = figure_of(line, "cpu_us"),
                  .server_cpu_us = 1e6 * usage.server_cpu_seconds / counted,
                  .traffic = {(after.syncs - before.syncs) / counted,
-                             (after.messages - before.messages) / counted}};
+                             (after.messages - before.messages) / counted},
+                 .line = line};
     } else {
       other_output += '\n';
       other_output += line;

@@ -13,7 +13,7 @@
 
 namespace conclave::bench {
 
-// What has been delayed so far, in a run with zones.
+// What has been counted so far. In zones, that is what was delayed.
 struct Traffic {
   double syncs = 0;
   double messages = 0;
@@ -28,7 +28,7 @@ struct LockServers {
   std::function<Traffic()> traffic{};
 };
 
-// A client program, which is lock-load or a twin, and the servers that it talks to.
+// A client program, which is lock-load, task-load or a twin, and the servers that it talks to.
 struct LockSystem {
   std::string name;  // as the tables call it
   std::vector<std::string> command;
@@ -53,7 +53,11 @@ struct RoundFigures {
   double client_cpu_us = 0;  // for each turn that counts, as are the next
   double server_cpu_us = 0;
   Traffic traffic{};
+  std::string line{};  // as the program has printed it
 };
+
+// Takes a line such as "lock:2 counted=812 rate=811.9 …". Returns 0 if it lacks that figure.
+double figure_of(const std::string& line, const std::string& name);
 
 // One process of a system's client. It runs one round after another and is idle between them, so
 // that the systems can take turns, and Java stays warm.

@@ -16,7 +16,7 @@
 namespace conclave::bench {
 
 // The command that runs `main_class` of those in `home`, where scripts/build_lock_peers.sh has put
-// ZooKeeper, Curator and the twin of lock-load.
+// ZooKeeper, Curator and the twins of lock-load and task-load.
 std::vector<std::string> java_command(const std::filesystem::path& home, std::string main_class);
 
 // ZooKeeper's servers on free ports. They sync every write. The destructor ends them, and removes

@@ -4,6 +4,7 @@
 
 #include "conclave/bench/locks/lock_workloads.h"
 #include "conclave/bench/report/statistics.h"
+#include "conclave/bench/tasks/task_workload.h"
 #include "conclave/bench/workload.h"
 
 namespace conclave::bench {
@@ -117,6 +118,14 @@ constexpr Floor kFloors[] = {
     {"W34", "status", ours_at_most, 1'000},
     {"W35/lock-1", kTimesKazoo, ours_at_least, 1.5},
     {"W35/first", kMedian, ours_at_most, 100'000},
+    {"W36/work", kTimesCurator, ours_at_least, 1},
+    {"W36/etcd-work", kTimesGo, ours_at_least, 20},
+    {"W36/workers", kShareOfPlainRate, ours_at_least, 0.7},
+    {"W36/etcd-workers", kShareOfPlainRate, ours_at_least, 0.7},
+    {"W36/", kShareOfPlainRate, ours_at_least, 0.8},
+    {"W36/", kSlowestShare, ours_at_least, 0.5},
+    {"W36/", kMemoryGrowth, ours_at_most, 1.2},
+    {"W36/", kTrafficGrowth, ours_at_most, 1.2},
 };
 
 }  // namespace

@@ -88,15 +88,15 @@ public final class LockLoad {
     return new InterProcessSemaphoreV2(client, "/" + settings.name + "-" + limit + (idleHolders > 0 ? "-held" : ""), limit);
   }
 
-  private static CuratorFramework connect(String endpoint) {
+  static CuratorFramework connect(String endpoint) {
     CuratorFramework client =
         CuratorFrameworkFactory.newClient(endpoint, 10_000, 10_000, new ExponentialBackoffRetry(100, 3));
     client.start();
     return client;
   }
 
-  private static void giveUp(Object why) {
-    System.err.println("LockLoad: " + why);
+  static void giveUp(Object why) {
+    System.err.println("Curator's twin: " + why);
     Runtime.getRuntime().halt(1);
   }
 

@@ -1,4 +1,4 @@
-<!-- Names the libraries of LockLoad.java and of ZooKeeper's server, for scripts/build_lock_peers.sh. -->
+<!-- Names the libraries of LockLoad.java, TaskLoad.java and ZooKeeper's server, for scripts/build_lock_peers.sh. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>conclave</groupId>
