@@ -124,6 +124,20 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.name }} gives no permits until --unfreeze."}
+      - alert: ConclaveTasksFailed
+        expr: >-
+          conclave_queue_failed_tasks > 0
+          unless ignoring (section, kind) conclave_silenced{section="queues", kind="failed"}
+        labels: {severity: warning}
+        annotations: {summary: "Tasks of {{ $labels.name }} have failed; see conclave tasks list."}
+      - alert: ConclaveTasksWithoutWorker
+        expr: >-
+          conclave_queue_waiting_tasks > 0
+          unless conclave_queue_workers + conclave_queue_running_tasks + conclave_queue_paused > 0
+          unless ignoring (section, kind) conclave_silenced{section="queues", kind="no_worker"}
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Tasks of {{ $labels.name }} wait, and no worker runs."}
       # A weekend or a month without a run may be part of the schedule. While a job whose last run
       # has failed runs again, it has no problem, and its allowed pause is 0.
       - alert: ConclaveJobLate

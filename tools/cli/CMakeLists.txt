@@ -23,6 +23,7 @@ cli_folder(sources lock lock.cc)
 cli_folder(sources election elect.cc election_text.cc election_verbs.cc)
 cli_folder(sources once once.cc once_text.cc)
 cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
+cli_folder(sources tasks task_orders.cc task_work.cc tasks_text.cc)
 cli_folder(sources rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orders.cc rollout_run.cc
   rollout_status.cc rollout_text.cc group_survey.cc member_survey.cc registry_survey.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
@@ -42,7 +43,7 @@ file(CREATE_LINK ${PROJECT_SOURCE_DIR}/hooks ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/h
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
   DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
-          pipe console setup
+          pipe console setup tasks
   LIBRARIES Boost::program_options OpenSSL::Crypto PkgConfig::UTF8PROC)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc)

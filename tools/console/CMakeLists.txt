@@ -13,6 +13,6 @@ conclave_room(console
           reading/planned_absences.cc reading/status.cc reading/store_reading.cc reading/unprotected_hosts.cc
           serving/access.cc serving/fleet_pages.cc serving/key_pages.cc serving/logins.cc
           serving/page_text.cc serving/pages.cc serving/site.cc ${embedded}
-  DEPENDS base api replica client machine session lock failover semaphore rollout once registry http tls
+  DEPENDS base api replica client machine session lock failover semaphore rollout once tasks registry http tls
   LIBRARIES OpenSSL::Crypto nlohmann_json::nlohmann_json)
 conclave_optimize_lightly(conclave_console)

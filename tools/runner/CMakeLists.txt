@@ -13,8 +13,9 @@ conclave_room(runner
           permit/election_group.cc permit/state_directory.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
+          policies/tasks.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
           supervisor/unreachable_notice.cc supervisor/wait_machine.cc
-  DEPENDS base api store client machine session lock failover once semaphore rollout registry tls
+  DEPENDS base api store client machine session lock failover once semaphore rollout registry tasks tls
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_barely(conclave_runner)

@@ -135,4 +135,17 @@ RunResult result_of(const RunEnding& ending) {
   return {.failure = found.kind == EndKind::broken ? found.failure : "", .frees = false};
 }
 
+RunResult task_result_of(const CommandEnd& end) {
+  const ClassifiedEnd found = classify({.end = end, .durable = true});
+  // A mistyped command must not use up the attempts of a whole queue. A command that dies of a
+  // signal which its worker has not got has failed, or else its task could run for ever.
+  const bool is_stopped = end.signal != 0 && !end.exited_before_signal;
+  if (is_cut_off(end) || !end.started || is_stopped) return {.frees = false};
+  return {.failure = found.failure};
+}
+
+bool ends_worker(const CommandEnd& end) {
+  return end.cause == EndCause::abandoned || (!end.started && !is_cut_off(end));
+}
+
 }  // namespace conclave::runner

@@ -71,4 +71,9 @@ bool came_too_late(const CommandEnd& end);
 // machine in the middle of its work.
 RunResult result_of(const RunEnding& ending);
 
+// For a task of a queue. A pause means that the task is put back without using an attempt.
+RunResult task_result_of(const CommandEnd& end);
+// Whether the worker could not run its command for any further task either.
+bool ends_worker(const CommandEnd& end);
+
 }  // namespace conclave::runner

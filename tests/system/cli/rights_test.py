@@ -60,6 +60,8 @@ class OnConclaved(Rig):
         for command, more in {
                 "lock deploy": "-- true", "elect db": "a -- true", "semaphore jobs": "--limit 1 -- true",
                 "once report": "--every 1h -- true", "rollout run upgrades": "--state-dir state --drain -- true",
+                "tasks add videos": "a", "tasks work videos": f"--limit 1 --until-empty -- {BIN}/conclave checkpoint put 1",
+                "tasks wait videos": "", "tasks list videos": "",
                 "rollout status upgrades": "", "override web": "a --weight 5", "override --host 10.0.0.7": "--weight 7",
                 "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --drain 0 -- sleep 1"}.items():
             self.do(*words(command, more))
@@ -96,6 +98,13 @@ class OnConclaved(Rig):
             self.log.truncate(0)
             self.assertEqual(self.conclave(host, *line.split()).wait(), 1, line)
             self.assertIn("permission denied", self.recent(), line)
+
+    def test_status_shows_only_the_queues_that_a_user_may_read(self) -> None:
+        for name in "ab":
+            self.root("tasks", "pause", name)
+        for commands, names in ((["status"], []), (["tasks list b"], ["b"]), (["tasks list"], ["a", "b"])):
+            shown = json.loads(self.output(self.user_for(*commands), "status", "-w", "json"))
+            self.assertEqual([one["name"] for one in shown["queues"]], names)
 
     def test_a_further_grant_takes_nothing_away(self) -> None:
         self.do(self.user_for("register web", "discover web"), "override", "web", "a", "--weight=5")

@@ -9,7 +9,7 @@ from console_rig import BrowserRig, ask, fields
 from rig import BIN, PEERS, Process
 
 MARKUP = "<img src=x onerror=alert(1)>\"'&amp;"
-VIEWS = ["overview", "locks", "semaphores", "elections", "rollouts", "services", "jobs", "keys"]
+VIEWS = ["overview", "locks", "semaphores", "elections", "rollouts", "services", "jobs", "queues", "keys"]
 
 
 class Acting(BrowserRig):
@@ -276,6 +276,15 @@ class Pages(Acting):
         self.assertEqual([one["available"] for one in self.status()[1]["services"]], [1, 0, 0])
         self.act("Restore all", "", ["override", "--host", "10.0.0.1", "--clear"])
         self.assertEqual([one["available"] for one in self.status()[1]["services"]], [2, 1, 1])
+
+    def test_queues(self) -> None:
+        self.visit("queues")
+        self.do("tasks", "add", MARKUP, MARKUP, "second", "third")
+        self.sees("3 tasks waiting, and no worker")
+        self.conclave("tasks", "work", MARKUP, "--retries", 0, "--", "sh", "-c", '[ "$CONCLAVE_TASK_ID" = second ] && sleep 600')
+        self.sees("1 waiting, 1 running, 1 failed")
+        self.assertRegex(self.browser.text("tbody"), "^Failed <img .* exit status 1 Running second ")
+        self.fits_narrow_screens()
 
     def test_jobs_and_keys(self) -> None:
         for command in ["false", "true"]:

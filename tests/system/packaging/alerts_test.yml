@@ -104,6 +104,16 @@ tests:
       - {series: 'conclave_job_last_success_timestamp_seconds{name="accepted"}', values: -200000x120}
       - {series: 'conclave_job_last_success_timestamp_seconds{name="other"}', values: -200000x120}
       - {series: 'conclave_silenced{section="jobs",name="accepted",kind="failed"}', values: 1x120}
+      - {series: 'conclave_queue_failed_tasks{name="accepted"}', values: 1x120}
+      - {series: 'conclave_queue_failed_tasks{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="queues",name="accepted",kind="failed"}', values: 1x120}
+      - {series: 'conclave_queue_waiting_tasks{name="accepted"}', values: 1x120}
+      - {series: 'conclave_queue_waiting_tasks{name="other"}', values: 1x120}
+      - {series: 'conclave_silenced{section="queues",name="accepted",kind="no_worker"}', values: 1x120}
+      - {series: 'conclave_queue_waiting_tasks{name="served"}', values: 1x120}
+      - {series: 'conclave_queue_workers{name="served"}', values: 1x120}
+      - {series: 'conclave_queue_running_tasks{name="served"}', values: 0x120}
+      - {series: 'conclave_queue_paused{name="served"}', values: 0x120}
       - {series: 'conclave_semaphore_overdue_holders{name="late"}', values: 1x120}
       - {series: 'conclave_silenced{section="semaphores",name="late",kind="overdue"}', values: 1x120}
       - {series: 'conclave_silenced{section="semaphores",name="other",kind="overdue"}', values: 1x120}
@@ -115,7 +125,7 @@ tests:
     promql_expr_test:
       - expr: count by (name) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{name="other"}', value: 7}, {labels: '{name="drained and crashed"}', value: 1}]
+        exp_samples: [{labels: '{name="other"}', value: 9}, {labels: '{name="drained and crashed"}', value: 1}]
   # Hours after a silence began, a crash still counts. So does a job that stops after its silenced problem has ended.
   - interval: 1m
     input_series:

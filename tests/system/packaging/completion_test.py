@@ -96,9 +96,10 @@ class Completion(Rig):
         self.until("the locks", lambda: offered("conclave unlock ") == ["deploy", AWKWARD])
 
     def test_each_place_has_its_own_offers(self) -> None:
+        self.do("tasks", "add", "videos", "a")
         for line, offers in (("conclave discover ", ["db", "web"]), ("conclave rollout pause ", ["reboots"]),
                              ("conclave lock --ttl 5s a --also d", ["deploy"]), ("conclave help sema", ["semaphore"]),
-                             ("conclave -w json member r", ["remove"])):
+                             ("conclave -w json member r", ["remove"]), ("conclave tasks retry ", ["videos"])):
             self.until(line, lambda: self.answer(line) == offers)
         for line in ("conclave elect ", "conclave lock deploy ", "conclave lock a -- ls --", "conclave lock --ttl ",
                      "conclave nonsense ", "conclave --user ann lock ", f"conclave --endpoints 127.0.0.1:{self.port()} lock "):

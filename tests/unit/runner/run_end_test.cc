@@ -21,6 +21,33 @@ std::string text_of(const RunResult& result) {
   return std::string(result.frees ? "free" : "keep") + (result.failure.empty() ? "" : ", failed");
 }
 
+// The table of docs/tasks.md.
+TEST(RunEnd, OnlyTheTasksOwnFailureUsesAnAttempt) {
+  CommandEnd stopped_late = exited(0, EndCause::leftovers, SIGTERM);
+  stopped_late.exited_before_signal = true;
+  const struct {
+    const char* how;
+    CommandEnd end;
+    const char* result;
+    bool ends_worker = false;
+  } cases[] = {
+      {"succeeds", exited(0), "free"},
+      {"succeeds, and its leftovers are stopped", stopped_late, "free"},
+      {"fails", exited(3), "free, failed"},
+      {"kills itself", killed(SIGTERM), "free, failed"},
+      {"overtime", exited(0, EndCause::overtime), "free, failed"},
+      {"trap, exit 0", exited(0, EndCause::none, SIGTERM), "keep"},
+      {"outage", exited(1, EndCause::deadline), "keep"},
+      {"outage before its start", {.cause = EndCause::deadline}, "keep"},
+      {"not found", {.error_number = ENOENT}, "keep", true},
+      {"guardian killed", exited(0, EndCause::abandoned), "free, failed", true},
+  };
+  for (const auto& each : cases) {
+    EXPECT_EQ(text_of(task_result_of(each.end)), each.result) << each.how;
+    EXPECT_EQ(ends_worker(each.end), each.ends_worker) << each.how;
+  }
+}
+
 // The table of docs/semaphore.md.
 TEST(RunEnd, EachWayToEndHasItsResult) {
   const struct {

@@ -167,6 +167,7 @@ std::string help_text(std::span<const Verb> verbs) {
          "  rollout    upgrade or reboot a fleet, a few hosts at a time\n"
          "  semaphore  run a command on at most N machines at once\n"
          "  once       run a cron job on only one of several machines\n"
+         "  tasks      work through a queue of tasks on several machines\n"
          "  register   run a service, and publish its address while it is healthy\n"
          "  discover   print the addresses of a service\n"
          "  render     keep a gateway's configuration file up to date\n"

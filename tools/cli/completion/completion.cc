@@ -332,9 +332,10 @@ constexpr Verb kCompletionRows[] = {
     {.name = "completion",
      .operands = "SHELL",
      .summary = "print the script by which bash, zsh or fish completes command lines",
-     .details = "The Tab key then offers commands, flags and, from the store, the names of locks,\n"
-                "elections, jobs, semaphores, rollouts and services. The package installs these "
-                "scripts.",
+     .details =
+         "The Tab key then offers commands, flags and, from the store, the names of locks,\n"
+         "elections, jobs, semaphores, queues, rollouts and services. The package installs these "
+         "scripts.",
      .example = "  conclave completion bash",
      .flags = kCompletionFlags,
      .run = run_completion},

@@ -6,14 +6,13 @@
 #include <vector>
 
 #include "conclave/base/text/key_namespace.h"
+#include "conclave/cli/format/progress_bar.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
 
 namespace conclave::cli {
 namespace {
-
-constexpr std::int64_t kProgressBarWidth = 40;
 
 std::string rollout_title(const std::string& name, const std::string& version) {
   return version.empty() ? name : name + " " + version;
@@ -44,16 +43,8 @@ std::int64_t host_total(const RolloutState& state) {
   return std::max(state.plan.fleet, state.done + state.skipped + state.failed + state.running);
 }
 
-std::string progress_bar(const RolloutState& state, std::int64_t width) {
-  std::string bar;
-  std::int64_t sum = 0;
-  for (const auto& [count, mark] : {std::pair(state.done + state.skipped, '#'),
-                                    std::pair(state.failed, '!'), std::pair(state.running, '>')}) {
-    sum += count;
-    bar.resize(static_cast<std::size_t>(sum * width / host_total(state)), mark);
-  }
-  bar.resize(static_cast<std::size_t>(width), '.');
-  return "[" + bar + "] ";
+Progress progress_of(const RolloutState& state) {
+  return {state.done + state.skipped, state.failed, state.running, host_total(state)};
 }
 
 std::string plan_settings(const RolloutState& state) {
@@ -223,7 +214,7 @@ std::string rollout_text(const RolloutState& state) {
     text.append("  ").append(printable(std::move(line))).append("\n");
   };
   if (!plan.is_standing() && plan.fleet > 0) {
-    add(progress_bar(state, kProgressBarWidth) +
+    add(progress_of(state).bar() +
         std::to_string((state.done + state.skipped) * 100 / host_total(state)) + "%");
   }
   if (state.wave != 0) add(wave_settings(state));
@@ -258,15 +249,11 @@ std::string rollout_text(const RolloutState& state) {
 }
 
 std::string rollout_progress_line(const RolloutState& state, std::size_t columns) {
-  constexpr std::int64_t kNarrowestBar = 5;
   std::string counts = std::to_string(state.done) + " of " + std::to_string(state.plan.fleet) +
                        " done, " + std::to_string(state.running) + " running, " +
                        std::to_string(state.failed) + " failed";
   if (state.skipped > 0) counts += ", " + std::to_string(state.skipped) + " skipped";
-  const std::int64_t room =
-      static_cast<std::int64_t>(columns) - std::ssize(counts) - std::ssize(std::string_view("[] "));
-  if (room < kNarrowestBar) return counts;
-  return progress_bar(state, std::min(room, kProgressBarWidth)) + counts;
+  return progress_of(state).line(counts, columns);
 }
 
 std::string due_hosts_text(const RolloutState& state) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/runner/policies/tasks.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/write_order.h"
@@ -21,10 +22,12 @@ std::optional<std::string> inherited(const std::string& name) {
   return value == nullptr ? std::nullopt : std::optional<std::string>(value);
 }
 
-// A rollout's checkpoint is in a file, and a semaphore's in the store. A pinned permit has both.
+// A rollout's checkpoint is in a file, and that of a semaphore or a task in the store. A pinned
+// permit has both.
 struct CheckpointOptions {
   std::string file{};
-  runner::RunAccess run{};  // without guards for a rollout
+  runner::RunAccess run{};  // without guards for a rollout or a task
+  std::string task_token{};
   Duration timeout{};
 
   std::string key() const { return semaphore::Keys(run.semaphore).checkpoint(run.id); }
@@ -40,6 +43,11 @@ Result<CheckpointOptions> checkpoint_options(const Arguments& arguments) {
   CheckpointOptions options{.file = inherited(runner::kCheckpointFileVariable).value_or(""),
                             .timeout = arguments.get(kCommandTimeoutFlag)};
   if (runner::is_rollout_checkpoint(options.file)) return options;
+  // A worker clears the id, so a permit that has one was taken within the task.
+  if (inherited(runner::kRunIdVariable).value_or("").empty()) {
+    options.task_token = inherited(runner::kTaskTokenVariable).value_or("");
+    if (!options.task_token.empty()) return options;
+  }
   Result<runner::RunAccess> run = runner::RunAccess::from(inherited);
   if (!run) return run.error();
   options.run = *std::move(run);
@@ -55,6 +63,11 @@ int fail_to_reach(const Error& error, const runner::RunAccess& run) {
 
 Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
                                                   const CheckpointOptions& options) {
+  if (!options.task_token.empty()) {
+    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
+    if (!client) return client.error();
+    return Task::read_checkpoint(*client, options.task_token, options.timeout);
+  }
   if (!options.file.empty()) return runner::read_checkpoint_file(options.file);
   auto client = connect(arguments, inherited(kPermitNamespaceVariable));
   if (!client) return client.error();
@@ -63,6 +76,11 @@ Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
 
 Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions& options,
                             std::string bytes) {
+  if (!options.task_token.empty()) {
+    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
+    if (!client) return client.error();
+    return Task::save_checkpoint(*client, options.task_token, std::move(bytes), options.timeout);
+  }
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   if (options.file.empty()) {
     auto client = connect(arguments, inherited(kPermitNamespaceVariable));
@@ -101,14 +119,14 @@ int run_checkpoint_put(const Arguments& arguments) {
 
 constexpr std::string_view kCheckpointDetails =
     "A checkpoint is a note of up to 1 MiB in which a long job records how far it has come. "
-    "Use these commands inside the COMMAND of conclave semaphore --id or of conclave rollout "
-    "run. Without VALUE, checkpoint put reads standard input.\n"
+    "Use these commands inside the COMMAND of conclave tasks work, conclave semaphore --id or "
+    "conclave rollout run. Without VALUE, checkpoint put reads standard input.\n"
     "\n"
     "If COMMAND fails or its machine dies, the next run with the same id can read the "
     "checkpoint. When COMMAND succeeds, the checkpoint is removed. In a rollout, a checkpoint "
     "belongs to one version.\n"
     "\n"
-    "If the permit has been lost, both commands exit with status 121. If the cluster is "
+    "If the task or permit has been lost, both commands exit with status 121. If the cluster is "
     "unreachable, they exit with status 122. In a rollout or with --pinned, the checkpoint is "
     "on the host's disk, so the commands work without the cluster.";
 

@@ -32,7 +32,7 @@ Result<console::ProblemId> problem_named(std::vector<std::string> operands) {
     return console::ProblemId{*section, operands[1], operands[2]};
   if (operands[0] == "cluster" || operands[0] == "member")
     return Error{Errc::refused, "problems of the cluster and its members cannot be silenced"};
-  return usage_error("TYPE is election, semaphore, rollout, job or service, not " +
+  return usage_error("TYPE is election, semaphore, rollout, job, queue or service, not " +
                      printable(operands[0]));
 }
 
@@ -151,7 +151,8 @@ constexpr Verb kSilenceRows[] = {
      .summary = "accept one problem of conclave status for a limited time",
      .details =
          "The problem becomes a note, and no longer counts for the exit status of conclave status "
-         "or for the shipped alerts. TYPE is election, semaphore, rollout, job or service. KIND is "
+         "or for the shipped alerts. TYPE is election, semaphore, rollout, job, queue or service. "
+         "KIND is "
          "the problem's fixed word, such as frozen. If you leave operands out, the command names "
          "the problems that you can choose from.\n"
          "\n"

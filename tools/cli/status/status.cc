@@ -394,7 +394,8 @@ constexpr Flag kOverallStatusFlags[] = {
 
 constexpr std::string_view kOverallStatusDetails =
     "Shows the cluster's members, the problems that need attention, and the locks, elections, "
-    "semaphores, rollouts, jobs and services that you may read. If the screen is too small for "
+    "semaphores, rollouts, jobs, task queues and services that you may read. If the screen is too "
+    "small for "
     "everything, the problems come first.\n"
     "\n"
     "A problem is marked with !, and makes the command exit with status 2. These count as "
@@ -409,6 +410,7 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a rollout that failures have stopped, or that --keep-up blocks\n"
     "  - a holder, host, recheck or job that is overdue or has failed\n"
     "  - a host of a rollout that has stopped asking\n"
+    "  - a queue with failed tasks, or with waiting tasks and no worker\n"
     "  - a service in which no instance can take requests\n"
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"

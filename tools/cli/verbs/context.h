@@ -54,9 +54,10 @@ void set_login(const Arguments& arguments, TextFlag user, TextFlag file, ClientO
 // The flags for reaching the store, as environment variables for a command that may run `conclave`
 // itself. Names of files become absolute, since the command may change its directory.
 std::vector<std::pair<std::string, std::string>> connection_variables(const Arguments& arguments);
-// Tells `conclave checkpoint` where its permit is, although a command between the two may have
-// chosen another namespace.
+// Tells `conclave checkpoint` where its permit or task is, although a command between the two may
+// have chosen another namespace.
 inline constexpr char kPermitNamespaceVariable[] = "CONCLAVE_PERMIT_NAMESPACE";
+inline constexpr char kTaskNamespaceVariable[] = "CONCLAVE_TASK_NAMESPACE";
 // A client with client_options(). It connects at its first call.
 Result<Client> connect(const Arguments& arguments,
                        const std::optional<std::string>& other_namespace = {});

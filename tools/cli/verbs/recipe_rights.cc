@@ -151,6 +151,9 @@ constexpr RightsRow kRightsTable[] = {
        needs.read(registry::registry_prefix());
      },
      "an operator, but no host,"},
+    {"tasks list", needs_of_reader},
+    {"tasks wait", needs_of_reader},
+    {"tasks ", needs_of_item},
     {"register", needs_of_instance},
     {"override", needs_of_override},
     {"discover", needs_of_reader},

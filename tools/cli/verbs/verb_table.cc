@@ -17,6 +17,8 @@ std::span<const Verb> rollout_order_verbs();
 std::span<const Verb> semaphore_verbs();
 std::span<const Verb> checkpoint_verbs();
 std::span<const Verb> fleetlock_verbs();
+std::span<const Verb> task_work_verbs();
+std::span<const Verb> task_order_verbs();
 std::span<const Verb> register_verbs();
 std::span<const Verb> discover_verbs();
 std::span<const Verb> override_verbs();
@@ -57,6 +59,7 @@ std::span<const Verb> all_verbs() {
     add("Upgrades and other work on a few machines at a time",
         {rollout_start_verbs(), rollout_run_verbs(), rollout_status_verbs(), rollout_order_verbs(),
          semaphore_verbs(), checkpoint_verbs(), fleetlock_verbs()});
+    add("Queues of tasks", {task_work_verbs(), task_order_verbs()});
     add("Services and gateways", {register_verbs(), discover_verbs(), override_verbs(),
                                   catalog_verbs(), render_verbs(), dns_verbs(), xds_verbs()});
     add("Seeing what is going on", {status_verbs(), silence_verbs(), console_verbs()});

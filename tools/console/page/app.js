@@ -8,13 +8,14 @@ import { forgetValues, keys } from "./keys.js";
 import { follow, stopFollowing } from "./live.js";
 import { locks, semaphores } from "./locks.js";
 import { overview } from "./overview.js";
+import { queues } from "./queues.js";
 import { rollout, rollouts } from "./rollouts.js";
 import { host, service, services } from "./services.js";
 import { routeOf, state } from "./state.js";
 import { capital } from "./text.js";
 
 /** @type {Record<string, (page: never, route: Route) => Child>} */
-const VIEWS = { overview, locks, semaphores, elections, rollouts, rollout, services, service, host, jobs, keys };
+const VIEWS = { overview, locks, semaphores, elections, rollouts, rollout, services, service, host, jobs, queues, keys };
 
 /** Whether the routes show the same thing, perhaps filtered in another way. @param {Route} one @param {Route} other */
 const isSamePage = (one, other) => one.view === other.view && (one.name === other.name || one.view === "keys");

@@ -7,7 +7,7 @@ import { since } from "./parts.js";
 import { link, now, remembered, state } from "./state.js";
 import { capital, counted } from "./text.js";
 
-const SECTIONS = ["overview", "locks", "semaphores", "elections", "rollouts", "services", "jobs", "keys"];
+const SECTIONS = ["overview", "locks", "semaphores", "elections", "rollouts", "services", "jobs", "queues", "keys"];
 /** @type {Record<string, string>} */
 const PARENTS = { rollout: "rollouts", service: "services", host: "services" };
 const theme = remembered("theme");

@@ -73,7 +73,7 @@ export function overview(page) {
   return [
     heading("Overview", "The cluster, and what needs attention."),
     attention(page, Object.values(problems).reduce((sum, count) => sum + count, 0)),
-    h(".tiles", null, ["locks", "semaphores", "elections", "rollouts", "services", "jobs"].map((section) =>
+    h(".tiles", null, ["locks", "semaphores", "elections", "rollouts", "services", "jobs", "queues"].map((section) =>
       tile(section, page.counts[section]))),
     h(".charts", null,
       chart("Writes per second", series(1), number),

@@ -52,6 +52,11 @@ interface Run extends Process {
   number: number; attempt: number; state: string; status: number; duration_ms: number; left_out: number;
 }
 interface Job extends Item { last_success_ms: number; runs: Run[] }
+interface Task extends Process { id: string; attempts: number; reason: string; abandoned: boolean }
+interface Queue extends Item {
+  waiting: number; running: number; failed: number; workers: number; limit: number; paused: boolean;
+  running_tasks: Task[]; failed_tasks: Task[];
+}
 
 interface Zone { zone: string; cells: [id: string, state: string, marked?: boolean][] }
 interface RolloutSummary extends Item {

@@ -254,9 +254,12 @@ Result<void> Informer::load(const std::stop_token& stop) {
   if (!rights) return rights.error();
   Result<KeyCache> keys = read_recipe_keys(client_, *rights, stop);
   if (!keys) return keys.error();
+  Result<PolledItems> polled = read_polled_items(client_, rights->reads, stop);
+  if (!polled) return polled.error();
   change([&](Model& model, std::int64_t /*now_ms*/) {
     if (model.is_loaded && model.rights.reads != rights->reads) model.cache.forget();
     model.cache.load(*std::move(keys));
+    model.cache.set_polled(*std::move(polled));
     model.rights = *std::move(rights);
     model.names = {};
     model.is_loaded = true;
@@ -315,6 +318,7 @@ void Informer::poll(const std::stop_token& stop) {
       const KeyRanges readable = with_model(
           [](const Model& model) { return model.error() ? KeyRanges() : model.rights.reads; });
       auto bridges = read_bridges_within(client_, readable);
+      Result<PolledItems> polled = read_polled_items(client_, readable, stop);
       const auto shortages = with_model([](const Model& model) { return model.cache.shortages(); });
       LostInstances lost =
           readable.empty() ? LostInstances() : read_lost_instances(client_, shortages);
@@ -325,6 +329,9 @@ void Informer::poll(const std::stop_token& stop) {
           model.cache.set_bridges(std::move(bridges));
           model.cache.set_lost_instances(std::move(lost));
         }
+        // The rights may have changed meanwhile. After an error, the last state stays.
+        if (polled && model.is_loaded && readable == model.rights.reads)
+          model.cache.set_polled(*std::move(polled));
         model.cache.set_expiries(expires_ms);
         return add_sample(model, now_ms);
       });

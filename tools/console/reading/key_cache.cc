@@ -31,7 +31,7 @@ Executor& immediate_executor() {
 std::optional<Owner> owner_by_root(std::string_view key) {
   if (key.starts_with(roots::kSilences)) return Owner{Section::cluster};
   for (const auto& [section, recipe] : kRecipes) {
-    if (recipe.root.empty() || !key.starts_with(recipe.root)) continue;
+    if (recipe.root.empty() || recipe.is_polled || !key.starts_with(recipe.root)) continue;
     key.remove_prefix(recipe.root.size());
     const std::size_t slash = key.find('/');
     if (slash == std::string_view::npos || slash == 0) break;

@@ -20,7 +20,7 @@ struct Owner {
   std::string name{};
 };
 // By the key's name alone, which does not tell a contender from data. Users' data, such as a
-// checkpoint, has none.
+// checkpoint, has none, and neither have the keys of a recipe that is polled.
 std::optional<Owner> owner_by_root(std::string_view key);
 // Also of contenders. nullopt: it is data, whose value the console does not keep.
 std::optional<Owner> owner_of(const KeyValue& kv);

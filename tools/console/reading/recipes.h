@@ -13,6 +13,7 @@
 #include "conclave/registry/summary.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/semaphore/summary.h"
+#include "conclave/tasks/summary.h"
 
 namespace conclave::console {
 
@@ -26,6 +27,7 @@ enum class Section : std::uint8_t {
   semaphores,
   rollouts,
   jobs,
+  queues,
   services,
   keys
 };
@@ -41,6 +43,7 @@ inline constexpr std::array kRecipes{RecipeSection{Section::locks, kLockRecipe},
                                      RecipeSection{Section::semaphores, kSemaphoreRecipe},
                                      RecipeSection{Section::rollouts, kRolloutRecipe},
                                      RecipeSection{Section::jobs, kJobRecipe},
+                                     RecipeSection{Section::queues, kTaskQueueRecipe},
                                      RecipeSection{Section::services, kServiceRecipe}};
 static_assert(kRecipes.size() == kSections - 2);
 

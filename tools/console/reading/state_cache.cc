@@ -169,6 +169,23 @@ void StateCache::set_vanished(Names names) {
   touch(Section::cluster);
 }
 
+void StateCache::set_polled(PolledItems items) {
+  for (const auto& [section, recipe] : kRecipes) {
+    if (!recipe.is_polled) continue;
+    const auto is_own = [own = section](const auto& item) { return item.first.first == own; };
+    if (std::erase_if(state_.unreadable, is_own) + state_[section].size() > 0) touch(section);
+    state_[section].clear();
+  }
+  for (auto& [id, item] : items) {
+    touch(id.first);
+    if (item) {
+      state_[id.first][id.second] = *std::move(item);
+    } else {
+      state_.unreadable[id] = item.error().message;
+    }
+  }
+}
+
 void StateCache::set_bridges(registry::BridgeReport bridges) {
   if (bridges == state_.bridges) return;
   state_.bridges = std::move(bridges);

@@ -38,6 +38,7 @@ class StateCache {
   void set_error(const Error& error, std::int64_t now_ms);
   void set_cluster(ClusterState cluster);
   void set_vanished(Names names);
+  void set_polled(PolledItems items);
   void set_bridges(registry::BridgeReport bridges);
   // The services that block a rollout, and how many lost instances would explain that.
   std::map<std::string, std::int64_t> shortages() const;

@@ -115,7 +115,10 @@ Result<void> load_once(Client& client, const Scope& scope, Model& model) {
   if (!rights) return rights.error();
   Result<KeyCache> keys = read_recipe_keys(client, *rights);
   if (!keys) return keys.error();
+  Result<PolledItems> polled = read_polled_items(client, rights->reads);
+  if (!polled) return polled.error();
   model.cache.load(*std::move(keys));
+  model.cache.set_polled(*std::move(polled));
   model.cache.refresh(session::wall_clock_ms());
   model.rights = *std::move(rights);
   model.is_loaded = true;

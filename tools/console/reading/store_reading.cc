@@ -10,12 +10,14 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/client/api_call.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/await.h"
+#include "conclave/session/key_part.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::console {
@@ -143,6 +145,34 @@ class CachingStore final : public PartialStore {
   std::size_t in_last_range_ = 0;
 };
 
+KeyRanges without_polled_recipes(KeyRanges ranges) {
+  for (const auto& [section, recipe] : kRecipes) {
+    if (!recipe.is_polled) continue;
+    const KeyRange own = KeyRange::of_prefix(std::string(recipe.root));
+    ranges = intersection(ranges, {{"", own.begin}, {own.end, ""}});
+  }
+  return ranges;
+}
+
+// The names of the recipe's items that have a key in the range. It reads one key of each.
+Result<std::vector<std::string>> names_within(Client& client, std::string_view root, KeyRange range,
+                                              const std::stop_token& stop) {
+  std::vector<std::string> names;
+  while (!range.is_empty()) {
+    const Result<GetResult> read =
+        client.get({.key = range.begin, .range_end = range.end, .limit = 1, .keys_only = true},
+                   {.stop = stop});
+    if (!read) return read.error();
+    if (read->kvs.empty()) break;
+    const std::string& key = read->kvs.front().key;
+    const std::size_t slash = key.find('/', root.size());
+    range.begin = slash == key.npos ? key + '\0' : prefix_end(key.substr(0, slash + 1));
+    if (slash != key.npos && slash > root.size())
+      names.push_back(session::decode_part(key.substr(root.size(), slash - root.size())));
+  }
+  return names;
+}
+
 Result<void> walk(Client& client, const KeyRanges& ranges, KeyCache& keys,
                   const std::stop_token& stop) {
   for (const KeyRange& range : ranges) {
@@ -238,7 +268,8 @@ Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
   KeyCache keys{.revision = *revision, .cluster_id = client.store().cluster_id()};
   const Result<std::vector<std::string>> contenders = contenders_by_lease(client, ranges, stop);
   if (!contenders && machine::is_transient(contenders.error().code)) return contenders.error();
-  const KeyRanges walked = contenders ? intersection(ranges, recipe_roots()) : ranges;
+  const KeyRanges walked =
+      without_polled_recipes(contenders ? intersection(ranges, recipe_roots()) : ranges);
   if (Result<void> read = walk(client, walked, keys, stop); !read) return read.error();
   for (std::size_t next = 0; contenders && next < contenders->size();) {
     Txn txn;
@@ -305,6 +336,27 @@ Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
     if (keys) keys->visibility = {rights.reads, rights.scope};
     if (keys || keys.error().code != Errc::compacted || attempt == kReadAttempts) return keys;
   }
+}
+
+Result<PolledItems> read_polled_items(Client& client, const KeyRanges& ranges,
+                                      const std::stop_token& stop) {
+  PolledItems items;
+  for (const auto& [section, recipe] : kRecipes) {
+    if (!recipe.is_polled) continue;
+    const KeyRanges own = intersection(ranges, {KeyRange::of_prefix(std::string(recipe.root))});
+    for (const KeyRange& range : own) {
+      const Result<std::vector<std::string>> names = names_within(client, recipe.root, range, stop);
+      if (!names) return names.error();
+      for (const std::string& name : *names) {
+        if (!covers(own, KeyRange::of_prefix(recipe.prefixes_of(name).front()))) continue;
+        auto item = recipe.read(client, name, nullptr, session::wall_clock_ms());
+        if (!item && machine::is_transient(item.error().code)) return item.error();
+        if (item || item.error().code != Errc::not_found)
+          items.emplace(std::pair(section, name), std::move(item));
+      }
+    }
+  }
+  return items;
 }
 
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,

@@ -34,6 +34,10 @@ Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
 // the store has leases. A key that is deleted or moved to another lease meanwhile may be missing.
 Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
                                   const std::stop_token& stop = {});
+// The items within these ranges of the recipes that are polled. It costs a few requests for each
+// item, and fetches only what their summaries show.
+Result<PolledItems> read_polled_items(Client& client, const KeyRanges& ranges,
+                                      const std::stop_token& stop = {});
 // When these leases expire, in milliseconds since 1970. One that cannot be asked is left out.
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
                                               const std::stop_token& stop = {});

@@ -92,6 +92,9 @@ using LostInstances = std::map<std::string, std::vector<std::string>>;
 // The items of one recipe, by name.
 using Items = std::map<std::string, summary::Summary>;
 
+// The items of the recipes that are polled, or why each cannot be read.
+using PolledItems = std::map<std::pair<Section, std::string>, Result<summary::Summary>>;
+
 // A finding with the item that it is about.
 struct Finding : summary::Finding {
   // The kinds that the console gives to any recipe's items.

@@ -204,6 +204,23 @@ Json job_json(const JobRecord& job) {
   return out;
 }
 
+Json task_queue_json(const TaskQueueRecord& queue, std::size_t rows) {
+  const auto task_json = [](const TaskInfo& task) {
+    Json one = process_json(task.worker);
+    one["id"] = label_text(task.id);
+    one["attempts"] = task.attempts;
+    one["reason"] = label_text(task.reason);
+    one["abandoned"] = task.is_abandoned;
+    return one;
+  };
+  const TaskQueueStatus& status = queue.status;
+  Json out = {{"waiting", queue.waiting()}, {"running", status.running}, {"failed", status.failed},
+              {"workers", status.workers},  {"limit", status.limit},     {"paused", status.paused}};
+  out["running_tasks"] = first_of(queue.running, rows, task_json);
+  out["failed_tasks"] = first_of(queue.failed, rows, task_json);
+  return out;
+}
+
 Json item_json(const Model& model, Section section, const Items::value_type& item,
                std::size_t rows) {
   const auto& [name, found] = item;
@@ -218,6 +235,8 @@ Json item_json(const Model& model, Section section, const Items::value_type& ite
       return rollout_summary(found.as<RolloutRecord>());
     case Section::jobs:
       return job_json(found.as<JobRecord>());
+    case Section::queues:
+      return task_queue_json(found.as<TaskQueueRecord>(), rows);
     case Section::services:
       return service_summary(found.as<ServiceRecord>());
     default:  // a recipe that has no page of its own

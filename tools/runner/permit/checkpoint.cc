@@ -13,7 +13,6 @@ namespace conclave::runner {
 namespace {
 
 constexpr const char* kSemaphore = "CONCLAVE_SEMAPHORE_NAME";
-constexpr const char* kId = "CONCLAVE_RUN_ID";
 // A line "REVISION KEY" for each key that must have that create revision.
 constexpr const char* kPermit = "CONCLAVE_PERMIT";
 
@@ -58,13 +57,13 @@ std::vector<std::pair<std::string, std::string>> RunAccess::variables() const {
     permit += std::to_string(guard.fence().revision) + " " + guard.key() + "\n";
   }
   // Sets the id even if it is empty, so that the command does not inherit an outer semaphore's id.
-  return {{kSemaphore, semaphore}, {kId, id}, {kPermit, permit}};
+  return {{kSemaphore, semaphore}, {kRunIdVariable, id}, {kPermit, permit}};
 }
 
 Result<RunAccess> RunAccess::from(const Environment& environment) {
   RunAccess access;
   access.semaphore = environment(kSemaphore).value_or("");
-  access.id = environment(kId).value_or("");
+  access.id = environment(kRunIdVariable).value_or("");
   const std::string permit = environment(kPermit).value_or("");
   for (std::string_view rest = permit; !rest.empty();) {
     const std::string line(take_until(rest, '\n'));
@@ -80,7 +79,7 @@ Result<RunAccess> RunAccess::from(const Environment& environment) {
     return Error{
         Errc::invalid_argument,
         "there is a checkpoint only for the COMMAND of: conclave semaphore NAME --id ID -- "
-        "COMMAND"};
+        "COMMAND, or of: conclave tasks work NAME -- COMMAND"};
   }
   if (access.id.empty()) {
     return Error{Errc::invalid_argument,

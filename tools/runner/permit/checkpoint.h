@@ -16,6 +16,8 @@ namespace conclave::runner {
 
 // Names the file of a pinned permit's or a rollout's checkpoint. It is empty for other permits.
 inline constexpr const char* kCheckpointFileVariable = "CONCLAVE_CHECKPOINT_FILE";
+// The id of a semaphore's permit. It is empty if the permit has no checkpoint.
+inline constexpr const char* kRunIdVariable = "CONCLAVE_RUN_ID";
 
 // The checkpoint in that file; nullopt: there is none. Errors: not_held: the run is over; io;
 // corrupt.
