@@ -4,6 +4,7 @@ import os
 import pathlib
 import signal
 import subprocess
+import urllib.request
 
 from rig import BIN, PEERS, Process, Rig, get
 from terminal_rig import Terminal
@@ -191,7 +192,13 @@ class OnConclaved(TasksRig):
         self.hold()
         wanted = [f'conclave_queue_{name}{{name="q"}} {value}\n' for name, value in
                   (("waiting_tasks", 3), ("running_tasks", 1), ("failed_tasks", 2), ("workers", 1))]
-        self.until("the metrics", lambda: all(line in get(port, "/metrics")[1] for line in wanted))
+
+        def metrics() -> str:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as answer:
+                return answer.read().decode()
+
+        self.until("the console", lambda: get(port, "/")[0])
+        self.until("the metrics", lambda: all(line in metrics() for line in wanted))
 
     def test_a_mirror_copies_a_queue_that_works(self) -> None:
         self.run_conclave("tasks", "add", "q", "a", "b")

@@ -65,7 +65,7 @@ TABLE = {
     "Ctrl-\\": Row(["$LOCK hold", "?holding", "^\\", "$"], "131"),
     "Ctrl-\\ in a script": Row(["steps '$LOCK hold'", "?holding", "^\\", "$"], "0 next", under_dash="131"),
     "Ctrl-\\ that COMMAND survives": differs(
-        ["$LOCK bash -c 'echo holding; read -r _; exit 3'", "?holding", "^\\"], ["$", "", "."], "131", ["", "$"], "3"),
+        ["$LOCK bash -c 'printf hold; echo ing; read -r _; exit 3'", "?holding", "^\\"], ["$", "", "."], "131", ["", "$"], "3"),
     "Ctrl-\\ while waiting": Row([T.occupy, "$LOCK hold", T.waits, "^\\", "$", T.release, "!holding"], "131"),
 
     "Ctrl-Z": differs(["steps '$LOCK ask'", "?Name? ", "^Z"], ["$", T.foreground, *ANSWER], "148 0 ann next",
