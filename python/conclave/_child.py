@@ -79,6 +79,7 @@ class Ticket:
         self.loss = ""
         self.is_released = False
         self.is_task = False
+        self.if_abandoned: tuple[str, ...] = ()  # the outcome and the reason of its release
         self.ends: Ticket | None = None  # of a release
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
@@ -130,6 +131,7 @@ class Child:
         # For finalizers. The thread looks at these at least once a second.
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
+        self.failure: tuple[str, ...] = ()  # for the tasks that are held when it is closed
 
         self._fds: list[int] = []
         try:
@@ -324,7 +326,7 @@ class Child:
         self._take_requests()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
             if ticket.is_task:
-                self.send(self.ticket(), {"op": "release", "of": ticket.id})
+                self.release(ticket, *self.failure)
         if not self._ended:
             self._take_requests()
             self._write()
@@ -370,7 +372,8 @@ class Child:
         if now_ns >= self._valid_until_ns:
             self._lose_all(self._refusal or "the session was not renewed in time")
         while self.abandoned:
-            self.release(self.abandoned.popleft())
+            ticket = self.abandoned.popleft()
+            self.release(ticket, *ticket.if_abandoned)
 
     def _take_requests(self) -> None:
         with suppress(IndexError):

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Iterable, Mapping
 
 from . import _programs
@@ -11,7 +12,7 @@ from ._holds import Lock, Semaphore, put_request, value_of
 from ._link import Link, milliseconds
 from ._monitoring import Counters, counters_of
 from ._registry import Registration, Service, Status
-from ._tasks import TaskQueue
+from ._tasks import TaskQueue, failure_of
 
 
 def connect(
@@ -274,12 +275,21 @@ class Connection:
         return counters_of((await self._link.call_async({"op": "counters"})).answer)
 
     def close(self) -> None:
-        """Releases everything, and waits for the child process. Remaining holds count as lost."""
+        """Releases everything, and waits for the child process. Remaining holds count as lost.
+
+        Remaining tasks are put back, but fail if an exception is the cause of the call.
+        """
+        self._note_exception()
         self._link.close()
+
+    def _note_exception(self) -> None:
+        if reason := failure_of(sys.exc_info()[1]):
+            self._link.fail_tasks_at_close(reason)
 
     async def close_async(self) -> None:
         import asyncio
 
+        self._note_exception()
         await asyncio.to_thread(self.close)
 
     def __enter__(self) -> Connection:

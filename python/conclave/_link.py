@@ -91,6 +91,12 @@ class Link:
                 if child is self._child or self.stand_in:
                     return
 
+    def fail_tasks_at_close(self, reason: str) -> None:
+        if self.stand_in:
+            self.stand_in.fail_tasks_at_close(reason)
+        if self._child:
+            self._child.failure = ("failed", reason)
+
     def close(self) -> None:
         if sys.is_finalizing():
             return  # The child releases everything when this process is gone.

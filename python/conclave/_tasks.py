@@ -19,11 +19,19 @@ NewTasks = Union[
 _BATCH_MAX_BYTES = 1 << 18
 
 
-def _is_failure(error: BaseException) -> bool:
-    """Neither an orderly stop nor an outage uses an attempt."""
+_NOT_ENDED = "the worker has left the task without ending it"
+
+
+def failure_of(error: BaseException | None) -> str:
+    """The reason, if the exception uses an attempt. Neither an orderly stop nor an outage does."""
     if isinstance(error, SystemExit):
-        return error.code not in (None, 0, 130, 143)  # The last two stand for SIGINT and SIGTERM.
-    return isinstance(error, Exception) and not isinstance(error, (Unavailable, UnknownOutcome))
+        if error.code in (None, 0, 130, 143):  # The last two stand for SIGINT and SIGTERM.
+            return ""
+    elif not isinstance(error, Exception) or isinstance(error, (Unavailable, UnknownOutcome)):
+        return ""
+    import traceback
+
+    return "".join(traceback.format_exception_only(type(error), error)).strip()
 
 
 class Task(HeldLock, Checkpointed):
@@ -31,7 +39,8 @@ class Task(HeldLock, Checkpointed):
 
     Work on it in `with task:` or `async with task:`. The end of the block finishes the task, and an
     exception fails it. Ctrl-C, a cancellation, sys.exit() with the status 0, 130 or 143,
-    Unavailable and UnknownOutcome put it back. So do release() and dropping this object.
+    Unavailable and UnknownOutcome put it back, and so does release(). Dropping this object without
+    ending the task uses the attempt, so that a task which breaks its worker is set aside.
     """
 
     _outcome = None
@@ -41,6 +50,7 @@ class Task(HeldLock, Checkpointed):
     def __init__(self, ticket: Ticket, subject: str) -> None:
         super().__init__(ticket, subject)
         ticket.is_task = True
+        ticket.if_abandoned = ("failed", _NOT_ENDED)
 
     @property
     def id(self) -> str:
@@ -95,11 +105,8 @@ class Task(HeldLock, Checkpointed):
     def _leave_block(self, error: BaseException | None) -> None:
         if error is None:
             self._outcome = "finished"
-        elif _is_failure(error):
-            import traceback
-
-            self._outcome = "failed"
-            self._reason = "".join(traceback.format_exception_only(type(error), error)).strip()
+        elif reason := failure_of(error):
+            self._outcome, self._reason = "failed", reason
 
     def _finish_release(self, release: Ticket | None) -> None:
         if release and self._outcome == "finished":
@@ -146,7 +153,7 @@ class Work:
                     self._check_ended(task)
                 finally:
                     with suppress(Lost):
-                        task.put_back()
+                        task.fail(_NOT_ENDED)
 
     async def __aiter__(self) -> AsyncIterator[Task]:
         with suppress(Closed, NoTask):
@@ -157,11 +164,10 @@ class Work:
                     self._check_ended(task)
                 finally:
                     with suppress(Lost):
-                        await task.put_back_async()
+                        await task.fail_async(_NOT_ENDED)
 
     @staticmethod
     def _check_ended(task: Task) -> None:
-        # The loop would otherwise get the same task for ever.
         if task.held:
             raise RuntimeError(
                 f"the loop's body has not ended the task {task.id}; use `with task:`"
@@ -252,7 +258,7 @@ class TaskQueue:
     def work(self, *, until_empty: bool = False) -> Work:
         """For `for` and `async for`: yields one task after another, and the body must end each.
 
-        Leaving the loop puts back a task that has not ended. The loop ends when the connection is
+        Leaving the loop fails a task that has not ended. The loop ends when the connection is
         closed, and with `until_empty` also when take() would raise NoTask.
         """
         return Work(self._taker(None, until_empty))

@@ -12,6 +12,7 @@
 #include <set>
 #include <utility>
 
+#include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::tasks {
@@ -19,8 +20,8 @@ namespace {
 
 using session::hex16;
 
-// A transaction may have 128 operations, of which a task needs three, and 1.5 MiB.
-constexpr std::int64_t kLargestBatch = 40;
+// A task needs three keys. A mirror copies up to 100 keys at once, and a request may have 1.5 MiB.
+constexpr std::int64_t kLargestBatch = 32;
 constexpr std::size_t kBatchBytes = std::size_t{512} * 1024;
 constexpr std::size_t kNonceSize = 16;
 constexpr std::int64_t kNoncesPerReceipt = 32;
@@ -40,7 +41,10 @@ bool has_nonce(std::string_view receipt, std::string_view nonce) {
 Result<void> check_tasks(const std::vector<NewTask>& tasks) {
   for (std::size_t i = 0; i < tasks.size(); ++i) {
     const NewTask& task = tasks[i];
-    if (const Result<void> valid = session::check_part("the id", task.id); !valid) {
+    Result<void> valid = session::check_part("the id", task.id);
+    // JSON and Python would change such an id.
+    if (valid && !is_utf8(task.id)) valid = Error{Errc::invalid_argument, "the id is not UTF-8"};
+    if (!valid) {
       return Error{Errc::invalid_argument, "task " + std::to_string(i + 1) + ": " +
                                                valid.error().message + "; nothing was added"};
     }

@@ -119,7 +119,8 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
   if (has_end_under_way_) return done();
-  if (is_unused) terms_->owes_give_back = true;
+  // After a pause of this process, the user may see the loss before the claim has heard of it.
+  if (is_unused || !claim_->session().valid()) terms_->owes_give_back = true;
   // A claim that has no key to remove would wait for the deadline.
   if (terms_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });

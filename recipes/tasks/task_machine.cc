@@ -81,6 +81,8 @@ void TaskMachine::follow_lock(Moment moment) {
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (auto* request = std::get_if<session::SendTxn>(&action)) {
       lock_request_ = request->request;
+      // The lock's reads may come from a member that lags.
+      seen_revision_ = is_read_only(request->txn) ? 0 : hints_->revision;
       send(moment.now, std::move(request->txn));
     } else if (auto* ended = std::get_if<session::Ended>(&action)) {
       on_lock_lost(std::move(ended->error));
@@ -108,8 +110,12 @@ void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
   if (const std::uint64_t request = std::exchange(lock_request_, 0)) {
     answered_ = answer.has_value();
     if (!answer) last_error_ = answer.error();
+    const bool went_back = answer && answer->revision < seen_revision_;
+    if (answer) hints_->revision = std::max(hints_->revision, answer->revision);
     lock_.on_txn(for_lock(moment), request, answer);
-    return follow_lock(moment);
+    follow_lock(moment);
+    if (went_back && underway()) on_restore();
+    return;
   }
   if (!answer) return on_request_failed(moment.now, answer.error());
   answered_ = true;

@@ -20,7 +20,7 @@
 namespace conclave {
 
 struct NewTask {
-  std::string id{};       // 1 to 256 bytes without control characters
+  std::string id{};       // 1 to 256 bytes of UTF-8, without control characters
   std::string payload{};  // any bytes, Task::kLargestPayload at most
 };
 
@@ -117,7 +117,7 @@ class TaskQueue {
 
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
-  // Adds the tasks in their order, up to 40 in a transaction, and blocks until all are stored. An
+  // Adds the tasks in their order, up to 32 in a transaction, and blocks until all are stored. An
   // id that has finished runs again. After an error the report says which tasks were added, and the
   // message says how many. Errors: invalid_argument: an id or a payload is not allowed, and nothing
   // was added. resource_exhausted: `max_backlog` is reached, or the store is full. cancelled.

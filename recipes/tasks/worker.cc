@@ -140,7 +140,8 @@ void Worker::open_lock_session() {
 void Worker::register_worker() {
   const Keys keys(config_.name);
   const LeaseId lease = lock_session_->lease();
-  Txn txn{.success = {Put{.key = keys.worker(hex(static_cast<std::uint64_t>(lease))),
+  // A key that ends in its lease would pass for a contender of etcd's recipes.
+  Txn txn{.success = {Put{.key = keys.worker(hex(static_cast<std::uint64_t>(lease)) + "-worker"),
                           .value = config_.owner.encode(),
                           .lease = lease}}};
   if (config_.options.initial_limit > 0) {

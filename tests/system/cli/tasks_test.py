@@ -70,14 +70,41 @@ class OnConclaved(TasksRig):
 
     def test_bad_input_names_its_cause_and_changes_nothing(self) -> None:
         for line, data, cause in (("add q", b"a\n" + b"x" * 257, "256"), ("add q", b"a\t" + b"x" * 65537, "payload"),
-                                  ("add q", b"ab\x1bc", "control"), ("work q", b"", "COMMAND"), ("work q --limit 0 -- true", b"", "--limit"),
+                                  ("add q", b"ab\x1bc", "control"), ("add q", b".\0./a\0", "control"), ("add q", b"caf\xe9", "UTF-8"),
+                                  ("work q", b"", "COMMAND"), ("work q --limit 0 -- true", b"", "--limit"),
                                   ("work q --retries=-1 -- true", b"", "--retries"), ("limit q 0", b"", "none"),
                                   ("list q --state done", b"", "--state"), ("retry q", b"", "--all"), ("remove q", b"", "--state"),
                                   ("remove q a --state failed", b"", "either")):
             self.assertIn(cause, self.run_conclave("tasks", *line.split(), data=data, status=123), line)
-        for line in ("wait q", "list q", "resume q", "retry q --all", "remove q a"):
+        for line in ("wait q", "list q", "resume q", "retry q --all", "remove q a", "work q --until-empty -- true"):
             self.assertIn("there is no queue q", self.run_conclave("tasks", *line.split(), status=1))
         self.assertEqual(self.run_conclave("tasks", "list"), "")
+
+    def test_an_empty_batch_is_done(self) -> None:
+        for line in ("add q", "work q --until-empty -- false", "wait q"):
+            self.run_conclave("tasks", *line.split())
+
+    def test_the_command_has_no_input_and_a_payload_keeps_its_cr(self) -> None:
+        self.run_conclave("tasks", "add", "q", data=b"a\tb\rc\r\n")
+        self.assertEqual(self.run_conclave("tasks", "work", "q", "--until-empty", "--", "sh", "-c", 'cat; echo "$CONCLAVE_TASK_PAYLOAD"',
+                                           data=b"for the caller"), "b\rc\n")
+
+    def test_a_checkpoint_waits_through_an_outage(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a")
+        script = ("touch runs; until [ -e go ]; do sleep 0.05; done; conclave checkpoint put x --command-timeout 1s; echo $? >> notes;"
+                  "(sleep 7; touch waited) & conclave checkpoint put y; echo $? $(conclave checkpoint get) >> notes")
+        worker = self.work(script, "--until-empty", "--ttl", 120, "--retries", 0)
+        self.until("the command", (self.folder / "runs").exists)
+        self.server.kill()
+        (self.folder / "go").touch()
+        self.until("more than a request's time", (self.folder / "waited").exists)
+        self.restart(self.server)
+        self.assertEqual((worker.wait(120), self.notes()), (0, ["122", "0 y"]), self.recent())
+
+    def test_a_worker_in_a_namespace_is_no_election_outside(self) -> None:
+        self.conclave("--namespace", "/a/", "tasks", "work", "q", "--", "true")
+        self.until("a worker", lambda: "1 worker" in self.run_conclave("--namespace", "/a/", "tasks", "list"))
+        self.assertNotIn("worker", self.run_conclave("status"))
 
     def test_a_task_fails_and_is_retried(self) -> None:
         self.run_conclave("tasks", "add", "q", data=b"bad\ngood\nkilled\nslow\nzero\ta\0b\n")

@@ -148,6 +148,9 @@ class Terminal:
     def command_stops(self) -> None:
         self.until("a stopped command", lambda: ("ask", "T") in self.processes())
 
+    def job_stops(self) -> None:
+        self.until("a stopped job", lambda: {state for _, state in self.processes()} == {"T"})
+
     def occupy(self) -> None:
         """Another process holds the lock until release()."""
         self.holder = subprocess.Popen([*self.lock.split(), "sh", "-c", "touch held; exec cat"], cwd=self.folder,

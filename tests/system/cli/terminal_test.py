@@ -65,7 +65,7 @@ TABLE = {
     "Ctrl-\\": Row(["$LOCK hold", "?holding", "^\\", "$"], "131"),
     "Ctrl-\\ in a script": Row(["steps '$LOCK hold'", "?holding", "^\\", "$"], "0 next", under_dash="131"),
     "Ctrl-\\ that COMMAND survives": differs(
-        ["$LOCK bash -c 'printf hold; echo ing; read -r _; exit 3'", "?holding", "^\\"], ["$", "", "."], "131", ["", "$"], "3"),
+        ["$LOCK env --ignore-signal=QUIT sh -c 'work; exit 3'", "?holding", "^\\"], ["$", T.go], "131 worked", [T.go, "$"], "3 worked"),
     "Ctrl-\\ while waiting": Row([T.occupy, "$LOCK hold", T.waits, "^\\", "$", T.release, "!holding"], "131"),
 
     "Ctrl-Z": differs(["steps '$LOCK ask'", "?Name? ", "^Z"], ["$", T.foreground, *ANSWER], "148 0 ann next",
@@ -96,7 +96,8 @@ TABLE = {
     "a background job": Row(["$LOCK work &", "$", "?holding", "ask", *ANSWER, T.go, "wait", "$"], "0 0 0 ann worked"),
     "a background job that ignores SIGTTOU": Row([f"{IGNORING_SIGTTIN} $LOCK stty sane & wait $!", "$"], "0"),
     "a script's background job": Row(["steps '$LOCK work & ask; touch go; wait'", "?holding", *ANSWER], "0 ann worked next"),
-    "a question in the background": differs(["$LOCK ask &", "$", T.command_stops], [T.foreground, *ANSWER], "0 0 ann",
+    "a question in the background": differs(["$LOCK ask &", "$", T.command_stops],
+                                            [T.job_stops, "", ".", T.foreground, *ANSWER], "0 0 ann",
                                             ["?type fg", T.foreground, *ANSWER], "0 0 ann"),
     "Ctrl-C after fg": Row(["steps '$LOCK hold' &", "$", "?holding", T.foreground, "^C", "$"], "0 130"),
 

@@ -79,15 +79,26 @@ class Tasks(PythonRig):
             with self.assertRaises(type(error)), self.tasks.take(timeout=60) as task:
                 task.save_checkpoint("half")
                 raise error
-        for task in self.tasks.work():
-            break
-        self.tasks.take(timeout=60)  # Nobody keeps this one.
-        with conclave.connect() as other:
+        self.tasks.take(timeout=60).put_back()
+        with self.assertRaises(KeyboardInterrupt), conclave.connect() as other:
             task = other.tasks("q").take(timeout=60)
-        with self.assertRaisesRegex(RuntimeError, "with task"):
-            for task in self.tasks.work():
-                pass
+            raise KeyboardInterrupt
         self.assert_resumes(attempt=1)
+
+    def test_a_task_that_is_not_ended_uses_an_attempt(self) -> None:
+        tasks = self.c.tasks("q", retries=9, retry_pause=0)
+        tasks.add("a")
+        with self.assertRaises(ValueError):
+            for task in tasks.work():
+                raise ValueError(task.id)
+        tasks.take(timeout=60)  # Nobody keeps this one.
+        with self.assertRaises(ValueError), conclave.connect() as other:
+            task = other.tasks("q", retries=9, retry_pause=0).take(timeout=60)
+            raise ValueError(task.id)
+        with self.assertRaisesRegex(RuntimeError, "with task"):
+            for task in tasks.work():
+                pass
+        self.assert_resumes(attempt=5, checkpoint=None)
 
     def test_writes_that_are_refused_use_an_attempt(self) -> None:
         self.tasks.add("a")

@@ -6,6 +6,8 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <thread>
+#include <type_traits>
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
@@ -61,12 +63,30 @@ int fail_to_reach(const Error& error, const runner::RunAccess& run) {
                                    " is over or lost, so its checkpoint is out of reach"});
 }
 
+// An outage or a full store must not make a task's script fail, which would use an attempt. So the
+// call is repeated, unless the user has set a time limit. The worker terminates the script when it
+// loses the task.
+template <class Call>
+auto call_for_task(const Arguments& arguments, const Call& call) {
+  const auto once = [&]() -> std::invoke_result_t<Call, Client&> {
+    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
+    if (!client) return client.error();
+    return call(*client);
+  };
+  auto result = once();
+  while (!result && runner::may_pass(result.error()) && !arguments.has(kCommandTimeoutFlag)) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+    result = once();
+  }
+  return result;
+}
+
 Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
                                                   const CheckpointOptions& options) {
   if (!options.task_token.empty()) {
-    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
-    if (!client) return client.error();
-    return Task::read_checkpoint(*client, options.task_token, options.timeout);
+    return call_for_task(arguments, [&](Client& client) {
+      return Task::read_checkpoint(client, options.task_token, options.timeout);
+    });
   }
   if (!options.file.empty()) return runner::read_checkpoint_file(options.file);
   auto client = connect(arguments, inherited(kPermitNamespaceVariable));
@@ -77,9 +97,9 @@ Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,
 Result<void> put_checkpoint(const Arguments& arguments, const CheckpointOptions& options,
                             std::string bytes) {
   if (!options.task_token.empty()) {
-    auto client = connect(arguments, inherited(kTaskNamespaceVariable));
-    if (!client) return client.error();
-    return Task::save_checkpoint(*client, options.task_token, std::move(bytes), options.timeout);
+    return call_for_task(arguments, [&](Client& client) {
+      return Task::save_checkpoint(client, options.task_token, bytes, options.timeout);
+    });
   }
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   if (options.file.empty()) {
@@ -127,7 +147,8 @@ constexpr std::string_view kCheckpointDetails =
     "belongs to one version.\n"
     "\n"
     "If the task or permit has been lost, both commands exit with status 121. If the cluster is "
-    "unreachable, they exit with status 122. In a rollout or with --pinned, the checkpoint is "
+    "unreachable, they exit with status 122; for a task they wait instead, unless you give "
+    "--command-timeout. In a rollout or with --pinned, the checkpoint is "
     "on the host's disk, so the commands work without the cluster.";
 
 constexpr Verb kCheckpointVerbs[] = {

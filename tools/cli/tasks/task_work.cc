@@ -47,6 +47,12 @@ int run_tasks_add(const Arguments& arguments) {
   auto client = Client::connect(*std::move(options));
   if (!client) return fail(client.error());
   const TaskQueue queue(*client, arguments.operands.front());
+  // An empty batch is a batch too, for which `work` and `wait` must find a queue.
+  if (const auto status = tasks.empty() ? queue.status() : TaskQueueStatus{.exists = true};
+      !status || !status->exists) {
+    const Result<void> created = status ? queue.resume() : status.error();
+    if (!created) return fail(created.error());
+  }
   const AddReport report = queue.add(std::move(tasks), {.skip_done = arguments.get(kSkipDoneFlag),
                                                         .timeout = arguments.get(kTimeoutFlag)});
   if (!report.error) {
@@ -149,7 +155,9 @@ constexpr Flag kTasksWorkFlags[] = {
     {kTaskLimitFlag,
      {.help = "how many tasks may run at once, on all workers together; it is stored only if the "
               "queue has no limit yet"}},
-    {kUntilEmptyFlag, {.help = "exit with status 0 once no task waits or runs"}},
+    {kUntilEmptyFlag,
+     {.help =
+          "exit with status 0 once no task waits or runs, or with 1 if there is no such queue"}},
     {kRetriesFlag,
      {.fallback = "3",
       .help = "how often a task is tried again after it fails or its worker dies"}},
@@ -168,7 +176,8 @@ constexpr Flag kTasksWaitFlags[] = {
 
 constexpr std::string_view kTasksWorkDetails =
     "Runs COMMAND for one task after another. Start as many workers as you like, on any machines. "
-    "COMMAND is supervised in the same way as under conclave lock.\n"
+    "COMMAND is supervised in the same way as under conclave lock, but its standard input is "
+    "empty.\n"
     "\n"
     "If COMMAND exits with status 0, the task is finished. Otherwise the task is tried again after "
     "a pause, and set aside as failed after its last attempt. If a worker dies, another one takes "

@@ -36,7 +36,11 @@ std::string task_state_name(TaskState state) {
 }
 
 std::vector<NewTask> tasks_in_lines(std::string_view bytes, const std::string& payload) {
-  const std::string text = saved_text(bytes);
+  // A zero byte or a lone CR in a list of lines is a mistake or a part of a payload, and no hint at
+  // an encoding.
+  const bool is_utf16 = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
+  const bool is_as_given = bytes.find_first_of(std::string_view("\n\0", 2)) != bytes.npos;
+  const std::string text = is_as_given && !is_utf16 ? std::string(bytes) : saved_text(bytes);
   std::vector<NewTask> tasks;
   for (std::string_view rest = text; !rest.empty();) {
     // Lists that were joined have a byte order mark in the middle.

@@ -405,6 +405,9 @@ class Guardian {
     terminal_.prepare_command();
     // The program must not start before the guardian has seen to the terminal.
     if (char none = 0; terminal_.exists()) ::recv(to_guardian, &none, 1, 0);
+    if (options_.without_input) {
+      ::dup2(UniqueFd(::open("/dev/null", O_RDONLY | O_CLOEXEC)).get(), STDIN_FILENO);
+    }
     if (options_.outlasts_readers) {
       discard_if_unread(STDOUT_FILENO);
       discard_if_unread(STDERR_FILENO);

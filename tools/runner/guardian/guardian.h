@@ -21,6 +21,8 @@ struct GuardOptions {
   // With `repeated`: each run gets its own process group, like a command that runs once. It gets the
   // terminal only when it needs it, so that ^C normally reaches the keeper.
   bool own_group = false;
+  // Standard input is /dev/null, as under xargs.
+  bool without_input = false;
   // Standard output or error that is closed or full at the start is replaced by /dev/null: a hook
   // or a check must not die or hang at its first `echo`.
   bool outlasts_readers = false;

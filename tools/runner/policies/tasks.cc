@@ -30,6 +30,12 @@ class TaskLoop {
     Result<Session> session = open_session();
     if (signal_ != 0) return Outcome{.signal = signal_};
     if (!session) return session.error();
+    // A mistyped name must not look like a batch that is done.
+    if (const Result<TaskQueueStatus> status = read_status(); status && !status->exists) {
+      const std::string lack = "there is no queue " + name_text(request_.name);
+      if (request_.until_empty) return Error{Errc::not_found, lack};
+      supervisor_.tell(lack + " yet; waiting for its first task");
+    }
     TaskWorker worker(*session, request_.name, request_.worker);
     compare_limit(/*is_stored=*/false);
     while (signal_ == 0 && !exit_) {
@@ -68,14 +74,19 @@ class TaskLoop {
     return session;
   }
 
+  Result<TaskQueueStatus> read_status() {
+    Result<TaskQueueStatus> status = Error{Errc::cancelled, "the worker was stopped"};
+    interruptible([&](const std::stop_token&) {
+      status = TaskQueue(supervisor_.client(), request_.name).status();
+    });
+    return status;
+  }
+
   // Until the first task is taken, a queue without a limit may still get that of this worker.
   void compare_limit(bool is_stored) {
     const std::int64_t own = request_.worker.initial_limit;
     if (own == 0 || has_compared_limit_) return;
-    Result<TaskQueueStatus> status = TaskQueueStatus{};
-    interruptible([&](const std::stop_token&) {
-      status = TaskQueue(supervisor_.client(), request_.name).status();
-    });
+    const Result<TaskQueueStatus> status = read_status();
     has_compared_limit_ = status && (is_stored || status->limit != 0);
     if (!has_compared_limit_ || status->limit == own) return;
     remark("--limit " + std::to_string(own) + " has no effect, because " +
@@ -158,10 +169,6 @@ class TaskLoop {
     return {};
   }
 
-  static bool may_pass(const Error& error) {
-    return status_of(error.code) == ExitStatus::unreachable || machine::is_store_full(error);
-  }
-
   Supervisor& supervisor_;
   const WorkRequest& request_;
   int signal_ = 0;               // that has asked for an end
@@ -171,9 +178,14 @@ class TaskLoop {
 
 }  // namespace
 
+bool may_pass(const Error& error) {
+  return status_of(error.code) == ExitStatus::unreachable || machine::is_store_full(error);
+}
+
 Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& request) {
   options.guard.repeated = true;
   options.guard.own_group = true;
+  options.guard.without_input = true;
   options.guard.linger_after_success = KillSchedule::kJobLinger;
   options.guard.linger_after_failure = KillSchedule::kJobLinger;
   return supervise(options,
