@@ -106,7 +106,8 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
 
 void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result) {
   has_end_under_way_ = false;
-  is_end_in_doubt_ = !result && machine.is_in_doubt();
+  is_end_in_doubt_ =
+      !result && (machine.is_in_doubt() || result.error().code == Errc::unknown_outcome);
   terms_->has_ended = result.has_value();
   if (machine.has_lost_claim()) {
     // This is how a claim hears of any loss that its own machine has not seen.
@@ -120,7 +121,7 @@ void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused)
   is_dropped_ = true;
   if (has_end_under_way_) return done();
   // After a pause of this process, the user may see the loss before the claim has heard of it.
-  if (is_unused || !claim_->session().valid()) terms_->owes_give_back = true;
+  if (is_unused || !claim_->session().moment().session_valid()) terms_->owes_give_back = true;
   // A claim that has no key to remove would wait for the deadline.
   if (terms_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });

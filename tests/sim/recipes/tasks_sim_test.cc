@@ -3,9 +3,12 @@
 #include <list>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <gtest/gtest.h>
+
+#include "conclave/tasks/add_machine.h"
 
 #include "planted_bugs.h"
 #include "tests/sim/recipes/seeds.h"
@@ -194,6 +197,33 @@ class CalmQueue final : public QueueSimulation {
     return report;
   }
 
+  // A producer's write arrives after the workers have passed the place that it has read.
+  SimReport run_with_slow_producer() {
+    add_process();
+    TasksProcess& process = processes_.front();
+    const std::vector slow{process.make_task("slow", "good")};
+    const std::size_t call = checker_.adds(slow, /*skip_done=*/false);
+    tasks::AddMachine producer(checker_.rules().name, slow, {}, world.now(), world.random().next());
+    producer.start({world.now()});
+    for (bool has_waited = false;;) {
+      const auto action = producer.take_actions().at(0);
+      if (const auto* ended = std::get_if<machine::Ended<AddReport>>(&action)) {
+        checker_.added(call, *ended->result);
+        break;
+      }
+      const Txn& txn = std::get<machine::SendTxn>(action).txn;
+      if (!is_read_only(txn) && !std::exchange(has_waited, true)) {
+        for (const char* id : {"a", "b", "c"}) {
+          process.add({process.make_task(id, "good")});
+          advance(3s);
+        }
+      }
+      producer.on_txn({world.now()}, 0, server.store().txn(txn));
+    }
+    drain();
+    return report;
+  }
+
   // Returns the requests and notices that one task causes among so many idle workers.
   int cost_of_a_task(int workers) {
     for (int i = 0; i < workers; ++i) processes_.emplace_back(setting_, weather_, 1);
@@ -266,7 +296,6 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
   expect_bugs_found(600, run_stormy,
                     {{PLANTED_BUG(tasks, acknowledge_lost_add), "never stored"},
                      {PLANTED_BUG(tasks, ignore_receipt), "added twice"},
-                     {PLANTED_BUG(tasks, hide_slow_add), "never finishes"},
                      {PLANTED_BUG(tasks, replace_queued_task), "changed the task"},
                      {PLANTED_BUG(tasks, forget_finished_id), "not skipped"},
                      {PLANTED_BUG(tasks, overfill_backlog), "backlog is beyond"},
@@ -290,6 +319,8 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
   expect_bugs_found(50, run_calm,
                     {{PLANTED_BUG(tasks, keep_lost_handle), "outlasts"},
                      {PLANTED_BUG(tasks, sleep_through_new_task), "sleeps"}});
+  expect_bugs_found(20, [](std::uint64_t seed) { return CalmQueue(seed).run_with_slow_producer(); },
+                    {{PLANTED_BUG(tasks, hide_slow_add), "sleeps"}});
 }
 
 TEST(TasksCost, ANewTaskWakesOneIdleWorker) {

@@ -47,7 +47,8 @@ TABLE = {
     "Ctrl-C in a script": Row(["steps '$LOCK hold'", *CTRL_C], "130"),
     "Ctrl-C in a script's loop": Row(["loop '$LOCK hold'", *CTRL_C], "130"),
     "Ctrl-C in a typed loop": Row(["for turn in 1 2; do $LOCK hold; echo next >> notes; done", *CTRL_C], "130"),
-    "Ctrl-C under make": Row(["make", *CTRL_C], "130"),
+    # make's own status is 130 or 2, depending on whether it notices its signal or its child's death first.
+    "Ctrl-C under make": Row(["make", "?holding", "^C", "."], ""),
     "Ctrl-C under two locks": Row(["steps '$LOCK $INNER hold'", *CTRL_C], "130"),
     "Ctrl-C in a script with a trap": Row(["steps 'trap \"echo trap >> notes\" INT; $LOCK hold'", *CTRL_C], "0 trap next"),
     "Ctrl-C with redirected input": Row(["steps '$LOCK hold < input'", *CTRL_C], "130"),
