@@ -29,10 +29,6 @@ std::string joined(std::vector<std::string> urls) {
   return text;
 }
 
-std::uint64_t member_id_of(const NodeOptions& options, const std::vector<std::string>& peer_urls) {
-  return id_of("member " + options.cluster_token + joined(peer_urls));
-}
-
 Identity read_identity(ByteReader& reader) {
   Identity identity;
   identity.cluster_id = reader.le<std::uint64_t>().value_or(0);
@@ -56,6 +52,10 @@ Result<Identity> identity_from_others(const NodeOptions& options) {
 }
 
 }  // namespace
+
+std::uint64_t founder_id(const NodeOptions& options, const std::vector<std::string>& peer_urls) {
+  return id_of("member " + options.cluster_token + joined(peer_urls));
+}
 
 std::uint64_t founded_cluster_id(const NodeOptions& options) {
   std::vector<std::string> all;
@@ -146,7 +146,7 @@ std::vector<replica::Member> initial_members(const NodeOptions& options) {
   std::vector<replica::Member> members;
   const auto add = [&](const std::string& name, const std::vector<std::string>& peer_urls) {
     replica::Member& member = members.emplace_back();
-    member.id = member_id_of(options, peer_urls);
+    member.id = founder_id(options, peer_urls);
     member.name = name;
     member.peer_urls = peer_urls;
   };
@@ -175,9 +175,9 @@ Result<void> check_member_texts(const NodeOptions& options) {
 }
 
 Result<Identity> new_identity(const NodeOptions& options) {
-  Result<Identity> identity = options.joins ? identity_from_others(options)
-                                            : Identity{founded_cluster_id(options),
-                                                       member_id_of(options, options.peer_urls)};
+  Result<Identity> identity =
+      options.joins ? identity_from_others(options)
+                    : Identity{founded_cluster_id(options), founder_id(options, options.peer_urls)};
   if (!identity) return identity;
   identity->data_incarnation = random_seed();
   identity->made_at = kOwnLevel;

@@ -45,6 +45,9 @@ Result<LogMetadata> decode_metadata(std::string_view bytes, const std::string& w
 // The members of a new cluster. Every member computes the same ids from the same options.
 std::vector<replica::Member> initial_members(const NodeOptions& options);
 
+// The id that a member with these peer URLs has if it founds a cluster with these options.
+std::uint64_t founder_id(const NodeOptions& options, const std::vector<std::string>& peer_urls);
+
 // The id of the cluster that these options would found.
 std::uint64_t founded_cluster_id(const NodeOptions& options);
 

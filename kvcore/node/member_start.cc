@@ -8,6 +8,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/node/forced_address.h"
 #include "conclave/node/restore.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/membership/start_kind.h"
@@ -92,6 +93,7 @@ class Start {
   Result<void> begin_recovery(const replica::EmptyStart& start);
   void infer_founders();
   Result<void> build_store();
+  raft::Entry forcing_entry(const StateMachine& state, raft::LogPosition last) const;
   Result<void> force();
   Result<void> force_without_log();
   void note_given_up(const replica::Membership& before);
@@ -393,26 +395,31 @@ void Start::note_given_up(const replica::Membership& before) {
   for (const replica::Member& each : before.all()) {
     if (each.id != member_.identity.member_id) member_.identity.given_up = each.id;
   }
+  if (before.all().size() == 1 && before.find(member_.identity.member_id) != nullptr) {
+    return notify(options_,
+                  "--force-new-cluster: this member was alone already, and only its revisions "
+                  "rise. Remove the flag");
+  }
   notify(options_,
          "--force-new-cluster: the other members are given up, and this one continues alone with "
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
-// The revisions of a restored cluster follow the clock; see bump_to_time(). The fixed bump would
-// put them days ahead of it, and the next restore would then lower the fences.
-std::int64_t bump_for_force(const StateMachine& state) {
-  constexpr std::int64_t kFirstRevisionByClock = 1'000 * replica::kRevisionBump;
-  const std::int64_t revision = state.store().current_revision();
-  if (revision < kFirstRevisionByClock) return replica::kRevisionBump;
-  return bump_to_time(revision, std::chrono::system_clock::now());
+// The revisions follow the clock, as after a restore. So fences rise whatever the other members have
+// issued, and whichever member was forced or restored before.
+raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition last) const {
+  const replica::Member self = replica_options(options_, member_.identity).self;
+  const replica::Member* stored = state.membership().find(self.id);
+  return replica::force_new_cluster_entry(
+      last, self, bump_to_time(state.store().current_revision(), std::chrono::system_clock::now()),
+      state.membership().next_lineage(random_seed()),
+      choose_peer_urls(options_, stored != nullptr ? *stored : self));
 }
 
 // The log gets the decision first, so that a store that is made from the log has it, too.
 Result<void> Start::force() {
   const Result<replica::Membership> before = StateMachine::stored_membership(*member_.store);
   if (!before) return before.error();
-  const Result<raft::Index> stored = StateMachine::stored_index(*member_.store);
-  if (!stored) return stored.error();
   // Under an orchestrator, the members without data get the flag along with the one that has them.
   if (member_.repairs && !(options_.is_state_auto && before->empty())) {
     return Error{Errc::refused,
@@ -426,22 +433,20 @@ Result<void> Start::force() {
     return directory_.mark_alone();
   }
   wal::Recovered& log = member_.recovered;
-  const replica::Member self = replica_options(options_, member_.identity).self;
-  if (before->all().size() == 1 && before->find(self.id) != nullptr &&
-      !changes_members_after(*stored, log.entries)) {
-    return directory_.mark_alone();
-  }
   StateMachine state(*member_.store);
   if (Result<void> loaded = state.load(); !loaded) return loaded;
+  // The entries that only the log has may change the revision, and this member's address.
+  if (auto applied = replica::apply_log(state, log.entries, log.log->last_index()); !applied) {
+    return applied;
+  }
   const raft::Term last_term = log.entries.empty() ? log.previous_term : log.entries.back().term;
-  const raft::Entry entry = replica::force_new_cluster_entry(
-      {std::max(last_term, log.hard_state.term), log.log->last_index()}, self,
-      bump_for_force(state));
+  const raft::Entry entry =
+      forcing_entry(state, {std::max(last_term, log.hard_state.term), log.log->last_index()});
   log.entries.push_back(entry);
   // The batch is made first: an entry that cannot be applied must not get into the log.
   const auto batch = replica::apply_force_new_cluster(*member_.store, log.entries);
   if (!batch) return batch.error();
-  note_given_up(*before);
+  note_given_up(state.membership());
   log.hard_state = {.term = entry.term, .commit = entry.index};
   if (auto appended = log.log->append({&entry, 1}, log.hard_state); !appended) return appended;
   if (const auto synced = log.log->sync(); !synced) return synced.error();
@@ -453,9 +458,7 @@ Result<void> Start::force() {
 Result<void> Start::force_without_log() {
   StateMachine before(*member_.store);
   if (Result<void> loaded = before.load(); !loaded) return loaded;
-  const raft::Entry entry = replica::force_new_cluster_entry(
-      {before.applied_term(), before.applied_index()},
-      replica_options(options_, member_.identity).self, bump_for_force(before));
+  const raft::Entry entry = forcing_entry(before, {before.applied_term(), before.applied_index()});
   notify(options_, "--force-new-cluster: the log is lost, and so are changes that only it had");
   note_given_up(before.membership());
   const auto batch = replica::apply_force_new_cluster(*member_.store, {&entry, 1});

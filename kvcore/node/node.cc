@@ -90,12 +90,15 @@ void note_unused_wal_dir(const NodeOptions& options, const DataDirectory& direct
                  " already: stop the member, move that folder, and leave a link in its place");
 }
 
-transport::Options link_options(const NodeOptions& options, const Identity& identity) {
+transport::Options link_options(const NodeOptions& options, const Identity& identity,
+                                std::uint64_t lineage) {
   constexpr std::uint64_t kOverheadBytes = 4 << 20;
   transport::Options result;
-  result.self = {identity.cluster_id, identity.member_id, identity.data_incarnation};
+  result.self = {identity.cluster_id, identity.member_id, identity.data_incarnation, lineage};
   result.listen_urls = options.listen_peer_urls;
   result.tls = options.peer_tls;
+  // The members that this one has given up must learn so, also once their certificates are revoked.
+  result.tls.refuses_in_calls = identity.given_up != 0;
   // Not by this member's own limit: an entry may come from a member that has, or had, a higher one.
   result.packet_bytes_max = kHighestRequestLimitBytes + kOverheadBytes;
   return result;
@@ -112,13 +115,15 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   const auto ask = [&](const auto& urls) { return ask_with_retries(options, urls); };
   SurveyPeers survey;
   if (!options.listen_peer_urls.empty()) {
-    survey = [&options] { return survey_peers(options, link_options(options, {})); };
+    survey = [&options] { return survey_peers(options, link_options(options, {}, 0)); };
   }
   Result<OpenedMember> found = open_member(options, directory, ask, random, survey);
   if (!found) return found.error();
   note_unused_wal_dir(options, directory);
   const Identity identity = found->identity;
-  const bool has_others = found->replica->state().membership().all().size() != 1;
+  const replica::Membership& members = found->replica->state().membership();
+  const std::uint64_t lineage = (members.empty() ? found->others : members).lineage();
+  const bool has_others = members.all().size() != 1;
   const bool listens =
       !options.listen_peer_urls.empty() && (!options.listens_only_for_others || has_others);
 
@@ -136,10 +141,11 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
                           .role_hooks = options.role_hooks};
   auto core = std::make_unique<CoreThread>(std::move(parts), std::move(on_failure));
   if (listens) {
-    const Result<void> connected = core->connect(link_options(options, identity), found->others);
+    const Result<void> connected =
+        core->connect(link_options(options, identity, lineage), found->others);
     if (!connected) return connected.error();
   } else if (!options.listen_peer_urls.empty()) {
-    core->connect_later(link_options(options, identity));
+    core->connect_later(link_options(options, identity, lineage));
   }
   return std::unique_ptr<Node>(std::move(core));
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/replica/membership/forced_member.h"
 
 namespace conclave::server {
 namespace {
@@ -261,15 +262,14 @@ void PeerLinks::accepted(transport::MemberId peer) {
   core_.post([peer](replica::Replica& replica) { replica.accept(peer); });
 }
 
-// Both refusals are final: the id of a removed member is not used again, and the incarnation of a
-// member's data never changes.
 std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identity& from,
                                                         transport::MemberId) {
   const std::lock_guard guard(mutex_);
-  auto reason = replica::reason_to_refuse(membership_, from.member, from.incarnation);
-  if (!reason) return std::nullopt;
-  return transport::LinkRefusal{*std::move(reason), /*is_final=*/true,
-                                membership_.removed(from.member) ? self_.incarnation : 0};
+  auto refusal = replica::refusal_of_peer(membership_, self_.lineage.value_or(0),
+                                          {from.member, from.incarnation, from.lineage});
+  if (!refusal) return std::nullopt;
+  return transport::LinkRefusal{std::move(refusal->reason), refusal->is_final,
+                                refusal->is_given_up ? self_.incarnation : 0};
 }
 
 // Final, since the cluster's level never falls: the older program ends with this reason.

@@ -21,6 +21,9 @@ void write_members(const replica::Replica& replica, MetricsText& text) {
            raft.role() == raft::Role::leader ? 1 : 0);
   text.gauge("etcd_server_is_learner", "Whether this member is a learner.",
              raft.config().is_learner(raft.id()) ? 1 : 0);
+  text.gauge("conclave_missing_peer_links",
+             "Running voters with which this member has no connection in either direction.",
+             static_cast<double>(replica.missing_links()));
   text.begin("etcd_network_known_peers", "gauge", "Other members.");
   for (const replica::Member& member : replica.state().membership().all()) {
     if (member.id != raft.id()) text.add({{"Local", self}, {"Remote", hex(member.id)}}, 1);

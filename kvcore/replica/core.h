@@ -33,6 +33,8 @@ struct Core {
   bool draining = false;      // new requests are refused, while those under way are still answered
   Stall stall;                // as of the last tick
   bool is_disk_slow = false;  // likewise
+  // Likewise: the voters with which this member has long had no link, although others have one.
+  std::vector<std::string> missing_links;
   // The entry up to which this run has compacted the log. An append may still follow that entry.
   raft::Index compacted_index = 0;
   std::uint32_t compacted_digest = 0;

@@ -459,8 +459,11 @@ void Replica::peer_gone(raft::NodeId peer, Instant now) {
 void Replica::snapshot_arrived(std::uint64_t data_incarnation, const SnapshotHead& head,
                                std::unique_ptr<StateMachine> state, Instant now) {
   const raft::Message message = message_of(head);
-  if (head.cluster_id() != core_.options.cluster_id ||
-      !core_.state.membership().accepts(message.from, data_incarnation) ||
+  const Membership& members = core_.state.membership();
+  // A sender of an earlier release has not stated its lineage.
+  const bool is_foreign = !members.empty() && state->membership().lineage() != members.lineage();
+  if (head.cluster_id() != core_.options.cluster_id || is_foreign ||
+      !members.accepts(message.from, data_incarnation) ||
       !histories_.accepts(message, data_incarnation, state.get())) {
     core_.output.discard_arrived = true;
     return;

@@ -191,6 +191,7 @@ class Replica {
   // What this member tells one that has no data; see membership/empty_start.h.
   Phase phase() const;
   std::set<raft::NodeId> linked_members() const { return core_.peer_levels.linked(); }
+  std::size_t missing_links() const { return core_.missing_links.size(); }
   // Whether authentication is on, or may be: then clients have to show who they are.
   bool needs_credentials() const { return core_.state.accounts().enabled() || !core_.has_data(); }
   bool has_leader() const { return core_.has_leader(); }

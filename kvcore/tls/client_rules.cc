@@ -42,7 +42,8 @@ ClientRules::ClientRules(const Files& files, const Pem& pem, Lists revoked)
       hosts_(files.allowed_hosts),
       revoked_(std::move(revoked)),
       gate_(files.revocations),
-      flags_(files.flags) {}
+      flags_(files.flags),
+      refuses_in_calls_(files.refuses_in_calls) {}
 
 Result<ClientRules> ClientRules::make(const Files& files, const Pem& pem) {
   Lists revoked = revoked_in(pem.revoked);
@@ -54,18 +55,26 @@ Result<ClientRules> ClientRules::make(const Files& files, const Pem& pem) {
 
 ChainVerdict ClientRules::judge(const Chain& shown, Purpose purpose, std::time_t now) const {
   ChainVerdict verdict = verify_chain(shown, trusted_, purpose, now);
-  if (verdict.fault == X509_V_OK) verdict.fault = fault_by_rules(shown);
+  if (verdict.fault != X509_V_OK) return verdict;
+  const auto is_revoked_authority = [&](const auto& each) {
+    return X509_cmp(each.get(), shown.front().get()) != 0 && is_listed(*each);
+  };
+  if (!refuses_in_calls_ || std::ranges::any_of(shown, is_revoked_authority)) {
+    verdict.fault = fault_by_rules(shown);
+  }
   return verdict;
 }
 
+bool ClientRules::is_listed(const x509_st& certificate) const {
+  return std::ranges::any_of(revoked_, [&](const auto& list) {
+    X509_REVOKED* entry = nullptr;
+    return X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(&certificate)) != 0;
+  });
+}
+
 int ClientRules::fault_by_rules(const Chain& shown) const {
-  for (const auto& list : revoked_) {
-    for (const auto& each : shown) {
-      X509_REVOKED* entry = nullptr;
-      if (X509_CRL_get0_by_serial(list.get(), &entry, X509_get0_serialNumber(each.get())) != 0) {
-        return X509_V_ERR_CERT_REVOKED;
-      }
-    }
+  if (std::ranges::any_of(shown, [this](const auto& each) { return is_listed(*each); })) {
+    return X509_V_ERR_CERT_REVOKED;
   }
   const X509& own = *shown.front();
   if (!revocation_of(own).empty()) return X509_V_ERR_CERT_REVOKED;

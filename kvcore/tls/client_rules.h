@@ -44,6 +44,7 @@ class ClientRules {
 
   ClientRules(const Files& files, const Pem& pem, Lists revoked);
 
+  bool is_listed(const x509_st& certificate) const;  // in a CRL
   int fault_by_rules(const Chain& shown) const;
   std::string revocation_of(const x509_st& certificate) const;  // "" if the gate has none
   bool allows_name_of(const x509_st& certificate) const;
@@ -54,6 +55,7 @@ class ClientRules {
   Lists revoked_;
   std::shared_ptr<const RevocationGate> gate_;  // may be null
   RuleFlags flags_;
+  bool refuses_in_calls_;
 };
 
 }  // namespace conclave::tls

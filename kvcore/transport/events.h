@@ -23,6 +23,7 @@ struct Identity {
   std::uint64_t cluster_id = 0;
   MemberId member = 0;
   std::uint64_t incarnation = 0;  // a random number drawn when the data directory was created
+  std::optional<std::uint64_t> lineage{};  // only in a hello, and not from releases up to 0.8
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };

@@ -13,6 +13,7 @@ namespace {
 constexpr char kCluster[] = "conclave-cluster";
 constexpr char kMember[] = "conclave-member";
 constexpr char kIncarnation[] = "conclave-incarnation";
+constexpr char kLineage[] = "conclave-lineage";
 constexpr char kTo[] = "conclave-to";
 constexpr char kLane[] = "conclave-lane";
 constexpr char kLevel[] = "conclave-level";
@@ -55,6 +56,7 @@ void write_hello(const Hello& hello, grpc::ClientContext& context) {
   context.AddMetadata(kCluster, std::to_string(hello.from.cluster_id));
   context.AddMetadata(kMember, std::to_string(hello.from.member));
   context.AddMetadata(kIncarnation, std::to_string(hello.from.incarnation));
+  if (hello.from.lineage) context.AddMetadata(kLineage, std::to_string(*hello.from.lineage));
   context.AddMetadata(kTo, std::to_string(hello.to));
   if (hello.lane) context.AddMetadata(kLane, std::to_string(static_cast<int>(*hello.lane)));
   if (hello.level != kUnknownLevel) context.AddMetadata(kLevel, std::to_string(hello.level));
@@ -68,7 +70,7 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
   const auto to = number_in(client_metadata, kTo);
   if (!cluster_id || !member || !incarnation || !to) return std::nullopt;
   const auto lane = number_in(client_metadata, kLane);
-  return Hello{{*cluster_id, *member, *incarnation},
+  return Hello{{*cluster_id, *member, *incarnation, number_in(client_metadata, kLineage)},
                *to,
                lane_of(lane),
                level_in(client_metadata, lane.has_value()),

@@ -39,16 +39,21 @@ std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files
 
 std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
                                          const Reception& reception, Hello& hello) {
+  const std::optional<Hello> said = read_hello(context.client_metadata());
+  std::optional<LinkRefusal> refusal;
+  if (said) {
+    hello = *said;
+    refusal = refusal_of(hello, reception.options.self);
+    if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
+  }
+  // A member that was given up learns so whatever its certificate is, and learns nothing else.
+  if (refusal && refusal->witness != 0) return refusal_status(*refusal);
   if (const std::string fault = fault_of_caller(context, reception.options.tls); !fault.empty()) {
     return refusal_status({"the certificate that was shown is refused: " + fault});
   }
-  const std::optional<Hello> said = read_hello(context.client_metadata());
   if (!said) {
     return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "the caller does not say who it is");
   }
-  hello = *said;
-  std::optional<LinkRefusal> refusal = refusal_of(hello, reception.options.self);
-  if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
   if (refusal) return refusal_status(*refusal);
   return std::nullopt;
 }

@@ -48,6 +48,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "The disk of {{ $labels.instance }} hangs, or it cannot commit or apply entries; its log says which."}
+      - alert: ConclaveMembersNotLinked
+        expr: conclave_missing_peer_links > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has no connection with another running member; conclave status names it."}
   # An item's own gauges ignore `conclave silence add`, so each rule that reads one leaves out the silenced items.
   - name: conclave-recipes
     rules:

@@ -12,6 +12,8 @@ namespace {
 // After the store has given no lease or has been full.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
+constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
+
 // Takes back an attempt that the store may count although it was not used.
 class GiveBackMachine final : public Exchange<void> {
  public:
@@ -54,6 +56,7 @@ struct Worker::Take {
   Instant began_at;
   std::shared_ptr<session::Claim> claim{};  // null while it waits for the lock's lease
   Core lock_session{};                      // of `claim`
+  std::shared_ptr<const Terms> terms{};     // likewise
   bool is_cancelled = false;
   Executor::TimerId deadline_timer = 0;
   std::optional<std::stop_callback<Executor::Task>> on_stop{};
@@ -155,8 +158,44 @@ void Worker::register_worker() {
                if (!lock_session_ || lock_session_->lease() != lease) return;
                if (!answer) return on_setback(answer.error());
                is_registered_ = true;
+               look_for_stray_keys(lease, {});
                advance();
              }));
+}
+
+// A restore of etcd can bring back a key that we have removed, and go unnoticed. That key would block
+// the queue for as long as our lease lives. `suspects` had no take at the previous look.
+void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects) {
+  const auto is_current = [this, lease] {
+    return lock_session_ && lock_session_->lease() == lease;
+  };
+  const auto judge = [this, lease, is_current,
+                      suspects = std::move(suspects)](const Result<TxnResult>& answer) {
+    if (!is_current()) return;
+    if (!answer) return look_for_stray_keys(lease, suspects);
+    std::vector<std::int64_t> strays;
+    for (const KeyValue& kv : read_at(*answer, 0).kvs) {
+      const auto owns_it = [&kv](const auto& take) {
+        return take->terms && take->terms->lock_key == kv.key;
+      };
+      if (std::ranges::none_of(takes_, owns_it)) strays.push_back(kv.create_revision);
+    }
+    if (std::ranges::find_first_of(strays, suspects) == strays.end()) {
+      return look_for_stray_keys(lease, std::move(strays));
+    }
+    close_lock_session();
+    advance();
+  };
+  Executor& executor = store_.executor();
+  executor.run_at(executor.now() + kStrayKeyInterval,
+                  machine::if_alive(*this, [this, lease, is_current, judge] {
+                    if (!is_current()) return;
+                    const std::string own = Keys(config_.name).lock_name() + "/" +
+                                            hex(static_cast<std::uint64_t>(lease)) + "+";
+                    store_.txn({.success = {read_prefix(own)}},
+                               store_.executor().now() + machine::kRequestTimeout,
+                               machine::if_alive(*this, judge));
+                  }));
 }
 
 void Worker::on_setback(const Error& error) {
@@ -209,6 +248,7 @@ void Worker::start(const std::shared_ptr<Take>& take) {
       /*reuses_keys=*/true);
   take->claim = claim;
   take->lock_session = lock_session_;
+  take->terms = terms;
   claim->start([self = shared_from_this(), take,
                 terms](const Result<void>& granted) { self->on_taken(take, terms, granted); },
                nullptr);

@@ -1,7 +1,9 @@
 #include "conclave/setup/install.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
+#include <thread>
 #include <utility>
 
 #include <grp.h>
@@ -72,6 +74,22 @@ ClientOptions with_timeouts(ClientOptions client, const InstallOptions& options)
   return client;
 }
 
+// Waits while the server is starting, or is queued to start, as just after a boot. Returns false if
+// it is stopped.
+bool await_server(const Url& url) {
+  const RunProgram is_on_its_way{{"sh", "-c",
+                                  "systemctl show conclaved -p ActiveState -p Job 2> /dev/null | "
+                                  "grep -Eq '^(ActiveState=activ|Job=[1-9])'"},
+                                 /*is_quiet=*/true};
+  const auto end = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  for (bool has_told = false; !is_open(url) && std::chrono::steady_clock::now() < end;) {
+    if (!carry_out({is_on_its_way}, /*is_dry_run=*/false)) return false;
+    if (!std::exchange(has_told, true)) remark("waiting for conclaved to start");
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  }
+  return true;
+}
+
 // Only the server can tell whether its files have anything in them.
 MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind,
                                   const InstallOptions& options) {
@@ -87,6 +105,7 @@ MachineFacts::Store examine_store(const MachineFacts& machine, Bundle::Kind kind
   const Result<std::vector<Url>> urls = parse_urls(url);
   if (!urls || urls->front().is_tls() || (!has_files && kind != Bundle::Kind::client))
     return if_silent;
+  if (if_silent == unknown && machine.has_systemctl && !await_server(urls->front())) return stopped;
   if (!is_open(urls->front())) return if_silent;
   Result<Client> client =
       Client::connect(with_timeouts({.endpoints = {urls->front().text()}}, options));

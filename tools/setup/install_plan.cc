@@ -14,6 +14,10 @@ namespace {
 
 using LocalStore = MachineFacts::Store;
 
+constexpr char kStoppedAdvice[] =
+    ". Only conclaved can tell whether the store was ever used, and it is stopped: run systemctl "
+    "start conclaved, and repeat this command";
+
 constexpr char kNamespaceSetting[] = "CONCLAVE_NAMESPACE";
 constexpr char kAutoSyncSetting[] = "CONCLAVE_AUTO_SYNC_INTERVAL";
 
@@ -54,8 +58,9 @@ Result<void> check_client(const Bundle& bundle, const MachineFacts& machine) {
   if (machine.client_settings.empty() && machine.store > LocalStore::unused &&
       std::ranges::none_of(bundle.site.members, is_local)) {
     return refusal(
-        "this machine has a store of its own, and scripts that rely on the default address would "
-        "change to the other cluster");
+        std::string("this machine has a store of its own, and scripts that rely on the default "
+                    "address would change to the other cluster") +
+        (machine.store == LocalStore::stopped ? kStoppedAdvice : ""));
   }
   return {};
 }
@@ -143,6 +148,7 @@ Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts
   if (machine.store > LocalStore::unused && (!is_configured || machine.authority.empty())) {
     return refusal("the store in " + machine.data_directory().string() +
                    (machine.store == LocalStore::used ? " has been used" : " may have data") +
+                   (machine.store == LocalStore::stopped ? kStoppedAdvice : "") +
                    ". If you do not need it, stop conclaved and move that directory away. To keep "
                    "its keys, save a snapshot, and give it to conclave setup restore");
   }

@@ -23,6 +23,7 @@ struct MachineFacts {
     unused,   // nothing was ever written to it, as to the one that the package starts
     used,     // also if it demands a login, or has other members
     unknown,  // it has files, and does not answer
+    stopped,  // it has files, and systemd neither runs its server nor is about to
   };
 
   std::filesystem::path root = "/";  // with any other, only files are written

@@ -39,10 +39,14 @@ Result<void> apply(StateMachine& state, const raft::Entry& entry) {
   if (!outcome) return outcome.error();
   if (!proposal.has_alone()) return {};
   // The stored description is newer than the options that the member was first started with.
-  const Member given = member_of_record(proposal.alone().self());
+  const Alone& alone = proposal.alone();
+  const Member given = member_of_record(alone.self());
   const Member* known = state.membership().find(given.id);
-  const Member self = known != nullptr ? *known : given;
-  state.keep_only(self, proposal.alone().revision_bump());
+  Member self = known != nullptr ? *known : given;
+  if (!alone.peer_urls().empty()) {
+    self.peer_urls.assign(alone.peer_urls().begin(), alone.peer_urls().end());
+  }
+  state.keep_only(self, alone.revision_bump(), alone.lineage());
   const Membership& left = state.membership();
   CONCLAVE_CHECK(left.config() == raft::ConfigState{.voters = {self.id}} && !left.removed(self.id),
                  "a member that goes on alone is the only voter");
@@ -86,10 +90,13 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
 // All members, which is this one, have its level. The entry's version also keeps older programs
 // from passing over it.
 raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
-                                    std::int64_t revision_bump) {
+                                    std::int64_t revision_bump, std::uint64_t lineage,
+                                    const std::vector<std::string>& peer_urls) {
   Proposal proposal = level_proposal(kOwnLevel);
   *proposal.mutable_alone()->mutable_self() = record_of(self);
   proposal.mutable_alone()->set_revision_bump(revision_bump);
+  proposal.mutable_alone()->set_lineage(lineage);
+  proposal.mutable_alone()->mutable_peer_urls()->Add(peer_urls.begin(), peer_urls.end());
   return {.term = last.term + 1, .index = last.index + 1, .payload = proposal.SerializeAsString()};
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "conclave/base/result.h"
@@ -43,8 +44,11 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
 // Caveat: changes that this member had not received are lost. Clients may have seen their
 // revisions, so the new ones begin `revision_bump` higher and everything older counts as compacted:
 // fences go on growing, and watchers are told.
+//
+// `lineage` is a Membership::next_lineage(). `peer_urls`, if any, replace the stored ones.
 raft::Entry force_new_cluster_entry(raft::LogPosition last, const Member& self,
-                                    std::int64_t revision_bump);
+                                    std::int64_t revision_bump, std::uint64_t lineage = 0,
+                                    const std::vector<std::string>& peer_urls = {});
 
 // Applies `log` up to its last force_new_cluster_entry(); null if the store has that already, or
 // there is none. Call it at each start, since raft cannot apply such an entry. Errors: as of

@@ -1,6 +1,7 @@
 #include "conclave/replica/membership/membership.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "conclave/base/costly_check.h"
@@ -9,6 +10,12 @@
 
 namespace conclave::replica {
 namespace {
+
+// Lineages rise from this number on, in random steps. A member's id falls into their range once in
+// 2^28 times, and then changes nothing until that member is removed.
+constexpr std::uint64_t kLineagesBegin = std::uint64_t{0xc0c1a7e} << 36;
+constexpr std::uint64_t kLineagesEnd = kLineagesBegin + (std::uint64_t{1} << 36);
+constexpr std::uint64_t kLineageStepMax = 1 << 26;
 
 std::vector<std::string> texts(const google::protobuf::RepeatedPtrField<std::string>& field) {
   return {field.begin(), field.end()};
@@ -65,6 +72,19 @@ void Membership::raise_level(Level level) {
   if (level <= level_) return;
   level_ = level;
   changed();
+}
+
+std::uint64_t Membership::lineage() const {
+  const auto end = removed_.lower_bound(kLineagesEnd);
+  return end == removed_.begin() || *std::prev(end) < kLineagesBegin ? 0 : *std::prev(end);
+}
+
+bool Membership::descends_from(std::uint64_t lineage) const {
+  return lineage < this->lineage() && (lineage == 0 || removed(lineage));
+}
+
+std::uint64_t Membership::next_lineage(std::uint64_t random) const {
+  return std::max(lineage(), kLineagesBegin) + 1 + random % kLineageStepMax;
 }
 
 bool Membership::has_peer_url(std::string_view url, std::uint64_t except) const {
@@ -125,7 +145,8 @@ std::optional<api::Refusal> Membership::apply(const MemberPublish& publish) {
   return std::nullopt;
 }
 
-void Membership::keep_only(const Member& self) {
+void Membership::keep_only(const Member& self, std::uint64_t lineage) {
+  if (lineage != 0) removed_.insert(lineage);
   for (const auto& [id, member] : members_) removed_.insert(id);
   removed_.erase(self.id);
   members_ = {{self.id, self}};

@@ -59,6 +59,13 @@ class Membership {
   // The level of the cluster, as far as an entry has recorded it; see LEVELS.md. It never falls.
   Level level() const { return level_; }
   void raise_level(Level level);
+  // Each --force-new-cluster begins a new lineage, and nothing passes between two of them, although
+  // they have the same cluster id. 0: the cluster was never forced, or only by release 0.8 or
+  // earlier. The number is kept among the ids of removed members, which every release hands on.
+  std::uint64_t lineage() const;
+  bool descends_from(std::uint64_t lineage) const;
+  // The lineage that follows this one, for a random number.
+  std::uint64_t next_lineage(std::uint64_t random) const;
   bool has_peer_url(std::string_view url, std::uint64_t except = 0) const;
 
   // Whether to accept messages from member `id`. An unknown member is accepted, because the local
@@ -72,7 +79,8 @@ class Membership {
   std::optional<api::Refusal> apply(const MemberPublish& publish);
 
   // Drops all members but `self`, which votes. For a cluster whose other members are lost for good.
-  void keep_only(const Member& self);
+  // `lineage` is a next_lineage(), or 0 to keep the present one.
+  void keep_only(const Member& self, std::uint64_t lineage);
 
   // Becomes the membership of a snapshot. This counts as a change.
   void take_over(Membership&& other);

@@ -1,15 +1,42 @@
 #include "conclave/replica/membership/readiness.h"
 
 #include <algorithm>
+#include <chrono>
+#include <utility>
 
 #include "conclave/base/bytes.h"
 
 namespace conclave::replica {
 
 void Readiness::tick() {
-  if (is_reached_ || !core_.is_ready() || unlinked_voters().empty()) return;
+  const std::set<raft::NodeId> unlinked = unlinked_voters();
+  count_missing_links(unlinked);
+  if (!core_.is_ready() || unlinked.empty()) return;
+  if (is_reached_ && --ticks_to_question_ > 0) return;
+  ticks_to_question_ = core_.options.election_ticks;
   ticks_asked_ = std::min(ticks_asked_ + 1, core_.options.election_ticks);
   for (const raft::NodeId peer : core_.peer_levels.linked()) core_.send(peer, LinkReport{});
+}
+
+// A member that restarts, or whose machine dies, gets and loses its links at different times.
+void Readiness::count_missing_links(const std::set<raft::NodeId>& unlinked) {
+  const Duration patience =
+      std::max<Duration>(std::chrono::seconds(10), 5 * core_.options.election_timeout());
+  const bool is_judge = core_.is_ready() && core_.raft.config().is_voter(core_.options.self.id);
+  std::map<raft::NodeId, Duration> before = std::exchange(missing_for_, {});
+  core_.missing_links.clear();
+  for (const raft::NodeId voter : unlinked) {
+    if (!is_judge || link_to(voter) == 0) continue;
+    missing_for_[voter] = before[voter] + core_.options.tick;
+    if (missing_for_[voter] >= patience) core_.missing_links.push_back(name_of(voter));
+  }
+}
+
+raft::NodeId Readiness::link_to(raft::NodeId voter) const {
+  for (const auto& [peer, linked] : links_of_others_) {
+    if (linked.contains(voter) && core_.peer_levels.present(peer) != kUnknownLevel) return peer;
+  }
+  return 0;
 }
 
 void Readiness::receive(raft::NodeId from, const LinkReport& report) {
@@ -28,22 +55,17 @@ std::string Readiness::obstacle() const {
   const bool has_caught_up = core_.is_ready() && core_.has_data();
   if (!has_caught_up) return "this member has not caught up with a Raft leader yet";
   const std::set<raft::NodeId> unlinked = unlinked_voters();
-  if (unlinked.empty()) return "";
-  // Releases up to 0.5 never answer.
-  const bool awaits_answers = ticks_asked_ < core_.options.election_ticks;
-  for (const raft::NodeId peer : core_.peer_levels.linked()) {
-    const auto told = links_of_others_.find(peer);
-    if (told == links_of_others_.end()) {
-      if (awaits_answers) return "this member is asking which other members are running";
-      continue;
-    }
-    for (const raft::NodeId voter : unlinked) {
-      if (!told->second.contains(voter)) continue;
-      return "this member has no connection with " + name_of(voter) + " yet, although " +
-             name_of(peer) + " has one";
-    }
+  for (const raft::NodeId voter : unlinked) {
+    if (link_to(voter) == 0) continue;
+    return "this member has no connection with " + name_of(voter) + " yet, although " +
+           name_of(link_to(voter)) + " has one";
   }
-  return "";
+  // Releases up to 0.5 never answer.
+  const bool awaits_answers =
+      !unlinked.empty() && ticks_asked_ < core_.options.election_ticks &&
+      std::ranges::any_of(core_.peer_levels.linked(),
+                          [this](raft::NodeId peer) { return !links_of_others_.contains(peer); });
+  return awaits_answers ? "this member is asking which other members are running" : "";
 }
 
 std::set<raft::NodeId> Readiness::unlinked_voters() const {

@@ -16,6 +16,7 @@ namespace conclave::replica {
 // reaches is dead, and holds nobody up.
 //
 // The decision is made once for each start: a member does not turn unready because another stops.
+// A link that is missing later is reported instead, in Core::missing_links.
 class Readiness {
  public:
   explicit Readiness(Core& core) : core_(core) {}
@@ -31,11 +32,16 @@ class Readiness {
 
  private:
   std::set<raft::NodeId> unlinked_voters() const;
+  // A member that has a link with `voter`; 0 if none has said so.
+  raft::NodeId link_to(raft::NodeId voter) const;
+  void count_missing_links(const std::set<raft::NodeId>& unlinked);
   std::string name_of(raft::NodeId member) const;
 
   Core& core_;
   bool is_reached_ = false;
   int ticks_asked_ = 0;
+  int ticks_to_question_ = 0;
+  std::map<raft::NodeId, Duration> missing_for_;  // the links that others have
   std::map<raft::NodeId, std::set<raft::NodeId>> links_of_others_;
 };
 

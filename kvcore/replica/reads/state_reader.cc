@@ -32,6 +32,12 @@ api::Reply<void> StateReader::read(const api::StatusCall& call, Instant) const {
   response.set_raftappliedindex(core_.state.applied_index());
   list_errors(response);
   if (core_.is_disk_slow && !core_.stall.any()) api::add_warning(describe_slow_disk(), response);
+  for (const std::string& name : core_.missing_links) {
+    api::add_warning("it has no connection with " + name +
+                         ", which runs, so the cluster may not survive the loss of another member; "
+                         "check the route and the firewall between the two",
+                     response);
+  }
   return {};
 }
 

@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
 namespace {
@@ -118,6 +119,11 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
     has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
     landmarks_[sender->id] = seen;
   }
+  // Only a bump puts a stranger this far ahead. It comes from a copy that was forced, and its release
+  // states no lineage.
+  const bool is_bumped =
+      seen.revision() - core_.state.store().current_revision() > kRevisionBump / 2;
+  if (sender == nullptr && is_bumped && !core_.state.membership().empty()) return false;
   return !differs && !node.is_halted() && !has_lost_log_;
 }
 

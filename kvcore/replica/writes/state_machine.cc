@@ -173,11 +173,12 @@ void StateMachine::begin(const Membership& membership, raft::Index index, raft::
   applied_term_ = term;
 }
 
-void StateMachine::keep_only(const Member& self, std::int64_t revision_bump) {
+void StateMachine::keep_only(const Member& self, std::int64_t revision_bump,
+                             std::uint64_t lineage) {
   for (const Member& member : membership_.all()) {
     if (member.id != self.id) alarms_.forget(member.id);
   }
-  membership_.keep_only(self);
+  membership_.keep_only(self, lineage);
   store_->skip_revisions(revision_bump);
   revision_times_.forget_before(store_->compact_revision());
 }

@@ -82,7 +82,7 @@ class StateMachine {
 
   // Makes `self` the only member, when the others are lost for good. They may have had revisions
   // that this member has not, so the next one is above all of them: Store::skip_revisions().
-  void keep_only(const Member& self, std::int64_t revision_bump);
+  void keep_only(const Member& self, std::int64_t revision_bump, std::uint64_t lineage);
 
   raft::Index applied_index() const { return applied_index_; }
   raft::Term applied_term() const { return applied_term_; }

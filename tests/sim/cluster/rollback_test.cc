@@ -1,14 +1,7 @@
 // Clusters whose disks are reset to earlier snapshots.
-//
-// The Ledger and the clients of the other simulations presume one history, so these members are
-// plainer: real replicas on the simulated network, with disks that write at once and can be copied.
-// In the environment, CONCLAVE_SEED=n runs only that seed, and CONCLAVE_SEEDS=n runs n seeds.
 #include <algorithm>
 #include <array>
-#include <cstdlib>
-#include <deque>
 #include <map>
-#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,9 +10,7 @@
 
 #include "conclave/api/stall.h"
 
-#include "tests/sim/cluster/ledger.h"
-#include "tests/sim/cluster/network.h"
-#include "tests/support/call_of.h"
+#include "tests/sim/cluster/copied_cluster.h"
 
 namespace conclave::sim {
 namespace {
@@ -28,257 +19,6 @@ using namespace std::chrono_literals;
 
 // An election, and a second one if the members that meet are in different terms.
 constexpr Duration kTimeToMeet = 6s;
-
-struct DiskImage {
-  std::shared_ptr<test::MemoryStorage> store = std::make_shared<test::MemoryStorage>();
-  replica::Replica::Recovered log{.hard_state = {}, .previous = {1, 1}, .entries = {}};
-  bool repairs = false;
-  bool is_halted = false;
-
-  DiskImage copy() const {
-    DiskImage image{.log = log, .repairs = repairs, .is_halted = is_halted};
-    mvcc::Batch batch;
-    for (const auto table : {mvcc::Table::records, mvcc::Table::leases, mvcc::Table::meta}) {
-      EXPECT_TRUE(store->scan(table, "", "", [&](std::string_view key, std::string_view value) {
-        batch.writes.push_back({table, std::string(key), std::string(value)});
-        return true;
-      }));
-    }
-    EXPECT_TRUE(image.store->commit(batch));
-    return image;
-  }
-};
-
-std::set<std::string> keys_in(const replica::StateMachine& state) {
-  etcdserverpb::RangeRequest all;
-  all.set_key(std::string(1, '\0'));
-  all.set_range_end(all.key());
-  const auto found = state.store().range(all);
-  std::set<std::string> keys;
-  for (const auto& kv : found->kvs()) keys.insert(kv.key());
-  return keys;
-}
-
-// Members are numbered from 1. No client deletes a key.
-class CopiedCluster {
- public:
-  struct Machine {
-    DiskImage disk;
-    std::uint64_t data_incarnation = 0;
-    std::shared_ptr<test::MemoryStorage> arrived;
-    std::unique_ptr<replica::Replica> replica;
-  };
-
-  CopiedCluster(std::uint64_t seed, raft::NodeId voters, raft::NodeId learners = 0,
-                std::uint64_t kept_log_entries = 20000)
-      : world(seed), kept_log_entries_(kept_log_entries) {
-    for (raft::NodeId id = 1; id <= voters + learners; ++id) {
-      const std::string name = "n" + std::to_string(id);
-      founders_.push_back({id, name, {"http://" + name}, {}, id > voters});
-      machines[id].data_incarnation = 100 + id;
-    }
-    network.report_loss = [](raft::NodeId, raft::NodeId) {};
-    network.deliver = [this](raft::NodeId from, raft::NodeId to, std::uint64_t data_incarnation,
-                             const std::string& bytes) {
-      if (!runs(to)) return;
-      at(to).receive(from, data_incarnation, *replica::decode_peer_content(bytes), world.now());
-      step(to);
-    };
-    for (const auto& [id, machine] : machines) {
-      start(id);
-      world.after(world.between(0ms, 100ms), [this, member = id] { tick(member); });
-    }
-    run_for(8s);
-  }
-
-  void run_for(Duration length) {
-    const Instant end = world.now() + length;
-    while (world.step(end)) {
-    }
-  }
-  bool runs(raft::NodeId id) const { return machines.at(id).replica != nullptr; }
-  replica::Replica& at(raft::NodeId id) { return *machines.at(id).replica; }
-  void stop(raft::NodeId id) { machines.at(id).replica.reset(); }
-  void start(raft::NodeId id);
-  void reset_disk(raft::NodeId id, const DiskImage& image) {
-    stop(id);
-    machines.at(id).disk = image.copy();
-    start(id);
-  }
-  // Only members on the same side reach each other.
-  void divide(const std::set<raft::NodeId>& side) {
-    network.join_all();
-    for (const auto& [from, sender] : machines) {
-      for (const auto& [to, receiver] : machines) {
-        if (side.contains(from) != side.contains(to)) network.cut(from, to);
-      }
-    }
-  }
-  raft::NodeId leader() {
-    for (const auto& [id, machine] : machines) {
-      if (runs(id) && at(id).raft().role() == raft::Role::leader) return id;
-    }
-    return 0;
-  }
-  std::size_t halted_count() const {
-    return static_cast<std::size_t>(std::ranges::count_if(
-        machines, [](const auto& each) { return each.second.disk.is_halted; }));
-  }
-
-  template <class Response>
-  struct Outcome {
-    bool is_served = false;
-    Response response;
-  };
-  // The result is filled in when the member answers.
-  template <class Response, class Request>
-  const Outcome<Response>& call(raft::NodeId id, const Request& request) {
-    const auto held = std::make_shared<std::pair<Request, Outcome<Response>>>();
-    held->first = request;
-    calls_.emplace_back(held, &held->second.is_served);
-    if (runs(id)) {
-      at(id).submit(calls_.size(), test::call_of(held->first, held->second.response), world.now());
-      step(id);
-    }
-    return held->second;
-  }
-  void put(raft::NodeId id, const std::string& key) {
-    etcdserverpb::PutRequest request;
-    request.set_key(key);
-    request.set_value(std::to_string(calls_.size()));
-    call<etcdserverpb::PutResponse>(id, request);
-  }
-  void put_new_keys(raft::NodeId id, std::uint64_t count) {
-    for (; count > 0; --count) {
-      put(id, "key " + std::to_string(calls_.size()));
-      run_for(world.between(1ms, 60ms));
-    }
-  }
-  bool serves_reads(raft::NodeId id, bool serializable) {
-    etcdserverpb::RangeRequest request;
-    request.set_key("k");
-    request.set_serializable(serializable);
-    const auto& result = call<etcdserverpb::RangeResponse>(id, request);
-    run_for(200ms);
-    return result.is_served;
-  }
-
-  World world;
-  SimNetwork network{world};
-
- private:
-  void tick(raft::NodeId id);
-  void step(raft::NodeId id);
-  void write_log(raft::NodeId id, const replica::Output::LogWrite& write);
-  void send_snapshot(raft::NodeId from, replica::Output::Snapshot snapshot);
-
-  const std::uint64_t kept_log_entries_;
-  std::vector<replica::Member> founders_;
-  std::deque<std::shared_ptr<bool>> calls_;  // Outcome::is_served, by the request's id
-
- public:
-  std::map<raft::NodeId, Machine> machines;  // last, because replicas point into calls_
-};
-
-void CopiedCluster::start(raft::NodeId id) {
-  if (runs(id)) return;
-  Machine& machine = machines.at(id);
-  replica::Options options;
-  options.self = founders_.at(id - 1);
-  options.self.data_incarnation = machine.data_incarnation;
-  options.initial_members = founders_;
-  options.repairs = machine.disk.repairs;
-  options.incarnation = world.random().next();
-  options.kept_log_entries = kept_log_entries_;
-  auto replica = replica::Replica::create(options, *machine.disk.store, machine.disk.log,
-                                          Random(world.random().next()), world.now());
-  CONCLAVE_CHECK(replica, "a copied disk is whole");
-  machine.replica = *std::move(replica);
-  if (machine.disk.is_halted) machine.replica->halt();
-}
-
-void CopiedCluster::tick(raft::NodeId id) {
-  world.after(100ms, [this, id] { tick(id); });
-  if (!runs(id)) return;
-  at(id).tick(world.now());
-  step(id);
-}
-
-void CopiedCluster::step(raft::NodeId id) {
-  Machine& machine = machines.at(id);
-  DiskImage& disk = machine.disk;
-  for (;;) {
-    if (const auto processed = at(id).process(world.now()); !processed) {
-      EXPECT_TRUE(at(id).has_lost_log()) << processed.error().message;
-      stop(id);
-      disk = {.log = {}, .repairs = true};
-      return start(id);
-    }
-    disk.is_halted = at(id).raft().is_halted();
-    disk.repairs = !at(id).is_repaired() && disk.repairs;
-    replica::Output output = at(id).take_output();
-    if (output.empty()) return;
-    if (output.batch != nullptr) {
-      EXPECT_TRUE(disk.store->commit(*output.batch));
-      at(id).batch_committed(0, 0);
-    }
-    for (const auto& write : output.log_writes) write_log(id, write);
-    // The real log lets go only of whole segments.
-    while (disk.log.previous.index + 8 < output.release_log.value_or(0)) {
-      disk.log.previous = {disk.log.entries.front().term, disk.log.entries.front().index};
-      disk.log.entries.erase(disk.log.entries.begin());
-    }
-    for (const auto& [to, content] : output.to_peers) {
-      const auto lane = is_bulk(content) ? SimNetwork::Lane::bulk : SimNetwork::Lane::control;
-      network.send(id, to, machine.data_incarnation, lane, encode(content));
-    }
-    for (auto& snapshot : output.snapshots) send_snapshot(id, std::move(snapshot));
-    for (const replica::Answer& answer : output.answers)
-      *calls_.at(answer.id - 1) = !answer.refusal;
-  }
-}
-
-void CopiedCluster::write_log(raft::NodeId id, const replica::Output::LogWrite& write) {
-  Machine& machine = machines.at(id);
-  replica::Replica::Recovered& log = machine.disk.log;
-  const auto former_store = machine.disk.store;
-  std::set<std::string> former_keys;
-  if (write.install) {
-    former_keys = keys_in(at(id).state());
-    machine.disk.store = machine.arrived;
-    log.previous = *write.install;
-    log.entries.clear();
-  }
-  for (const raft::Entry& entry : write.entries) {
-    log.entries.resize(entry.index - log.previous.index - 1);
-    log.entries.push_back(entry);
-  }
-  if (write.hard_state) log.hard_state = *write.hard_state;
-  at(id).log_persisted(write.ready_number);
-  if (!write.install) return;
-  EXPECT_TRUE(std::ranges::includes(keys_in(at(id).state()), former_keys))
-      << "a snapshot has taken keys from member " << id;
-}
-
-void CopiedCluster::send_snapshot(raft::NodeId from, replica::Output::Snapshot snapshot) {
-  const auto store = std::make_shared<test::MemoryStorage>();
-  replica::SnapshotWriter writer(std::move(snapshot.state), machines.at(from).disk.store);
-  replica::SnapshotReader reader(store.get());
-  while (const auto piece = *writer.next()) EXPECT_TRUE(reader.add(*piece));
-  EXPECT_TRUE(reader.finish());
-  const bool flows = runs(snapshot.to) && network.flows(from, snapshot.to);
-  at(from).snapshot_ended(snapshot.number, flows);
-  if (!flows) return;
-  world.after(world.between(1ms, 500ms), [this, store, head = reader.head().value()] {
-    if (!runs(head.to())) return;
-    machines.at(head.to()).arrived = store;
-    auto state = std::make_unique<replica::StateMachine>(*store);
-    EXPECT_TRUE(state->load());
-    at(head.to()).snapshot_arrived(machines.at(head.from()).data_incarnation, head,
-                                   std::move(state), world.now());
-    step(head.to());
-  });
-}
 
 // Part of the members goes on alone. Then some of those forget that, and go on with the others.
 void play_round(CopiedCluster& cluster, bool resets_disks) {
@@ -332,6 +72,7 @@ bool play_seed(std::uint64_t seed, bool resets_disks) {
   cluster.network.join_all();
   cluster.run_for(kTimeToMeet);
 
+  for (const auto& [id, machine] : cluster.machines) EXPECT_EQ(machine.exit_reason, "") << id;
   const bool has_halted = cluster.halted_count() > 0;
   std::set<std::set<std::string>> histories;
   std::size_t serving = 0;
@@ -350,16 +91,6 @@ bool play_seed(std::uint64_t seed, bool resets_disks) {
     EXPECT_EQ(serving, has_halted ? 0 : voters);
   }
   return has_halted;
-}
-
-std::vector<std::uint64_t> seeds_to_play() {
-  // NOLINTBEGIN(concurrency-mt-unsafe): one thread
-  if (const char* one = std::getenv("CONCLAVE_SEED")) return {std::stoull(one)};
-  const char* many = std::getenv("CONCLAVE_SEEDS");
-  // NOLINTEND(concurrency-mt-unsafe)
-  std::vector<std::uint64_t> seeds(many != nullptr ? std::stoull(many) : 60);
-  for (std::size_t i = 0; i < seeds.size(); ++i) seeds[i] = i + 1;
-  return seeds;
 }
 
 TEST(RolledBackDisks, SeedsServeOneHistoryOrNoneOnceTheMembersHaveMet) {

@@ -43,6 +43,7 @@ TEST(ForceNewCluster, TheMemberThatIsLeftGoesOnWithAllItHasWheneverItIsKilled) {
   ASSERT_TRUE(cluster.wait_until_equal());
   for (std::size_t i = 0; i < cluster.size(); ++i) cluster.kill(i);
   cluster.add_flags({"--force-new-cluster"});
+  const auto began = std::chrono::system_clock::now();
   const int count = rounds(6, 60);
   for (int i = 0; i < count; ++i) {
     cluster.start(0);
@@ -56,8 +57,10 @@ TEST(ForceNewCluster, TheMemberThatIsLeftGoesOnWithAllItHasWheneverItIsKilled) {
   EXPECT_TRUE(cluster.says(0, "the other members are given up"));
   const auto status = cluster.status(0);
   ASSERT_TRUE(status);
-  EXPECT_GT(status->header().revision(), replica::kRevisionBump) << "a fence could come back";
-  EXPECT_LT(status->header().revision(), 2 * replica::kRevisionBump);
+  const std::chrono::system_clock::time_point revision_as_time(
+      std::chrono::microseconds(status->header().revision()));
+  EXPECT_GT(revision_as_time, began) << "a fence could come back";
+  EXPECT_LT(revision_as_time, std::chrono::system_clock::now()) << "a restore would lower fences";
 
   // The operator leaves the flag in the unit file, and the cluster grows again.
   const auto added = cluster.add(/*learner=*/false);

@@ -23,6 +23,8 @@ tests:
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{instance="sick",le="+Inf"}', values: 0+9x120}
       - {series: 'conclave_member_stalled{instance="sick"}', values: 1x120}
       - {series: 'conclave_member_stalled{instance="healthy"}', values: 0x118 1 0}
+      - {series: 'conclave_missing_peer_links{instance="sick"}', values: 1x120}
+      - {series: 'conclave_missing_peer_links{instance="healthy"}', values: 0x118 1 1}
       - {series: 'conclave_console_reaches_store{instance="sick"}', values: 0x120}
       - {series: 'conclave_election_has_leader{instance="sick"}', values: 0x120}
       - {series: 'conclave_election_has_leader{instance="healthy"}', values: 1x118 0 1}
@@ -44,7 +46,7 @@ tests:
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 2h
-        exp_samples: [{labels: '{instance="sick"}', value: 19}]
+        exp_samples: [{labels: '{instance="sick"}', value: 20}]
   - interval: 1m
     input_series:
       - {series: 'conclave_raft_leader{cluster_id="split",member_id="a"}', values: 1x10}

@@ -326,6 +326,20 @@ class ThreeMembers(Site):
             self.members[name].send_signal(signal.SIGCONT)
         return connection
 
+    def test_members_that_were_given_up_learn_so_although_they_are_revoked(self):
+        self.kill("abc")
+        self.start_member("c", "--force-new-cluster")
+        self.await_members("c")
+        entries = [self.by_serial(f"{name}/etc/conclave/member.pem") for name in "ab"]
+        for entry in entries:
+            self.admin(f"role add {entry}", at="c")
+            self.await_saved(entry, "c")
+        for name in "ab":
+            self.start_member(name)
+        for name in "ab":
+            self.until(f"the end of {name}", lambda name=name: self.members[name].poll() == 1)
+            self.assertIn("was removed", (self.data(name) / "removed").read_text())
+
     def test_a_member_that_was_down_lets_no_write_through(self):
         self.admin("put x 1", at="c")
         self.members["c"].terminate()

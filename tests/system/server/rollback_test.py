@@ -1,4 +1,5 @@
 """Members come back from an earlier state: a disk's snapshot, a clone, or a directory that was given up."""
+import json
 import shutil
 import subprocess
 
@@ -90,6 +91,84 @@ class RolledBackDisk(Rig):
         for names in ("b", "copy"), ("copy", "b"), ("c", "copy"), ("copy", "c"):
             endpoints = ",".join(f"127.0.0.1:{self.ports[name]}" for name in names)
             self.assertIn("is split", subprocess.run([BIN / "conclave", "--endpoints", endpoints, "status"], text=True, capture_output=True).stdout)
+
+    def fence(self, name):
+        self.put(name, "somebody")
+        return int(json.loads(self.ask(name, "get", "owner", "-w", "json").stdout)["header"]["revision"])
+
+    def join(self, name, through):
+        self.ports[name] = port = self.three_ports()
+        peer = f"http://127.0.0.1:{port + 1}"
+        answers = []
+        self.until("the new member", lambda: answers.append(self.ask(through, "member", "add", name, "--peer-urls", peer)) or answers[-1].returncode == 0)
+        listed = answers[-1].stdout.split('ETCD_INITIAL_CLUSTER="')[1].split('"')[0]
+        self.members[name] = self.start(
+            BIN / "conclaved", "--name", name, "--data-dir", name, "--listen-client-urls", f"http://127.0.0.1:{port}", "--listen-peer-urls", peer,
+            "--initial-advertise-peer-urls", peer, "--initial-cluster-state", "auto",
+            "--initial-cluster", f"{listed},way-in=http://127.0.0.1:{self.ports[through] + 1}" if str(self.ports[through] + 1) not in listed else listed)
+        self.put(name, "the drill")
+
+    def test_a_drill_that_advertises_the_real_address_grows_and_harms_nobody(self):
+        self.start_cluster()
+        self.start_copy("a", "--force-new-cluster")
+        self.put("copy", "the drill")
+        self.assertIn("does not seem to lead to this process", (self.folder / "log").read_text())
+        self.kill("a")
+        for name in "de":
+            self.join(name, "copy")
+        self.kill(["copy"])
+        self.put("d", "the drill")
+        self.start_member("a")
+        self.until("the refusal", lambda: "that --force-new-cluster has split off" in (self.folder / "log").read_text())
+        for name in "abc":
+            self.until(f"the real key at {name}", lambda: self.ask(name, "get", "owner", "--print-value-only").stdout == "nobody\n")
+
+    def test_a_survivor_takes_its_new_address(self):
+        self.start_cluster()
+        self.kill("abc")
+        self.ports = {"c": self.three_ports()}
+        self.start_member("c", "--force-new-cluster")
+        self.put("c", "the survivor")
+        self.assertIn(f":{self.ports['c'] + 1},", self.ask("c", "member", "list").stdout)
+        self.join("d", "c")
+
+    def test_fences_rise_whichever_disk_is_forced_and_on_the_way_back(self):
+        self.start_cluster()
+        fences = [self.fence("a")]
+        self.kill("abc")
+        shutil.copytree(self.folder / "b", self.folder / "saved-b")
+
+        # The wrong member, then another, and then a snapshot of that lone member's disk.
+        for name in "ab":
+            self.start_member(name, "--force-new-cluster")
+            fences.append(self.fence(name))
+            self.kill(name)
+        self.start_member("b")
+        fences.append(self.fence("b"))
+        self.kill("b")
+        shutil.copytree(self.folder / "b", self.folder / "snapshot")
+        self.start_member("b")
+        fences += [self.fence("b") for _ in range(3)]
+        self.kill("b")
+        shutil.rmtree(self.folder / "b")
+        (self.folder / "snapshot").rename(self.folder / "b")
+        self.start_member("b", "--force-new-cluster")
+        fences.append(self.fence("b"))
+        self.kill("b")
+
+        # The manual's way back from a mistake.
+        shutil.rmtree(self.folder / "b")
+        (self.folder / "saved-b").rename(self.folder / "b")
+        for name in "bc":
+            self.start_member(name)
+        self.assertLess(self.fence("b"), fences[-1])
+        self.assertEqual(self.ask("b", "snapshot", "save", self.folder / "b.db").returncode, 0)
+        self.kill("bc")
+        self.assertEqual(self.ask("b", "snapshot", "restore", self.folder / "b.db", "--data-dir", self.folder / "restored").returncode, 0)
+        self.ports = {"restored": self.three_ports()}
+        self.start_member("restored")
+        fences.append(self.fence("restored"))
+        self.assertEqual(fences, sorted(set(fences)))
 
     def test_the_members_halt_until_the_operator_chooses_a_history(self):
         self.start_cluster()

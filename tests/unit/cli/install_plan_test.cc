@@ -38,11 +38,14 @@ TEST_F(InstallPlanTest, NamesAWrongClock) {
 }
 
 TEST_F(InstallPlanTest, NeverDisplacesAStoreThatMayHaveData) {
-  for (const auto store : {MachineFacts::Store::used, MachineFacts::Store::unknown}) {
+  for (const auto store :
+       {MachineFacts::Store::used, MachineFacts::Store::unknown, MachineFacts::Store::stopped}) {
     machine.store = store;
     EXPECT_TRUE(refusal(Bundle::Kind::member, "a", true).starts_with("the store in"));
     EXPECT_TRUE(refusal(Bundle::Kind::client, "app").starts_with("this machine has a store"));
     EXPECT_EQ(refusal(Bundle::Kind::client, "app", true), "");
+    EXPECT_EQ(refusal(Bundle::Kind::member, "a").find("it is stopped") != std::string::npos,
+              store == MachineFacts::Store::stopped);
   }
 }
 

@@ -6,7 +6,7 @@ conclave_test(replica_test
           repair_test.cc replica_test.cc revision_times_test.cc snapshot_test.cc state_machine_test.cc
           cluster_level_test.cc
           turns_test.cc auto_defragmenter_test.cc
-          slices_test.cc group_commit_test.cc empty_start_test.cc readiness_test.cc stall_detector_test.cc
+          slices_test.cc group_commit_test.cc empty_start_test.cc forced_member_test.cc readiness_test.cc stall_detector_test.cc
   LINKS conclave_test_member
   LABELS core quick
   APART *Quickly)

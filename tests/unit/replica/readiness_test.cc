@@ -53,6 +53,24 @@ TEST_F(ReadinessTest, AMemberNeedsALinkWithEveryVoterThatAnotherReachesAndThenSt
   EXPECT_TRUE(is_reached_after(std::chrono::seconds(5)));
 }
 
+TEST_F(ReadinessTest, ALinkThatOnlyOthersHaveIsReportedOnceThatHasLasted) {
+  const auto missing_after = [this](int seconds, const std::set<raft::NodeId>& linked) {
+    for (; seconds > 0; --seconds) {
+      leader_reports(linked);
+      for (int half = 0; half < 2; ++half) {
+        receive({.kind = raft::MessageKind::heartbeat, .from = 2, .term = 3, .commit = 2}, now_);
+        sent_after(std::chrono::milliseconds(500));
+      }
+    }
+    return replica_->missing_links();
+  };
+  EXPECT_EQ(missing_after(60, {1}), 0U) << "the member is down";
+  EXPECT_EQ(missing_after(8, {1, 3}), 0U) << "it may be starting";
+  EXPECT_EQ(missing_after(3, {1, 3}), 1U);
+  replica_->peer_greeted(3, kOwnLevel);
+  EXPECT_EQ(missing_after(1, {1, 3}), 0U);
+}
+
 TEST_F(ReadinessTest, AVoterThatNobodyReachesHoldsNobodyUp) {
   leader_reports({1});
   EXPECT_TRUE(is_reached_after({}));
