@@ -25,8 +25,8 @@ constexpr std::chrono::milliseconds kCloseTime{500};
 // credentials load them only once.
 class CertificateFetcher {
  public:
-  explicit CertificateFetcher(std::shared_ptr<tls::Certificates> certificates)
-      : certificates_(std::move(certificates)) {}
+  CertificateFetcher(std::shared_ptr<tls::Certificates> certificates, bool refuses_in_calls)
+      : certificates_(std::move(certificates)), refuses_in_calls_(refuses_in_calls) {}
   CertificateFetcher(const CertificateFetcher&) = delete;
   CertificateFetcher& operator=(const CertificateFetcher&) = delete;
 
@@ -61,7 +61,8 @@ class CertificateFetcher {
   }
   // gRPC makes its context on this thread, as soon as fetch() returns.
   void check_clients(const std::string& trusted) const {
-    const tls::Files& files = certificates_->files();
+    tls::Files files = certificates_->files();
+    files.refuses_in_calls = refuses_in_calls_;
     auto rules =
         tls::ClientRules::make(files, {.trusted_ca = trusted, .revoked = loaded_->revoked});
     // With a revocation list that cannot be read, each call is refused, and is told why.
@@ -72,6 +73,7 @@ class CertificateFetcher {
   }
 
   const std::shared_ptr<tls::Certificates> certificates_;
+  const bool refuses_in_calls_;  // of this port, while other ports may share the certificates
   std::shared_ptr<const tls::Pem> loaded_;
 };
 
@@ -79,8 +81,8 @@ class CertificateFetcher {
 template <class Base, bool = std::is_abstract_v<Base>>
 class TlsCredentials final : CertificateFetcher, public Base {
  public:
-  explicit TlsCredentials(std::shared_ptr<tls::Certificates> certificates)
-      : CertificateFetcher(std::move(certificates)), Base(make_credentials()) {}
+  TlsCredentials(std::shared_ptr<tls::Certificates> certificates, bool refuses_in_calls)
+      : CertificateFetcher(std::move(certificates), refuses_in_calls), Base(make_credentials()) {}
 };
 
 // In an older gRPC, the base class is only an interface.
@@ -108,7 +110,8 @@ Result<std::shared_ptr<grpc::ServerCredentials>> credentials_for(const Url& url,
   auto certificates = tls::Certificates::read(files);
   if (!certificates) return std::move(certificates).error();
   return std::shared_ptr<grpc::ServerCredentials>(
-      std::make_shared<TlsCredentials<grpc::ServerCredentials>>(*std::move(certificates)));
+      std::make_shared<TlsCredentials<grpc::ServerCredentials>>(*std::move(certificates),
+                                                                files.refuses_in_calls));
 }
 
 }  // namespace

@@ -92,7 +92,8 @@ class [[nodiscard]] Task {
   // does not fire unless the handle is lost first. Errors:
   //
   //   not_held             the handle was lost or had ended; this call has written nothing
-  //   unknown_outcome      no answer in time; call again to learn the outcome, or drop the handle
+  //   unknown_outcome      no answer in time; call again to learn the outcome, or drop the handle.
+  //                        Once the handle is lost, the queue may forget it, so limit your tries.
   //   any other            nothing was written, and the handle is valid again unless it is lost
 
   // Removes the task and its checkpoint from the queue. The same transaction carries out

@@ -53,7 +53,7 @@ void Paths::received(raft::NodeId from, const PeerContent& content) {
   path.silence = {};
   path.is_leaving = message->leaving;
   if (std::exchange(path.arrivals, message->arrivals) != message->arrivals) {
-    path.wait = {};
+    path.wait = path.grace = {};
     reign_.has_forwarded = false;
   }
   if (message->kind == raft::MessageKind::heartbeat_response) {
@@ -99,6 +99,8 @@ void Paths::tick_leader() {
     if (path.arrivals == 0) continue;
     // Raft sends a follower that lacks entries an append after each heartbeat, or a snapshot.
     path.wait = follower->second.match < log.last_index() ? path.wait + tick : Duration();
+    // Another follower may have committed them already.
+    if (peers_[id].hides_pieces) path.grace = time_for_entries_after(follower->second.match);
     // Making and loading a snapshot take time too, so such a wait alone proves nothing.
     if (follower->second.state != raft::ProgressState::snapshot)
       longest = std::max({longest, overdue(id), path.complaint + tick});
@@ -147,6 +149,8 @@ void Paths::tick_follower() {
   Path& path = reign_.paths[reign_.leader];
   if (path.arrivals == 0) return;
   if (reign_.has_forwarded) path.wait += core_.options.tick;
+  // A write stays on its way when its caller gives up.
+  path.grace = std::max(path.grace, time_for_bytes_);
   const bool is_waiting = 2 * path.wait >= patience();
   // A blocked link is made anew within seconds, and then works until the next long write. So the
   // time adds up, and is forgotten slowly.
@@ -162,12 +166,23 @@ void Paths::tick_follower() {
   core_.send(reign_.leader, Forward{.proposal = std::string(is_long ? kLongProbeBytes : 0, ' ')});
 }
 
+Duration Paths::time_for_entries_after(raft::Index index) const {
+  const raft::Log& log = core_.raft.log();
+  const std::uint64_t bytes_max = core_.options.max_request_bytes;
+  std::uint64_t bytes = 0;
+  for (index = std::max(index + 1, log.first_index());
+       index <= log.last_index() && bytes < bytes_max; ++index) {
+    bytes += log.at(index).payload.size();
+  }
+  return kSlowestByte * static_cast<std::int64_t>(std::min(bytes, bytes_max));
+}
+
 Duration Paths::overdue(raft::NodeId peer) const {
   const auto path = reign_.paths.find(peer);
   if (path == reign_.paths.end()) return {};
   const auto known = peers_.find(peer);
   if (known == peers_.end() || !known->second.hides_pieces) return path->second.wait;
-  return path->second.wait - time_for_bytes_;
+  return path->second.wait - path->second.grace;
 }
 
 }  // namespace conclave::replica

@@ -47,6 +47,7 @@ class Paths {
     std::uint64_t arrivals = 0;  // as the peer last stated
     Duration silence{};          // since then
     Duration wait{};             // for which that count should have risen
+    Duration grace{};            // what a slow link may need for the bytes that it waits for
     Duration complaint{};        // for which the follower has said that its own writes are stuck
     bool is_leaving = false;
   };
@@ -67,6 +68,7 @@ class Paths {
   void tick_leader();
   void tick_follower();
   void step_down(const std::map<raft::NodeId, raft::ProgressView>& progress);
+  Duration time_for_entries_after(raft::Index index) const;
   Duration overdue(raft::NodeId peer) const;
   // A path is suspect after this time, and broken after twice as long.
   Duration patience() const;

@@ -69,7 +69,7 @@ class CopiedCluster {
       : world(seed), kept_log_entries_(kept_log_entries) {
     for (raft::NodeId id = 1; id <= voters + learners; ++id) {
       const std::string name = "n" + std::to_string(id);
-      founders_.push_back({id, name, {"http://" + name}, {}, id > voters});
+      founders_.push_back({id, name, {url_of(id)}, {}, id > voters});
     }
     network.report_loss = [](raft::NodeId, raft::NodeId) {};
     network.deliver = [this](raft::NodeId from, raft::NodeId to, std::uint64_t data_incarnation,
@@ -84,7 +84,9 @@ class CopiedCluster {
     run_for(std::chrono::seconds(8));
   }
 
-  static std::string url_of(raft::NodeId machine) { return "http://n" + std::to_string(machine); }
+  static std::string url_of(raft::NodeId machine) {
+    return "http://n" + std::to_string(machine) + ":2380";
+  }
   // It has an empty disk, and is not started.
   Machine& add_machine(raft::NodeId id, raft::NodeId member);
 

@@ -143,6 +143,16 @@ TEST_F(PathsTest, ALinkThatHidesPiecesGetsTimeForTheLength) {
   EXPECT_EQ(elections(), 1U);
 }
 
+TEST_F(PathsTest, AWriteThatTimesOutOnSuchALinkKeepsItsTime) {
+  for (SimNode* node : {&second_, &third_}) {
+    node->hide_pieces(first_.id());
+    network_.stall(node->id(), first_.id(), SimNetwork::Lane::bulk);
+    put_long(*node, 1'000'000);
+  }
+  stage_.run_for(25s);
+  EXPECT_EQ(elections(), 0U);
+}
+
 TEST(Copies, OnlyAnEchoAfterTheCallTellsACopyFromARestart) {
   using enum transport::Copies::Verdict;
   transport::Copies copies;

@@ -203,7 +203,9 @@ void TasksProcess::end(Thread& thread, const tasks::End& how) {
     if (code == Errc::not_held) return drop(thread);
     if (code == Errc::mismatch) return work(thread);
     // A store that has forgotten the task may never tell the outcome.
-    if (code == Errc::unknown_outcome && !is_stopping_ && world_.chance(1, 4)) return drop(thread);
+    if (code == Errc::unknown_outcome && (!is_stopping_ || thread.attempt->claim()->is_lost()) &&
+        world_.chance(1, 4))
+      return drop(thread);
     after(world_.between(1ms, 500ms), [this, &thread, how] { end(thread, how); });
   });
 }

@@ -154,7 +154,8 @@ class TaskLoop {
         ended = result.is_pause() ? task.put_back(kTaskEndTimeout)
                                   : task.fail(result.failure, kTaskEndTimeout);
       }
-      if (ended || !may_pass(ended.error())) return std::nullopt;
+      // A lost task goes on elsewhere, unless its result was stored.
+      if (ended || !may_pass(ended.error()) || task.why_lost()) return std::nullopt;
       if (!has_told) supervisor_.tell("cannot end " + what + " yet: " + ended.error().message);
       return signal_ == 0 ? std::optional<Duration>(std::chrono::milliseconds(500)) : std::nullopt;
     };
