@@ -52,6 +52,10 @@ replica::PeerAddress address_of(const NodeOptions& options, const std::vector<st
 
 }  // namespace
 
+bool leads_here(const NodeOptions& options, const std::vector<std::string>& urls) {
+  return address_of(options, urls).reach != Reach::elsewhere;
+}
+
 std::vector<std::string> choose_peer_urls(const NodeOptions& options,
                                           const replica::Member& stored) {
   const replica::PeerAddress former = address_of(options, stored.peer_urls);

@@ -94,6 +94,7 @@ class Start {
   void infer_founders();
   Result<void> build_store();
   raft::Entry forcing_entry(const StateMachine& state, raft::LogPosition last) const;
+  Result<void> notice_copy();
   Result<void> force();
   Result<void> force_without_log();
   void note_given_up(const replica::Membership& before);
@@ -200,8 +201,11 @@ Result<void> Start::open_all() {
   const auto completed =
       replica::apply_force_new_cluster(*member_.store, member_.recovered.entries);
   if (Result<void> stored = commit_durably(completed, *member_.store); !stored) return stored;
+  if (Result<void> checked = notice_copy(); !checked) return checked;
   if (is_forced_) {
     if (Result<void> forced = force(); !forced) return forced;
+    is_forced_ = false;
+    if (Result<void> checked = notice_copy(); !checked) return checked;
   }
   if (written_ != member_.identity) {
     if (auto wrote = directory_.write_member(encode(member_.identity)); !wrote) return wrote;
@@ -405,14 +409,44 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
+// A copy of the directory has the mark `alone` too, and would run as the real member in spite of the
+// option. So the mark records that the member's address has led to it.
+Result<void> Start::notice_copy() {
+  constexpr std::uint64_t kWasAtItsAddress = 2;
+  if (!options_.force_new_cluster || is_forced_) return {};
+  const Result<replica::Membership> members = StateMachine::stored_membership(*member_.store);
+  if (!members) return members.error();
+  const replica::Member* self = members->find(member_.identity.member_id);
+  if (self == nullptr) return {};
+  const std::string mark = directory_.path_of(Mark::alone);
+  const bool was_there = read_file(mark).value_or("").starts_with(std::to_string(kWasAtItsAddress));
+  if (leads_here(options_, self->peer_urls)) {
+    return was_there ? Result<void>() : directory_.set(Mark::alone, kWasAtItsAddress);
+  }
+  // A member that is alone can give up nobody by mistake.
+  is_forced_ = was_there && members->all().size() == 1;
+  if (!was_there || is_forced_) return {};
+  return Error{Errc::refused,
+               "--force-new-cluster was carried out at an earlier start, and this member's address "
+               "no longer leads to it. If it has only moved, remove the flag. If this is a copy "
+               "that is to go on alone, remove " +
+                   mark};
+}
+
 // The revisions follow the clock, as after a restore. So fences rise whatever the other members have
 // issued, and whichever member was forced or restored before.
 raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition last) const {
   const replica::Member self = replica_options(options_, member_.identity).self;
   const replica::Member* stored = state.membership().find(self.id);
+  const std::int64_t bump =
+      bump_to_time(state.store().current_revision(), std::chrono::system_clock::now());
+  if (bump == replica::kRevisionBump) {
+    notify(options_,
+           "--force-new-cluster: the clock is wrong, or the revision is ahead of it, so fences "
+           "repeat if another member is or was forced too");
+  }
   return replica::force_new_cluster_entry(
-      last, self, bump_to_time(state.store().current_revision(), std::chrono::system_clock::now()),
-      state.membership().next_lineage(random_seed()),
+      last, self, bump, state.membership().next_lineage(random_seed()),
       choose_peer_urls(options_, stored != nullptr ? *stored : self));
 }
 
@@ -464,7 +498,10 @@ Result<void> Start::force_without_log() {
   const auto batch = replica::apply_force_new_cluster(*member_.store, {&entry, 1});
   if (Result<void> committed = commit_durably(batch, *member_.store); !committed) return committed;
   if (Result<void> opened = open_log(std::nullopt); !opened) return opened;
-  return restart_log(member_, {entry.term, entry.index});
+  if (auto restarted = restart_log(member_, {entry.term, entry.index}); !restarted)
+    return restarted;
+  is_forced_ = false;
+  return directory_.mark_alone();
 }
 
 // This reads the whole store, and so also finds damage.

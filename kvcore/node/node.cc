@@ -98,7 +98,7 @@ transport::Options link_options(const NodeOptions& options, const Identity& iden
   result.listen_urls = options.listen_peer_urls;
   result.tls = options.peer_tls;
   // The members that this one has given up must learn so, also once their certificates are revoked.
-  result.tls.refuses_in_calls = identity.given_up != 0;
+  result.tls.refuses_in_calls = identity.given_up != 0 || lineage != 0;
   // Not by this member's own limit: an entry may come from a member that has, or had, a higher one.
   result.packet_bytes_max = kHighestRequestLimitBytes + kOverheadBytes;
   return result;

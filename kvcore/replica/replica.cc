@@ -28,6 +28,13 @@ watch::Limits watch_limits(const Options& options) {
   return limits;
 }
 
+bool is_for_leader(const PeerContent& content) {
+  using enum raft::MessageKind;
+  const auto* message = std::get_if<raft::Message>(&content);
+  if (message == nullptr) return std::holds_alternative<Forward>(content);
+  return message->kind == append_response || message->kind == heartbeat_response;
+}
+
 // Drops applied entries from the in-memory log, except for a tail that lagging followers may need.
 void drop_stored_entries(const Options& options, raft::InitialState& initial,
                          raft::Term applied_term) {
@@ -413,6 +420,8 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
                       Instant now) {
   if (!core_.state.membership().accepts(from, data_incarnation)) return;
   if (!level_upgrade_.accepts(from)) return;
+  // A leader knows its followers. A stranger belongs to a forced copy that states no lineage.
+  if (is_for_leader(content) && core_.state.membership().find(from) == nullptr) return;
   members_.contacts().heard(from, now);
   paths_.received(from, content);
   if (auto* message = std::get_if<raft::Message>(&content)) {

@@ -53,7 +53,8 @@ void Paths::received(raft::NodeId from, const PeerContent& content) {
   path.silence = {};
   path.is_leaving = message->leaving;
   if (std::exchange(path.arrivals, message->arrivals) != message->arrivals) {
-    path.wait = path.grace = {};
+    path.wait = {};
+    path.grace = {};
     reign_.has_forwarded = false;
   }
   if (message->kind == raft::MessageKind::heartbeat_response) {

@@ -4,7 +4,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::replica {
 namespace {
@@ -119,10 +118,13 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
     has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
     landmarks_[sender->id] = seen;
   }
-  // Only a bump puts a stranger this far ahead. It comes from a copy that was forced, and its release
-  // states no lineage.
+  // No entry makes this many revisions, so the stranger comes from a copy that was forced, and whose
+  // release states no lineage.
+  constexpr double kRevisionsPerEntryMax = 100'000;
+  const raft::Index entries = seen.index() - std::min(seen.index(), core_.state.applied_index());
   const bool is_bumped =
-      seen.revision() - core_.state.store().current_revision() > kRevisionBump / 2;
+      static_cast<double>(seen.revision() - core_.state.store().current_revision()) >
+      kRevisionsPerEntryMax * static_cast<double>(entries + 1);
   if (sender == nullptr && is_bumped && !core_.state.membership().empty()) return false;
   return !differs && !node.is_halted() && !has_lost_log_;
 }

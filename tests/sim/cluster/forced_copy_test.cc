@@ -43,7 +43,7 @@ class Drill {
     // The revisions of a restored cluster are close to the clock, so a bump can be small.
     log.entries.push_back(replica::force_new_cluster_entry(
         {log.hard_state.term, log.previous.index + log.entries.size()}, self,
-        is_current ? 1000 : replica::kRevisionBump, machine.lineage,
+        is_current ? 1000 : 60'000'000, machine.lineage,
         moves ? std::vector{told} : std::vector<std::string>()));
     log.hard_state = {.term = log.entries.back().term, .commit = log.entries.back().index};
     ASSERT_TRUE(machine.disk.store->commit(

@@ -123,6 +123,20 @@ class RolledBackDisk(Rig):
         for name in "abc":
             self.until(f"the real key at {name}", lambda: self.ask(name, "get", "owner", "--print-value-only").stdout == "nobody\n")
 
+    def test_a_copy_of_a_member_that_was_forced_before_does_not_run_as_that_member(self):
+        self.start_cluster()
+        self.kill("abc")
+        self.start_member("a", "--force-new-cluster")
+        self.join("d", "a")
+        self.kill("a")
+        shutil.copytree(self.folder / "a", self.folder / "copy")
+        self.ports["copy"] = self.three_ports()
+        self.start_member("copy", "--force-new-cluster")
+        self.assertEqual(self.members["copy"].wait(60), 1)
+        self.assertIn("If this is a copy", self.recent())
+        self.start_member("a", "--force-new-cluster")
+        self.put("d", "both")
+
     def test_a_survivor_takes_its_new_address(self):
         self.start_cluster()
         self.kill("abc")

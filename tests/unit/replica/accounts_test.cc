@@ -178,13 +178,14 @@ TEST_F(MemberAccountsTest, AMemberThatDidNotKnowBetterChangesNoMembers) {
   const auto add_learner = [&](std::uint64_t sequence) {
     Proposal proposal;
     proposal.set_version(kProposalVersion);
-    proposal.set_member(2);
+    proposal.set_member(member_->replica().raft().id());
     MemberChange& change = *proposal.mutable_member_change();
     change.set_kind(MemberChange::ADD);
     change.mutable_member()->set_id(100 + sequence);
     change.mutable_member()->add_peerurls("http://n" + std::to_string(sequence));
     change.mutable_member()->set_islearner(true);
-    member_->replica().receive(2, 0,
+    const Member sender = *member_->state().membership().find(member_->replica().raft().id());
+    member_->replica().receive(sender.id, sender.data_incarnation,
                                Forward{member_->replica().raft().term(), 7, sequence,
                                        proposal.SerializeAsString(), sequence},
                                member_->now());

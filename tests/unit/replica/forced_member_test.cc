@@ -27,6 +27,8 @@ TEST(Lineages, OnlyEarlierOnesAreGivenUpAndNoOtherIsHeard) {
   EXPECT_EQ(verdict(second, 2, founded), "given up");
   EXPECT_EQ(verdict(second, 9, founded), "given up") << "the forced member never knew it";
   EXPECT_EQ(verdict(second, 9, first), "given up");
+  EXPECT_EQ(verdict(second, 2, sibling), "given up");
+  EXPECT_EQ(verdict(second, 1, founded), "heard");
   EXPECT_EQ(verdict(second, 9, sibling), "refused");
   EXPECT_EQ(verdict(first, 9, second), "refused");
   EXPECT_EQ(verdict(founded, 9, first), "refused");
@@ -39,7 +41,7 @@ TEST(ForcedAddress, IsTheToldOneUnlessThatIsTheDefaultOrStale) {
     return takes_told_address({{"http://old:2380"}, stored}, {{told}, reach}, is_first);
   };
   EXPECT_TRUE(takes(Reach::elsewhere, "http://new:2380", Reach::from_others));
-  EXPECT_TRUE(takes(Reach::elsewhere, "http://new:2380", Reach::from_others, /*is_first=*/true));
+  EXPECT_FALSE(takes(Reach::elsewhere, "http://new:2380", Reach::from_others, /*is_first=*/true));
   EXPECT_TRUE(takes(Reach::elsewhere, "http://127.0.0.1:12380", Reach::from_this_machine));
   EXPECT_TRUE(takes(Reach::elsewhere, "http://nat:2380", Reach::elsewhere));
   EXPECT_FALSE(takes(Reach::elsewhere, "http://nat:2380", Reach::elsewhere, /*is_first=*/true));
