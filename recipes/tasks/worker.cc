@@ -57,6 +57,7 @@ struct Worker::Take {
   std::shared_ptr<session::Claim> claim{};  // null while it waits for the lock's lease
   Core lock_session{};                      // of `claim`
   std::shared_ptr<const Terms> terms{};     // likewise
+  std::int64_t began_after_revision = 0;    // likewise
   bool is_cancelled = false;
   Executor::TimerId deadline_timer = 0;
   std::optional<std::stop_callback<Executor::Task>> on_stop{};
@@ -176,7 +177,8 @@ void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspec
     std::vector<std::int64_t> strays;
     for (const KeyValue& kv : read_at(*answer, 0).kvs) {
       const auto owns_it = [&kv](const auto& take) {
-        return take->terms && take->terms->lock_key == kv.key;
+        return take->terms && take->terms->lock_key == kv.key &&
+               kv.create_revision > take->began_after_revision;
       };
       if (std::ranges::none_of(takes_, owns_it)) strays.push_back(kv.create_revision);
     }
@@ -249,6 +251,7 @@ void Worker::start(const std::shared_ptr<Take>& take) {
   take->claim = claim;
   take->lock_session = lock_session_;
   take->terms = terms;
+  take->began_after_revision = hints_->revision;
   claim->start([self = shared_from_this(), take,
                 terms](const Result<void>& granted) { self->on_taken(take, terms, granted); },
                nullptr);
