@@ -92,6 +92,7 @@ elseif(CONCLAVE_HAS_TESTS)
 endif()
 if(CONCLAVE_HAS_COMMAND)
   conclave_add_rooms(
+    tools/inspect
     tools/runner
     tools/bridges/http
     tools/bridges/catalog

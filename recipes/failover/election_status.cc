@@ -10,6 +10,7 @@
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/failover/stored/entries.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
@@ -243,16 +244,16 @@ Result<std::set<std::string>> elections_among(Store& store, Get get, bool only_l
   get.keys_only = !only_lasting;
   get.limit = get.keys_only ? kNamesPerPage : kValuesPerPage;
   std::set<std::string> names;
-  for (;;) {
-    const Result<GetResult> page = session::read(store, get);
-    if (!page) return page.error();
-    for (const KeyValue& kv : page->kvs) {
-      auto name = only_lasting ? election_of_lasting_record(kv) : election::election_of(kv.key);
-      if (name) names.insert(std::move(*name));
-    }
-    if (!page->more || page->kvs.empty()) return names;
-    get.key = page->kvs.back().key + '\0';
-  }
+  const Result<void> read =
+      session::read_in_pages(store, get, session::Pages::each_at_newest, [&](GetResult& page) {
+        for (const KeyValue& kv : page.kvs) {
+          auto name = only_lasting ? election_of_lasting_record(kv) : election::election_of(kv.key);
+          if (name) names.insert(std::move(*name));
+        }
+        return true;
+      });
+  if (!read) return read.error();
+  return names;
 }
 
 // Checks that --forget can remove the stopped candidate `record`. With --copies and without

@@ -13,6 +13,7 @@
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
@@ -40,14 +41,12 @@ class ContenderScan {
              .range_end = prefix_end(prefix),
              .limit = kListPageKeys,
              .keys_only = true};
-    for (;;) {
-      const Result<GetResult> keys = session::read(store_, page);
-      if (!keys) return keys.error();
-      if (revision_ == 0) page.revision = revision_ = keys->revision;
-      if (Result<void> fetched = fetch_contenders(keys->kvs); !fetched) return fetched;
-      if (!keys->more || keys->kvs.empty()) return {};
-      page.key = keys->kvs.back().key + '\0';
-    }
+    return session::read_in_pages(store_, page, session::Pages::at_one_revision,
+                                  [this](const GetResult& keys) -> Result<bool> {
+                                    if (revision_ == 0) revision_ = keys.revision;
+                                    const Result<void> fetched = fetch_contenders(keys.kvs);
+                                    return fetched ? Result<bool>(true) : fetched.error();
+                                  });
   }
 
   std::int64_t revision() const { return revision_; }

@@ -9,6 +9,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
@@ -19,22 +20,31 @@ using registry::EntryName;
 
 constexpr std::int64_t kKeysOfPage = 2000;
 
+Result<void> for_each_key(Store& store, const std::string& prefix,
+                          const std::function<Result<void>(const KeyValue&)>& take) {
+  const Get first{.key = prefix, .range_end = prefix_end(prefix), .limit = kKeysOfPage};
+  return session::read_in_pages(store, first, session::Pages::each_at_newest,
+                                [&take](const GetResult& page) -> Result<bool> {
+                                  for (const KeyValue& kv : page.kvs) {
+                                    if (const Result<void> taken = take(kv); !taken)
+                                      return taken.error();
+                                  }
+                                  return true;
+                                });
+}
+
 using KeyTest = std::function<bool(const EntryName&, const KeyValue&, const std::string& host)>;
 Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is_wanted,
                                                  const std::string& host) {
   std::vector<InstanceName> found;
-  const std::string prefix = registry::registry_prefix();
-  for (std::string from = prefix;;) {
-    const Result<GetResult> page =
-        session::read(store, {.key = from, .range_end = prefix_end(prefix), .limit = kKeysOfPage});
-    if (!page) return page.error();
-    for (const KeyValue& kv : page->kvs) {
-      const std::optional<EntryName> name = registry::parse_key(kv.key);
-      if (name && is_wanted(*name, kv, host)) found.push_back({name->service, name->id});
-    }
-    if (!page->more || page->kvs.empty()) return found;
-    from = page->kvs.back().key + '\0';
-  }
+  const Result<void> read =
+      for_each_key(store, registry::registry_prefix(), [&](const KeyValue& kv) {
+        const std::optional<EntryName> name = registry::parse_key(kv.key);
+        if (name && is_wanted(*name, kv, host)) found.push_back({name->service, name->id});
+        return Result<void>();
+      });
+  if (!read) return read.error();
+  return found;
 }
 
 // Computes the new value of a key that overrides an instance's status or weight. "" deletes the
@@ -79,21 +89,18 @@ std::string cleared(KeyValue kv, const std::string& host) {
 // `names`. If the user lacks permission to read the elections, it does nothing and succeeds.
 Result<void> undrain_candidates(Store& store, const OverrideEdit& clear,
                                 std::vector<InstanceName>& names) {
-  const std::string prefix = std::string(roots::kElections);
   constexpr std::string_view kDrainFolder = "/s/drain/";
-  for (std::string from = prefix;;) {
-    const Result<GetResult> page =
-        session::read(store, {.key = from, .range_end = prefix_end(prefix), .limit = kKeysOfPage});
-    if (!page) return page.error().code == Errc::permission_denied ? Result<void>() : page.error();
-    for (const KeyValue& kv : page->kvs) {
-      const std::size_t folder = kv.key.find(kDrainFolder);
-      if (folder == std::string::npos || clear(kv) == kv.value) continue;
-      if (Result<void> done = edit_override(store, kv.key, clear); !done) return done;
-      names.push_back({kv.key.substr(0, folder), kv.key.substr(folder + kDrainFolder.size())});
-    }
-    if (!page->more || page->kvs.empty()) return {};
-    from = page->kvs.back().key + '\0';
-  }
+  Result<void> edited;
+  const Result<void> read =
+      for_each_key(store, std::string(roots::kElections), [&](const KeyValue& kv) {
+        const std::size_t folder = kv.key.find(kDrainFolder);
+        if (folder == std::string::npos || clear(kv) == kv.value) return Result<void>();
+        edited = edit_override(store, kv.key, clear);
+        if (edited)
+          names.push_back({kv.key.substr(0, folder), kv.key.substr(folder + kDrainFolder.size())});
+        return edited;
+      });
+  return read || read.error().code == Errc::permission_denied ? edited : read;
 }
 
 }  // namespace

@@ -48,14 +48,62 @@ enum class RolloutReason : std::uint8_t {
 };
 std::string_view name_of(RolloutReason reason);
 
+namespace rollout {
+
+enum class RefusalKind : std::uint8_t {
+  settled,  // Final, and the store shows it without the host's help.
+  misfit,   // Final: the request does not fit the plan.
+  halt,     // No host, or not this one, may start for now.
+  turn,     // Other hosts come first.
+  group,    // A group of the host's machine cannot spare it.
+};
+
+constexpr RefusalKind kind_of(RolloutReason reason) {
+  using enum RolloutReason;
+  switch (reason) {
+    case no_plan:
+    case not_standing:
+    case other_machine:
+    case done:
+    case skipped:
+    case failed:
+    case aborted:
+      return RefusalKind::settled;
+    case not_listed:
+    case no_drain_host:
+      return RefusalKind::misfit;
+    case stopped:
+    case paused:
+    case held:
+    case window_closed:
+      return RefusalKind::halt;
+    case canaries_first:
+    case wave_at_work:
+    case soaking:
+    case waves_over:
+    case full:
+    case zone_full:
+    case queued:
+    case rechecking:
+    case keep_up:
+      return RefusalKind::turn;
+    case group_busy:
+    case group_short:
+      return RefusalKind::group;
+  }
+  return RefusalKind::halt;
+}
+
+}  // namespace rollout
+
 struct RolloutRefusal {
   RolloutReason reason = RolloutReason::no_plan;
   std::string text{};
   std::int64_t until_ms = 0;  // When the maintenance window opens or RolloutPlan::soak ends.
 
   bool is_final() const {
-    return reason <= RolloutReason::aborted || reason == RolloutReason::not_listed ||
-           reason == RolloutReason::no_drain_host;
+    const rollout::RefusalKind kind = rollout::kind_of(reason);
+    return kind == rollout::RefusalKind::settled || kind == rollout::RefusalKind::misfit;
   }
   friend bool operator==(const RolloutRefusal&, const RolloutRefusal&) = default;
 };

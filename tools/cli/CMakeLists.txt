@@ -25,7 +25,7 @@ cli_folder(sources once once.cc once_text.cc)
 cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
 cli_folder(sources tasks task_orders.cc task_work.cc tasks_text.cc)
 cli_folder(sources rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orders.cc rollout_run.cc
-  rollout_status.cc rollout_text.cc group_survey.cc member_survey.cc registry_survey.cc)
+  rollout_status.cc rollout_text.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)
 cli_folder(sources bridges dns.cc mirror.cc render.cc catalog.cc fleetlock.cc pipe.cc xds.cc)
 cli_folder(sources status silence.cc silence_text.cc status.cc)
@@ -43,7 +43,7 @@ file(CREATE_LINK ${PROJECT_SOURCE_DIR}/hooks ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/h
 conclave_room(cli
   SOURCES ${store_verbs} ${sources} exit_status.cc
   DEPENDS base api client session lock failover once registry semaphore rollout runner node mirror render dns xds http catalog fleetlock
-          pipe console setup tasks
+          pipe inspect console setup tasks
   LIBRARIES Boost::program_options OpenSSL::Crypto PkgConfig::UTF8PROC)
 target_compile_definitions(conclave_cli PRIVATE CONCLAVE_VERSION="${PROJECT_VERSION}")
 conclave_program(conclave SOURCES main.cc)

@@ -7,15 +7,21 @@ conclave_room(runner
           hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc
           hooks/hook_file.cc hooks/hook_folders.cc hooks/note_keeper.cc
           hooks/hook_machine.cc hooks/service_health.cc permit/checkpoint.cc
-          permit/drain_machine.cc permit/drain_survey.cc permit/own_address.cc permit/pin_keeper.cc
-          permit/pinned_host.cc permit/pinned_run.cc permit/rollout_host.cc permit/rollout_policy.cc
-          permit/rollout_run.cc permit/semaphore_host.cc permit/semaphore_policy.cc permit/settling.cc
-          permit/election_group.cc permit/state_directory.cc
+          permit/pin_keeper.cc permit/pinned_host.cc permit/pinned_run.cc permit/semaphore_host.cc
+          permit/semaphore_policy.cc permit/settling.cc permit/state_directory.cc
+          rollout/drain_machine.cc rollout/drain_survey.cc rollout/election_group.cc rollout/group_survey.cc
+          rollout/member_survey.cc rollout/own_address.cc rollout/registry_survey.cc rollout/rollout_host.cc
+          rollout/rollout_policy.cc rollout/rollout_run.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
           policies/tasks.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
           supervisor/unreachable_notice.cc supervisor/wait_machine.cc
-  DEPENDS base api store client machine session lock failover once semaphore rollout registry tasks tls
+  DEPENDS base api store client machine session lock failover once semaphore rollout registry tasks tls inspect
   LIBRARIES PkgConfig::NGHTTP2)
 conclave_optimize_barely(conclave_runner)
+
+# The script is a file of its own, so that ShellCheck reads it.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS rollout/reboot_if_needed.sh)
+file(READ rollout/reboot_if_needed.sh script)
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/generated/reboot_if_needed.inc CONTENT "R\"sh(@script@)sh\"" @ONLY)

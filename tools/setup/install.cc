@@ -14,7 +14,7 @@
 #include "conclave/base/text/split.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
-#include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/rollout/own_address.h"
 #include "conclave/session/queue.h"
 #include "conclave/setup/diagnosis.h"
 

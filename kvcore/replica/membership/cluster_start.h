@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/api/revision_bump.h"
 #include "conclave/base/result.h"
 #include "conclave/mvcc/storage.h"
 #include "conclave/raft/log.h"
@@ -20,10 +21,7 @@ class StateMachine;
 // batches that it gets here before the member talks to others: from then on the store defines the
 // membership, whatever the options of a later start say.
 
-// Added to the revisions when a cluster begins anew with old data. It is more than a cluster makes
-// in a year at 30,000 changes a second, and small enough that revisions stay exact in JSON after
-// some thousand such starts.
-inline constexpr std::int64_t kRevisionBump = 1'000'000'000'000;
+using api::kRevisionBump;
 
 // The log of a founder begins after this position, as if after a snapshot of the founders.
 inline constexpr raft::LogPosition kFounding{1, 1};

@@ -200,7 +200,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   // The survey may also show that instances which keep_up takes for the host's run elsewhere.
   if (surveys_ == Surveys::always && !request_.drain_host.empty() &&
       (!plan.terms.is_standing() || !service.empty()) && plan.round != surveyed_round_ &&
-      (reading.obstacles.empty() || reading.obstacles[0].reason >= RolloutReason::canaries_first)) {
+      (reading.obstacles.empty() || kind_of(reading.obstacles[0].reason) != RefusalKind::halt)) {
     // The caller's time may run out during the survey.
     if (!refusal_ && !reading.obstacles.empty()) refusal_ = reading.obstacles.front();
     reading.only_asks_if_away = true;

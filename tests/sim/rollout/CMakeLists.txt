@@ -9,9 +9,9 @@ conclave_test(rollout_sim_test
           ${rollout}/status/kept_services.cc ${rollout}/rules/groups.cc ${rollout}/stored/host_reports.cc
           ${rollout}/permit/rollout_keeper.cc ${rollout}/rules/obstacles.cc ${rollout}/orders/orders.cc
           ${rollout}/rules/needs.cc ${rollout}/plan.cc ${rollout}/rollout_state.cc ${rollout}/plan/time_zones.cc ${rollout}/plan/windows.cc
-          ${rollout}/location/location.cc ${rollout}/rules/other_plans.cc ${rollout}/rules/service_groups.cc ${runner}/permit/election_group.cc
-          ${runner}/guardian/message.cc ${runner}/permit/rollout_host.cc ${runner}/permit/rollout_run.cc
-          ${runner}/permit/drain_machine.cc ${runner}/permit/drain_survey.cc ${runner}/run_end.cc
+          ${rollout}/location/location.cc ${rollout}/rules/other_plans.cc ${rollout}/rules/service_groups.cc ${runner}/rollout/election_group.cc
+          ${runner}/guardian/message.cc ${runner}/rollout/rollout_host.cc ${runner}/rollout/rollout_run.cc
+          ${runner}/rollout/drain_machine.cc ${runner}/rollout/drain_survey.cc ${runner}/run_end.cc
   LINKS bug_switches recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 900)

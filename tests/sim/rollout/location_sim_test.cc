@@ -13,7 +13,7 @@
 #include "conclave/base/random.h"
 #include "conclave/rollout/location/name_finder.h"
 #include "conclave/rollout/rules/capacity.h"
-#include "conclave/runner/permit/drain_survey.h"
+#include "conclave/runner/rollout/drain_survey.h"
 
 #include "planted_bugs.h"
 #include "tests/sim/recipes/seeds.h"

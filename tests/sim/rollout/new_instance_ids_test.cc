@@ -9,7 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/registry/entries.h"
-#include "conclave/runner/permit/drain_machine.h"
+#include "conclave/runner/rollout/drain_machine.h"
 
 #include "planted_bugs.h"
 #include "tests/support/simulated/model_store.h"

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "conclave/rollout/rules/groups.h"
-#include "conclave/runner/permit/rollout_host.h"
+#include "conclave/runner/rollout/rollout_host.h"
 
 #include "tests/sim/recipes/model_disk.h"
 #include "tests/sim/recipes/recipe_process.h"

@@ -19,7 +19,7 @@ sys.path.insert(0, str(ROOT / "tests/system/manual"))
 from pages import files_of  # noqa: E402
 
 # The folders from the ground up. One may include those before it, and no other.
-FLOORS = ["common", "client", "kvcore", "recipes", "tools/runner", "tools/bridges", "tools/console", "tools/setup", "tools/cli",
+FLOORS = ["common", "client", "kvcore", "recipes", "tools/inspect", "tools/runner", "tools/bridges", "tools/console", "tools/setup", "tools/cli",
           "packaging", "bench"]
 # CMakeLists.txt lists the rooms of the core first.
 FIRST_ROOM_BEYOND_CORE = "failover"

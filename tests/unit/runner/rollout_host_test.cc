@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/rollout_host.h"
+#include "conclave/runner/rollout/rollout_host.h"
 
 #include <csignal>
 #include <optional>

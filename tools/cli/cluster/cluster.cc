@@ -11,7 +11,7 @@
 namespace conclave::cli {
 namespace {
 
-using console::MemberLink;
+using inspect::MemberLink;
 using MemberLinks = std::vector<MemberLink>;
 
 constexpr NumberFlag kHashRevFlag{"rev"};
@@ -26,7 +26,7 @@ int ask_endpoints(const Arguments& arguments, const std::function<int(MemberLink
   auto links = asked_endpoints(*client, arguments);
   if (!links) return fail(links.error());
   for (MemberLink& link : *links) {
-    const console::MemberAddress& address = link.address();
+    const inspect::MemberAddress& address = link.address();
     if (!link.locate() || link.endpoint() == address.url) continue;
     say(address.name + " is asked at " + link.endpoint() + ", because another server answers at " +
         address.url + "; set its --advertise-client-urls to an address of its own");

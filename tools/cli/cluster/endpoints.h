@@ -7,7 +7,7 @@
 #include "conclave/api/stall.h"
 #include "conclave/base/bytes.h"
 #include "conclave/cli/verbs/api_calls.h"
-#include "conclave/console/reading/member_link.h"
+#include "conclave/inspect/member_link.h"
 
 namespace conclave::cli {
 
@@ -17,18 +17,18 @@ inline constexpr Flag kClusterFlags[] = {
 
 // The endpoints that a verb with the flag --cluster asks: with the flag the client URLs of all
 // members, without it --endpoints.
-inline Result<std::vector<console::MemberLink>> asked_endpoints(Client& client,
+inline Result<std::vector<inspect::MemberLink>> asked_endpoints(Client& client,
                                                                 const Arguments& arguments) {
-  std::vector<console::MemberLink> links;
+  std::vector<inspect::MemberLink> links;
   if (!arguments.get(kClusterFlag)) {
     for (const std::string& endpoint : endpoints_of(arguments)) {
-      links.emplace_back(client, console::MemberAddress{endpoint});
+      links.emplace_back(client, inspect::MemberAddress{endpoint});
     }
     return links;
   }
   const auto reply = call<api::MemberListCall>(client);
   if (!reply) return reply.error();
-  for (auto& address : console::member_addresses(*reply, endpoints_of(arguments))) {
+  for (auto& address : inspect::member_addresses(*reply, endpoints_of(arguments))) {
     links.emplace_back(client, std::move(address));
   }
   if (links.empty()) return Error{Errc::refused, "no member of the cluster has a client URL"};
@@ -42,7 +42,7 @@ inline Result<std::vector<console::MemberLink>> asked_endpoints(Client& client,
 // Makes a linearizable read at this endpoint: it succeeds only if the member reaches a quorum and
 // has applied every write acknowledged before. A refusal for lack of permission counts as success,
 // since the member needs the quorum for that too.
-inline Result<void> read_linearizably(console::MemberLink& link) {
+inline Result<void> read_linearizably(inspect::MemberLink& link) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
   const auto reply = link.call<api::RangeCall>(request);
@@ -52,7 +52,7 @@ inline Result<void> read_linearizably(console::MemberLink& link) {
 
 // Fails with the member's own words if it is stalled, and also if it does not answer. A member that
 // refuses to tell its status, for example to this user, counts as not stalled.
-inline Result<void> check_not_stalled(console::MemberLink& link) {
+inline Result<void> check_not_stalled(inspect::MemberLink& link) {
   const auto reply = link.call<api::StatusCall>();
   if (!reply) {
     const Errc code = reply.error().code;

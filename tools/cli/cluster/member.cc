@@ -107,7 +107,7 @@ int run_member_promote(const Arguments& arguments) {
 
 struct LeadingMember {
   std::uint64_t member = 0;
-  console::MemberLink link;
+  inspect::MemberLink link;
 };
 
 // Finds the member that reports itself as the leader: only the leader can hand over the leadership.
@@ -116,7 +116,7 @@ Result<LeadingMember> find_leader(Client& client, const Arguments& arguments) {
   if (!endpoints) return endpoints.error();
   std::optional<Error> silence;
   std::uint64_t elsewhere = 0;
-  for (console::MemberLink& link : *endpoints) {
+  for (inspect::MemberLink& link : *endpoints) {
     auto reply = link.call<api::StatusCall>();
     if (!reply) {
       silence = reply.error();

@@ -75,7 +75,7 @@ Result<std::string> download_from_any(Client& client, std::vector<std::string> e
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     const std::string endpoint = endpoints[i];
     if (given > 1) {
-      console::MemberLink link(client, {endpoint}, options);
+      inspect::MemberLink link(client, {endpoint}, options);
       if (const auto read = read_linearizably(link); !read) {
         no_quorum = read.error();
         continue;

@@ -8,7 +8,6 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/cli/rollout/plan_flags.h"
-#include "conclave/cli/rollout/registry_survey.h"
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
@@ -16,6 +15,7 @@
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::cli {
@@ -105,10 +105,11 @@ void advise_keep_up(Client& client, const RolloutState& state) {
   constexpr std::int64_t kPageKeys = 2000;
   rollout::KeepUpAdvice advice;
   const std::string root(roots::kServices);
-  const Result<void> read = read_in_pages(client, root, kPageKeys, [&advice](GetResult& page) {
-    for (const KeyValue& kv : page.kvs) advice.add_registry_key(kv);
-    return true;
-  });
+  const Result<void> read =
+      session::read_in_pages(client, root, kPageKeys, [&advice](GetResult& page) {
+        for (const KeyValue& kv : page.kvs) advice.add_registry_key(kv);
+        return true;
+      });
   if (!read && read.error().code == Errc::permission_denied) {
     say("whether this plan lacks a --keep-up is unknown, because this user may not read '" + root +
         "'");

@@ -5,13 +5,12 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/text.h"
-#include "conclave/cli/rollout/group_survey.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/rollout/summary.h"
-#include "conclave/runner/permit/rollout_policy.h"
+#include "conclave/runner/rollout/rollout_policy.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::cli {
@@ -74,15 +73,6 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
     options.every = arguments.get(kHostEveryFlag);
     if (options.every.count() <= 0) return usage_error("--every must be longer than 0");
   }
-  const auto surveyor = std::make_shared<RegistrySurveyor>();
-  options.survey = [surveyor](Client& client, const auto& host, bool is_poll,
-                              const std::stop_token& stop) {
-    return survey_groups(client, host, *surveyor, is_poll, stop);
-  };
-  // If this fails, the survey tries again and reports the error.
-  options.prepare_survey = [surveyor](Client& client, const auto& host) {
-    static_cast<void>(surveyor->scan(client, host));
-  };
   options.boot_id_file = arguments.get(kBootIdFileFlag);
   return options;
 }

@@ -6,10 +6,6 @@
 #include <utility>
 #include <variant>
 
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
-
 #include "conclave/base/bytes.h"
 #include "conclave/client/api_call.h"
 #include "conclave/lock/lock_list.h"
@@ -27,73 +23,6 @@ constexpr std::size_t kOperationsInTxn = 100;  // a store takes 128 by default
 constexpr std::size_t kValuesInRequest = 2'000;
 constexpr std::size_t kLeasesAtOnce = 100;
 constexpr int kReadAttempts = 3;
-
-bool lacks_right(const Error& error) {
-  return error.reason == ErrorReason::missing_right;
-}
-
-// The last common name in a certificate, which a server takes for the user. Empty: it has none.
-std::string common_name_in(const std::string& file) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), BIO_free);
-  const std::unique_ptr<X509, decltype(&X509_free)> certificate(
-      input ? PEM_read_bio_X509(input.get(), nullptr, nullptr, nullptr) : nullptr, X509_free);
-  std::string name;
-  const X509_NAME* subject = certificate ? X509_get_subject_name(certificate.get()) : nullptr;
-  for (int at = -1;
-       subject != nullptr && (at = X509_NAME_get_index_by_NID(subject, NID_commonName, at)) >= 0;) {
-    unsigned char* text = nullptr;
-    const int size =
-        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    if (size >= 0) name.assign(text, text + size);
-    OPENSSL_free(text);
-  }
-  ERR_clear_error();
-  return name;
-}
-
-// Every user may ask for its own roles, and for their permissions.
-Result<Rights> rights_by_roles(Client& client, const std::string& user_name,
-                               const CallOptions& options) {
-  etcdserverpb::AuthUserGetRequest user;
-  user.set_name(user_name);
-  const auto roles = client::call<api::UserGetCall>(client, user, options);
-  if (!roles) return roles.error();
-  Rights rights;
-  for (const std::string& name : roles->roles()) {
-    if (name == "root") return Rights{all_keys(), all_keys()};
-    etcdserverpb::AuthRoleGetRequest role;
-    role.set_role(name);
-    const auto got = client::call<api::RoleGetCall>(client, role, options);
-    if (!got) return got.error();
-    for (const authpb::Permission& permission : got->perm()) {
-      const auto range = KeyRange::of_request(permission.key(), permission.range_end())
-                             .seen_from(client.options().key_namespace);
-      if (!range) continue;
-      if (permission.permtype() != authpb::Permission::WRITE) rights.reads.push_back(*range);
-      if (permission.permtype() != authpb::Permission::READ) rights.writes.push_back(*range);
-    }
-  }
-  return Rights{merged(std::move(rights.reads)), merged(std::move(rights.writes))};
-}
-
-// Behind a proxy, the store may know the client by another name than that of its certificate. The
-// client can then only try.
-Result<Rights> rights_by_certificate(Client& client, const Scope& scope,
-                                     const CallOptions& options) {
-  if (const std::string name = user_name_of(client); !name.empty()) {
-    Result<Rights> by_roles = rights_by_roles(client, name, options);
-    if (by_roles || machine::is_transient(by_roles.error().code)) return by_roles;
-  }
-  Rights rights;
-  KeyRanges wanted = scope.prefixes.empty() ? recipe_roots() : scope.ranges();
-  wanted.push_back(silence_keys().front());
-  for (const KeyRange& range : merged(std::move(wanted))) {
-    const auto probed = probe_ranges(client, {range}, options);
-    if (probed) rights.reads.push_back(range);
-    if (!probed && !lacks_right(probed.error())) return probed.error();
-  }
-  return rights;
-}
 
 // list_locks() walks all names, and fetches the contenders. This store confines it to one range and
 // one revision, and keeps what passes, so that the names are walked only once.
@@ -289,44 +218,20 @@ Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
 
 }  // namespace
 
-Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
-                                  const CallOptions& options) {
-  for (auto next = ranges.begin();;) {
-    // The store checks the rights for both branches, and carries out the empty one.
-    Txn txn;
-    for (; next != ranges.end() && txn.failure.size() < kOperationsInTxn; ++next) {
-      txn.failure.emplace_back(Get{.key = next->request_key(), .range_end = next->request_end()});
-    }
-    const Result<TxnResult> answer = client.txn(std::move(txn), options);
-    if (!answer) return answer.error();
-    if (next == ranges.end()) return answer->revision;
-  }
-}
-
-std::string user_name_of(const Client& client) {
-  const ClientOptions& options = client.options();
-  return options.user.empty() ? common_name_in(options.tls.cert_file) : options.user;
-}
-
 Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop) {
   const CallOptions options{.stop = stop};
   const KeyRanges wanted = scope.ranges();
-  const Result<std::int64_t> all = probe_ranges(client, all_keys(), options);
-  if (!all && !lacks_right(all.error())) return all.error();
-  const bool has_user = !client.options().user.empty();
-  Result<Rights> rights =
-      has_user ? rights_by_roles(client, client.options().user, options) : Rights();
-  // While authentication is off, the user need not exist, and the roles mean nothing.
-  const bool is_by_roles = has_user && rights && (!all || rights->reads_everything());
-  if (all && !is_by_roles) rights = Rights{all_keys(), all_keys()};
-  if (!all && !has_user) rights = rights_by_certificate(client, scope, options);
-  if (!rights) return rights;
+  KeyRanges tried = scope.prefixes.empty() ? recipe_roots() : wanted;
+  tried.push_back(silence_keys().front());
+  const Result<inspect::Grants> rights =
+      inspect::read_grants(client, merged(std::move(tried)), options);
+  if (!rights) return rights.error();
   // Silences apply whatever the prefixes are. A user who may not read them is not told of a lack.
   KeyRanges within = intersection(rights->reads, silence_keys());
   within.insert(within.end(), wanted.begin(), wanted.end());
   within = merged(std::move(within));
   return Rights{intersection(rights->reads, within), intersection(rights->writes, within),
-                is_by_roles ? wanted : scope.browsable_without_login(), within};
+                rights->is_of_login ? wanted : scope.browsable_without_login(), within};
 }
 
 Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,

@@ -10,6 +10,7 @@
 #include "conclave/console/reading/key_cache.h"
 #include "conclave/console/reading/rights.h"
 #include "conclave/console/reading/store_state.h"
+#include "conclave/inspect/grants.h"
 #include "conclave/registry/following/missing_report.h"
 
 namespace conclave::console {
@@ -17,14 +18,12 @@ namespace conclave::console {
 // The requests by which `conclave status` and the console learn what a store has. All block, and
 // have the errors of a read.
 
-// The name with which the client logs in, or else that in its certificate. Empty: it has neither.
-std::string user_name_of(const Client& client);
+using inspect::probe_ranges;
+using inspect::read_cluster;
+using inspect::user_name_of;
+
 // What the client's user may do within the scope.
 Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop = {});
-// The store's revision, from a linearizable request that needs the right to read these ranges but
-// reads nothing.
-Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
-                                  const CallOptions& options);
 
 // The recipes' keys that the user may read, at one revision. No value of users' data is fetched.
 //
@@ -55,16 +54,5 @@ Result<void> check_password(Client& client, const std::string& user, const std::
 // Fails with permission_denied if authentication is on, even if the client's certificate names a
 // user. etcd 3.4 has no call that tells this, and later ones tell only root.
 Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {});
-
-// Asks all endpoints at once, and then the remaining members. It never fails, and no request takes
-// more than 2 s. If no endpoint lists the members, they are taken from `before`.
-ClusterState read_cluster(Client& client, const ClusterState& before,
-                          const std::stop_token& stop = {});
-
-// Asks the endpoints at once. Returns, by member id, the own_fingerprint() of each member of that
-// cluster that has answered. It is empty if the member states none. Never fails.
-std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
-                                                       const std::vector<std::string>& endpoints,
-                                                       const CallOptions& options);
 
 }  // namespace conclave::console

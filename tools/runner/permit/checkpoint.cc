@@ -6,8 +6,8 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
-#include "conclave/runner/permit/rollout_run.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/runner/rollout/rollout_run.h"
 
 namespace conclave::runner {
 namespace {

@@ -23,8 +23,8 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/registry_core.h"
-#include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/runner/rollout/own_address.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/store_calls.h"
 

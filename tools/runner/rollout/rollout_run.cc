@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/rollout_run.h"
+#include "conclave/runner/rollout/rollout_run.h"
 
 #include <algorithm>
 #include <array>

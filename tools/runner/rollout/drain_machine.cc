@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/drain_machine.h"
+#include "conclave/runner/rollout/drain_machine.h"
 
 #include <algorithm>
 #include <chrono>

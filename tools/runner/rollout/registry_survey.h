@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -11,14 +10,9 @@
 #include "conclave/client/client.h"
 #include "conclave/rollout/location/name_finder.h"
 #include "conclave/rollout/rules/groups.h"
-#include "conclave/runner/permit/rollout_host.h"
+#include "conclave/runner/rollout/rollout_host.h"
 
-namespace conclave::cli {
-
-// Reads the keys below `prefix` at one revision, in pages of `page_keys`, until `take` returns
-// false. Blocks. Errors: those of a read.
-Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64_t page_keys,
-                           const std::function<bool(GetResult& page)>& take);
+namespace conclave::runner {
 
 // Finds a host's names and services in the registry. All functions block.
 //
@@ -31,10 +25,10 @@ class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
   // a name server has not answered, and the caller should try again.
-  Result<void> scan(Client& client, const runner::RolloutHostOptions& host);
+  Result<void> scan(Client& client, const RolloutHostOptions& host);
   // Fills in the names and the services of `survey`, and adds warnings about the names. If the user
   // may not read the registry, it finds nothing. Errors: as for scan().
-  Result<void> survey(Client& client, const runner::RolloutHostOptions& host, bool is_poll,
+  Result<void> survey(Client& client, const RolloutHostOptions& host, bool is_poll,
                       rollout::GroupSurvey& survey);
 
  private:
@@ -59,4 +53,4 @@ class RegistrySurveyor {
   int failed_lookups_ = 0;
 };
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

@@ -15,7 +15,7 @@
 #include "conclave/machine/operation.h"
 #include "conclave/rollout/stored/drains.h"
 #include "conclave/rollout/stored/entries.h"
-#include "conclave/runner/permit/drain_survey.h"
+#include "conclave/runner/rollout/drain_survey.h"
 
 namespace conclave::runner {
 

@@ -1,4 +1,4 @@
-#include "conclave/cli/rollout/registry_survey.h"
+#include "conclave/runner/rollout/registry_survey.h"
 
 #include <algorithm>
 #include <chrono>
@@ -7,10 +7,11 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/rollout/own_address.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
-namespace conclave::cli {
+namespace conclave::runner {
 namespace {
 
 constexpr std::int64_t kRegistryPageKeys = 2000;
@@ -20,17 +21,16 @@ constexpr std::chrono::seconds kRecentScan(10);
 // A host without a name server must not block the hosts behind it for ever.
 constexpr int kMostFailedLookups = 2;
 
-rollout::LocalFacts local_facts_of(const runner::RolloutHostOptions& host) {
+rollout::LocalFacts local_facts_of(const RolloutHostOptions& host) {
   const RolloutRequest& request = host.request;
   const bool drains = !request.drain_host.empty();
-  rollout::LocalFacts facts{
-      .machine = rollout::KnownMachine::of(request.drain_host,
-                                           drains ? request.drain_aliases : runner::own_hosts(),
-                                           request.fingerprint, request.drain_names)};
+  rollout::LocalFacts facts{.machine = rollout::KnownMachine::of(
+                                request.drain_host, drains ? request.drain_aliases : own_hosts(),
+                                request.fingerprint, request.drain_names)};
   // --drain-host alone stands for one address, and for no other name.
   if (host.drains_own_hosts || !drains) {
     facts.machine.host_name = host.host_name;
-    facts.bridges = runner::default_bridge_addresses();
+    facts.bridges = default_bridge_addresses();
   }
   return facts;
 }
@@ -56,30 +56,18 @@ std::vector<conclave::Compare> compares_of_machine(const std::vector<KeyValue>& 
 
 }  // namespace
 
-Result<void> read_in_pages(Client& client, const std::string& prefix, std::int64_t page_keys,
-                           const std::function<bool(GetResult& page)>& take) {
-  for (Get get{.key = prefix, .range_end = prefix_end(prefix), .limit = page_keys};;) {
-    Result<GetResult> page = session::read(client, get);
-    if (!page) return page.error();
-    const bool has_more = page->more && !page->kvs.empty();
-    if (has_more) get.key = page->kvs.back().key + '\0';
-    if (get.revision == 0) get.revision = page->revision;
-    if (!take(*page) || !has_more) return {};
-  }
-}
-
 std::vector<std::string> RegistrySurveyor::look_up(const std::string& host) {
   if (const auto known = addresses_.find(host); known != addresses_.end()) return known->second;
   // Each further lookup would wait for the silent name server too.
   if (lookup_error_) return {host};
-  const Result<std::vector<std::string>> found = runner::look_up_addresses(host);
+  const Result<std::vector<std::string>> found = look_up_addresses(host);
   if (found) return addresses_[host] = *found;
   lookup_error_ = Error{Errc::unavailable, "cannot look up " + host + ": " + found.error().message};
   return {host};
 }
 
-Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOptions& host) {
-  Scan next{.ports = runner::listening_ports(), .containers = runner::own_containers()};
+Result<void> RegistrySurveyor::scan(Client& client, const RolloutHostOptions& host) {
+  Scan next{.ports = listening_ports(), .containers = own_containers()};
   if (scan_ && scan_->ports == next.ports && scan_->containers == next.containers) return {};
   rollout::LocalFacts facts = local_facts_of(host);
   facts.ports = next.ports;
@@ -90,8 +78,8 @@ Result<void> RegistrySurveyor::scan(Client& client, const runner::RolloutHostOpt
   const bool drains = !host.request.drain_host.empty();
   int pages = 0;
   std::vector<KeyValue> kvs;  // The overrides, and then the machine's instances too.
-  Result<void> read =
-      read_in_pages(client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
+  Result<void> read = session::read_in_pages(
+      client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
         for (const KeyValue& kv : page.kvs) finder.take(kv);
         std::ranges::copy_if(page.kvs, std::back_inserter(kvs),
                              [](const KeyValue& kv) { return kv.key.ends_with("/override"); });
@@ -122,18 +110,19 @@ Result<void> RegistrySurveyor::read_service(Client& client, const std::string& n
   const std::string prefix = registry::service_prefix(name);
   std::vector<KeyValue> kvs;
   std::vector<rollout::ServiceGroup> groups;
-  Result<void> read = read_in_pages(client, prefix, kServicePageKeys, [&](GetResult& page) {
-    std::ranges::move(page.kvs, std::back_inserter(kvs));
-    const std::size_t read_keys = kvs.size();
-    for (const KeyValue& own : scan_.value().names.instances) {
-      if (page.more && own.key.starts_with(prefix) && own.key > kvs.at(read_keys - 1).key) {
-        kvs.push_back(own);
-      }
-    }
-    groups = rollout::service_groups(kvs, survey.machine);
-    kvs.resize(read_keys);
-    return !groups.empty() && !groups.front().is_ample();
-  });
+  Result<void> read =
+      session::read_in_pages(client, prefix, kServicePageKeys, [&](GetResult& page) {
+        std::ranges::move(page.kvs, std::back_inserter(kvs));
+        const std::size_t read_keys = kvs.size();
+        for (const KeyValue& own : scan_.value().names.instances) {
+          if (page.more && own.key.starts_with(prefix) && own.key > kvs.at(read_keys - 1).key) {
+            kvs.push_back(own);
+          }
+        }
+        groups = rollout::service_groups(kvs, survey.machine);
+        kvs.resize(read_keys);
+        return !groups.empty() && !groups.front().is_ample();
+      });
   std::ranges::move(groups, std::back_inserter(survey.services));
   return read;
 }
@@ -152,8 +141,8 @@ bool RegistrySurveyor::is_scan_enough_for_poll(Client& client) const {
   return true;
 }
 
-Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostOptions& host,
-                                      bool is_poll, rollout::GroupSurvey& survey) {
+Result<void> RegistrySurveyor::survey(Client& client, const RolloutHostOptions& host, bool is_poll,
+                                      rollout::GroupSurvey& survey) {
   // A reboot may wait for days, in which another plan may leave the machine drained.
   const bool lasts = scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
   // A host that loses races against a busy plan must not scan at each attempt.
@@ -186,4 +175,4 @@ Result<void> RegistrySurveyor::survey(Client& client, const runner::RolloutHostO
   return {};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

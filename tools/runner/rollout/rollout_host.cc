@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/rollout_host.h"
+#include "conclave/runner/rollout/rollout_host.h"
 
 #include <chrono>
 #include <tuple>
@@ -70,11 +70,11 @@ Result<std::optional<RolloutRun>> RolloutHostMachine::load(Disk& disk,
 }
 
 RolloutHostMachine::RolloutHostMachine(Host host, RolloutHostOptions options, std::string boot_id)
-    : host_(std::move(host)),
+    : ports_(std::move(host)),
       options_(std::move(options)),
       boot_id_(std::move(boot_id)),
       what_("the permit of " + options_.rollout),
-      files_(RolloutRun::files(host_.disk, options_.rollout, options_.request.id)) {
+      files_(RolloutRun::files(ports_.disk, options_.rollout, options_.request.id)) {
   options_.request.rechecks = true;
 }
 
@@ -124,7 +124,7 @@ HostStep RolloutHostMachine::on_confirmed(const Result<void>& held, int signal) 
     return work();
   }
   if (held.error().code != Errc::not_held) return exit(held.error());
-  host_.warn(held.error().message);
+  ports_.warn(held.error().message);
   return postpone(kRevokedReason);
 }
 
@@ -162,7 +162,7 @@ std::string RolloutHostMachine::standing_obstacle(const rollout::GroupSurvey& su
   rollout::Snapshot standing;
   standing.plan.emplace().terms.ignore_groups = true;
   const auto refusal = rollout::group_obstacle(rollout::Keys(options_.rollout), standing, survey,
-                                               host_.executor.wall_clock_ms());
+                                               ports_.executor.wall_clock_ms());
   return refusal ? refusal->text : "";
 }
 
@@ -178,7 +178,7 @@ HostStep RolloutHostMachine::on_surveyed(const Result<rollout::GroupSurvey>& sur
 }
 
 HostStep RolloutHostMachine::give_back(const std::string& why) {
-  host_.tell("giving " + what_ + " back: " + why);
+  ports_.tell("giving " + what_ + " back: " + why);
   return postpone(why);
 }
 
@@ -205,7 +205,7 @@ HostStep RolloutHostMachine::on_condition(const std::string& failure, int signal
   // The condition has taken time, in which the rollout may have been stopped.
   if (signal == 0 && failure.empty()) return Step::confirm;
   outcome_.emplace(Outcome{.status = kNotNowStatus, .signal = signal});
-  host_.tell(declined_);
+  ports_.tell(declined_);
   return postpone(signal != 0 ? "interrupted before it began" : declined_);
 }
 
@@ -215,13 +215,14 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
     files_.close_request();
   if (!answer || !answer->is_due) declined_.clear();
   if (!declined_.empty()) {
-    host_.tell(declined_);
+    ports_.tell(declined_);
     return exit(Outcome{.status = kNotNowStatus, .signal = signal});
   }
   if (answer && answer->permit && answer->done_as_other_machine) {
-    host_.tell(options_.request.id +
-               " was done, but runs again as a new machine: its /etc/machine-id has changed, or it "
-               "has none and its --state-dir is new");
+    ports_.tell(
+        options_.request.id +
+        " was done, but runs again as a new machine: its /etc/machine-id has changed, or it "
+        "has none and its --state-dir is new");
   }
   if (answer && answer->permit) return begin(answer->permit.value(), signal);
   if (signal != 0) return exit(Outcome{.signal = signal});
@@ -233,15 +234,15 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   }
   const RolloutRefusal& refusal = answer->refusal;
   if (!refusal.is_final()) {
-    host_.tell("not admitted: " + refusal.text);
+    ports_.tell("not admitted: " + refusal.text);
     return exit(Outcome{.status = options_.timeout_status});
   }
   if (refusal.reason != RolloutReason::done && refusal.reason != RolloutReason::skipped) {
     return exit(Error{Errc::refused, refusal.text});
   }
-  if (!has_worked_) host_.tell(refusal.text);
+  if (!has_worked_) ports_.tell(refusal.text);
   if (!has_worked_ && answer->done_as_other_machine) {
-    host_.tell(
+    ports_.tell(
         "that run had another state directory or host name; if this machine was re-imaged, "
         "run: conclave rollout retry " +
         shell_word(options_.rollout) + " " + shell_word(options_.request.id));
@@ -255,7 +256,7 @@ HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
     ends_left_drain_ = failure.empty();
     return ends_left_drain_ ? Step::undo_drain : keep_left_drain(failure);
   }
-  if (failure.empty()) host_.tell(options_.request.id + " has passed its recheck");
+  if (failure.empty()) ports_.tell(options_.request.id + " has passed its recheck");
   options_.request.rechecked = RolloutRecheck{recheck_ticket_, std::move(failure)};
   return Step::acquire;
 }
@@ -263,7 +264,7 @@ HostStep RolloutHostMachine::on_rechecked(std::string failure, int signal) {
 // This is no error. systemd would restart the line at once, and keep the host's lock from the line
 // that brings about the next reboot.
 HostStep RolloutHostMachine::keep_left_drain(const std::string& why) {
-  host_.warn(options_.request.id + " stays drained: " + why);
+  ports_.warn(options_.request.id + " stays drained: " + why);
   return outcome_ ? Step::exit : acquire();
 }
 
@@ -300,7 +301,7 @@ std::string RolloutHostMachine::why_not_to_begin(bool has_checkpoint) const {
   // An operator may repair a broken host before lifting the stop that it has caused.
   if (!stop_.empty() && !run_.is_retry) return stop_;
   const auto windows = rollout::Windows::parse(plan_.terms.windows, plan_.terms.blackouts);
-  const bool is_open = windows && windows->at(host_.executor.wall_clock_ms()).open;
+  const bool is_open = windows && windows->at(ports_.executor.wall_clock_ms()).open;
   return is_open ? "" : "the window closed before it began";
 }
 
@@ -327,7 +328,7 @@ HostStep RolloutHostMachine::work() {
   }
   if (asks) return Step::ask_condition;
   if (drains && runs_command && options_.is_drain_host_foreign) {
-    host_.warn("--drain-host " + drain_host() + " is not an address of this machine");
+    ports_.warn("--drain-host " + drain_host() + " is not an address of this machine");
   }
   if (drains) return Step::drain;
   if (runs_command) return Step::run_command;
@@ -338,7 +339,7 @@ HostStep RolloutHostMachine::work() {
 
 void RolloutHostMachine::on_drain_fact(const DrainMachine::Fact& fact) {
   if (const auto* note = std::get_if<DrainMachine::Note>(&fact)) {
-    (note->is_warning ? host_.warn : host_.tell)(printable(note->text));
+    (note->is_warning ? ports_.warn : ports_.tell)(printable(note->text));
   } else if (std::holds_alternative<DrainMachine::FoundInService>(fact) &&
              run_.phase == RunPhase::working && run_.starts == 0) {
     run_.may_undo_drain = true;
@@ -372,17 +373,17 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
 
 void RolloutHostMachine::tell_of_drain() {
   const std::string instances = drainer_->instances();
-  if (!instances.empty()) host_.tell("drained " + instances);
+  if (!instances.empty()) ports_.tell("drained " + instances);
   if (drainer_->lacks_right()) {
     run_.warn(
         "it was not fully drained and protected, because its user lacks a right that its log "
         "names");
   }
   if (options_.drains_own_hosts && !drain_warning_.empty()) {
-    host_.warn(drain_warning_ + "; if one is, name its address with --drain-host");
+    ports_.warn(drain_warning_ + "; if one is, name its address with --drain-host");
   }
   if (drainer_->has_found_anything() || options_.drains_own_hosts) return;
-  host_.warn("nothing is drained: no instance has an address at " + drain_host());
+  ports_.warn("nothing is drained: no instance has an address at " + drain_host());
   // Behind NAT a host lacks its own address, too, but then it has instances there.
   if (options_.is_drain_host_foreign) {
     run_.warn("it was upgraded without a drain and without --keep-up, because --drain-host " +
@@ -404,7 +405,7 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
   if (run_.result.kind == RolloutResult::Kind::postponed) {
     declined_ = run_.result.reason;
-    if (has_drained_) run_.not_now_ms = host_.executor.wall_clock_ms();
+    if (has_drained_) run_.not_now_ms = ports_.executor.wall_clock_ms();
   }
   save_or_warn();
   if (run_.phase == RunPhase::checking) {
@@ -433,7 +434,7 @@ HostStep RolloutHostMachine::on_shutdown(bool is_going_down) {
 HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
   outcome_.emplace(Outcome{.signal = signal});
   if (reboot == Reboot::not_needed) {
-    host_.tell("no reboot is needed");
+    ports_.tell("no reboot is needed");
     run_.needs_reboot = false;
     run_.phase = RunPhase::checking;
     return work();
@@ -450,7 +451,7 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
   run_.end_check(settled);
   outcome_.emplace(Outcome{.signal = signal});
   if (settled == Settled::check_cannot_run) {
-    host_.warn("the line of --until cannot be run");
+    ports_.warn("the line of --until cannot be run");
     outcome_.emplace(Outcome{.status = static_cast<int>(ExitStatus::failed)});
   }
   return end_work(lost);
@@ -462,7 +463,7 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
     has_put_back_ = true;
     run_.is_drained = false;
     const std::string instances = drainer_->instances();
-    if (!instances.empty()) host_.tell("back in service: " + instances);
+    if (!instances.empty()) ports_.tell("back in service: " + instances);
     run_.end_check(Settled::yes);
   } else if (signal == 0 && !lost) {
     outcome_.emplace(Error{Errc::refused, options_.request.id + " has failed, and stays drained: " +
@@ -477,7 +478,7 @@ HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signa
   has_tried_undo_ = true;
   if (std::exchange(ends_left_drain_, false)) {
     if (!done) return keep_left_drain(done.error().message);
-    host_.tell(options_.request.id + " is healthy again, so its drain has ended");
+    ports_.tell(options_.request.id + " is healthy again, so its drain has ended");
     run_.may_undo_drain = true;
   }
   if (done && std::exchange(run_.may_undo_drain, false)) {
@@ -485,7 +486,7 @@ HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signa
     save_or_warn();
   }
   if (!done && done.error().code != Errc::permission_denied) {
-    host_.warn("instances at " + drain_host() + " may stay drained: " + done.error().message);
+    ports_.warn("instances at " + drain_host() + " may stay drained: " + done.error().message);
   }
   return record();
 }
@@ -496,7 +497,7 @@ HostStep RolloutHostMachine::end_work(bool lost) {
   if (run_.phase == RunPhase::ending) return record();
   if (lost && keeper_ && keeper_->has_yielded()) {
     was_lost_ = false;
-    host_.tell("giving " + what_ + " back: the next run installs the later version");
+    ports_.tell("giving " + what_ + " back: the next run installs the later version");
     outcome_.emplace(Outcome{.status = kNotNowStatus});
     return postpone("a later version has started");
   }
@@ -505,9 +506,9 @@ HostStep RolloutHostMachine::end_work(bool lost) {
     return postpone(kRevokedReason);
   }
   if (run_.phase == RunPhase::rebooting) {
-    host_.tell("keeping " + what_ + " until this machine has booted; run this command again then");
+    ports_.tell("keeping " + what_ + " until this machine has booted; run this command again then");
   } else {
-    host_.warn(what_ + " stays held: run this line again to go on");
+    ports_.warn(what_ + " stays held: run this line again to go on");
   }
   return Step::exit;
 }
@@ -535,15 +536,15 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
   const bool is_over = recorded || recorded.error().code == Errc::not_held;
   if (is_new && is_over) note_recorded(recorded.has_value());
   if (is_new && !is_over) {
-    host_.warn("the store may not have the result; the next run of this line tells it");
+    ports_.warn("the store may not have the result; the next run of this line tells it");
   }
   // The failure of the run itself says more than a failure to record it.
   const bool has_failed = outcome_ && (!outcome_->has_value() || outcome().value().status != 0 ||
                                        outcome().value().signal != 0);
   if (!has_failed && signal != 0) return exit(Outcome{.signal = signal});
   if (!has_failed && !is_over) return exit(recorded.error());
-  if (!is_over && signal == 0) host_.warn(recorded.error().message);
-  if (was_lost_) host_.warn(what_ + " was taken away, by an operator or at its deadline");
+  if (!is_over && signal == 0) ports_.warn(recorded.error().message);
+  if (was_lost_) ports_.warn(what_ + " was taken away, by an operator or at its deadline");
   if (outcome_ && recorded && is_success && !has_failed && may_owe_recheck()) {
     options_.request.rechecks_only = true;
     return acquire();
@@ -566,17 +567,17 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
 void RolloutHostMachine::note_recorded(bool is_held) {
   if (run_.result.kind == RolloutResult::Kind::success) {
     static_cast<void>(files_.remove_checkpoint());
-    host_.tell(options_.request.id + " is done" + (run_.version.empty() ? "" : " with ") +
-               run_.version);
+    ports_.tell(options_.request.id + " is done" + (run_.version.empty() ? "" : " with ") +
+                run_.version);
   } else if (is_held && run_.result.kind == RolloutResult::Kind::broken) {
-    host_.warn(what_ + " stays held until an operator retries, skips or releases this host");
+    ports_.warn(what_ + " stays held until an operator retries, skips or releases this host");
   }
   // An error has said so already.
   if (run_.result.kind >= RolloutResult::Kind::failure && run_.is_drained &&
       (!outcome_ || *outcome_)) {
-    host_.warn(options_.request.id +
-               " has failed, and stays drained until it succeeds after a retry" +
-               (run_.version.empty() ? "" : " or with a better version"));
+    ports_.warn(options_.request.id +
+                " has failed, and stays drained until it succeeds after a retry" +
+                (run_.version.empty() ? "" : " or with a better version"));
   }
   run_.recorded();
   save_or_warn();
@@ -644,7 +645,7 @@ bool RolloutHostMachine::may_owe_recheck() const {
 }
 
 Boot RolloutHostMachine::boot() const {
-  const Duration uptime = host_.executor.now().time_since_epoch();
+  const Duration uptime = ports_.executor.now().time_since_epoch();
   return {boot_id_, std::chrono::duration_cast<std::chrono::milliseconds>(uptime).count()};
 }
 
@@ -657,7 +658,7 @@ Result<bool> RolloutHostMachine::has_checkpoint() const {
 // A result has to reach the store also while the disk is full.
 void RolloutHostMachine::save_or_warn() {
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
-    host_.warn(saved.error().message);
+    ports_.warn(saved.error().message);
   }
 }
 

@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/election_group.h"
+#include "conclave/runner/rollout/election_group.h"
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-#include "conclave/cli/rollout/member_survey.h"
+#include "conclave/runner/rollout/member_survey.h"
 
 #include <algorithm>
 #include <chrono>
@@ -11,13 +11,13 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
 #include "conclave/client/api_call.h"
-#include "conclave/console/reading/store_reading.h"
+#include "conclave/inspect/cluster_reading.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/location/name_finder.h"
-#include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/rollout/own_address.h"
 #include "conclave/session/store_calls.h"
 
-namespace conclave::cli {
+namespace conclave::runner {
 namespace {
 
 // A member that is further behind in the log is still catching up.
@@ -45,7 +45,7 @@ std::vector<std::string> hosts_of_member(const etcdserverpb::Member& member, boo
   }
   std::vector<std::string> hosts;
   for (const auto& [name, may] : may_be_loopback) {
-    for (std::string& host : runner::with_addresses(registry::canonical_host(name))) {
+    for (std::string& host : with_addresses(registry::canonical_host(name))) {
       if (may || !host.starts_with("127.")) hosts.push_back(std::move(host));
     }
   }
@@ -110,7 +110,7 @@ class MemberSurveyor {
   }
 
   bool has_peer_port() const {
-    const std::set<std::uint16_t> ports = runner::listening_ports();
+    const std::set<std::uint16_t> ports = listening_ports();
     for (const etcdserverpb::Member& member : list_.members()) {
       for (const std::string& url : member.peerurls()) {
         const Result<HostPort> address = address_in_url(url);
@@ -122,7 +122,7 @@ class MemberSurveyor {
 
   // Returns the members' client URLs, each with this machine's addresses in place of its host.
   std::vector<std::string> local_endpoints() const {
-    std::vector<std::string> hosts = runner::own_addresses();
+    std::vector<std::string> hosts = own_addresses();
     hosts.emplace_back("127.0.0.1");
     std::set<std::string> endpoints;
     for (const etcdserverpb::Member& member : list_.members()) {
@@ -144,7 +144,7 @@ class MemberSurveyor {
   // The advertised addresses come last, for certificates that name no local address.
   std::vector<std::uint64_t> ask_members() {
     const auto ask = [this](const std::vector<std::string>& endpoints) {
-      return console::read_fingerprints(client_, list_.header().cluster_id(), endpoints,
+      return inspect::read_fingerprints(client_, list_.header().cluster_id(), endpoints,
                                         {kFingerprintTimeout, stop_});
     };
     const auto on_own_network = [this](const std::map<std::uint64_t, std::string>& answers) {
@@ -180,12 +180,12 @@ class MemberSurveyor {
   }
 
   void read_health() {
-    const console::ClusterState cluster = console::read_cluster(client_, {}, stop_);
+    const inspect::ClusterState cluster = inspect::read_cluster(client_, {}, stop_);
     for (std::size_t i = 0; i < ids_.size(); ++i) {
-      const auto state = std::ranges::find(cluster.members, ids_[i], &console::MemberState::id);
+      const auto state = std::ranges::find(cluster.members, ids_[i], &inspect::MemberState::id);
       if (state == cluster.members.end()) continue;
       rollout::Group::Member& member = group_.members[i];
-      const bool is_silent = state->role == console::MemberState::Role::unreachable;
+      const bool is_silent = state->role == inspect::MemberState::Role::unreachable;
       // Behind some routers, a machine cannot reach its own outside address.
       if (is_silent && member.is_own && is_forwarded_) continue;
       member.is_down = is_silent || !state->knows_leader;
@@ -219,4 +219,4 @@ Result<void> survey_members(Client& client, const rollout::KnownMachine& machine
   return {};
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

@@ -12,9 +12,9 @@
 #include "conclave/rollout/permit/rollout_keeper.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/rules/groups.h"
-#include "conclave/runner/permit/drain_machine.h"
 #include "conclave/runner/permit/host.h"
-#include "conclave/runner/permit/rollout_run.h"
+#include "conclave/runner/rollout/drain_machine.h"
+#include "conclave/runner/rollout/rollout_run.h"
 
 namespace conclave::runner {
 
@@ -174,7 +174,7 @@ class RolloutHostMachine {
   Step acquire();
   Step exit(Result<Outcome> outcome);
 
-  Host host_;
+  Host ports_;
   RolloutHostOptions options_;
   std::string boot_id_;
   std::string what_;

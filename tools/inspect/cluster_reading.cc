@@ -1,3 +1,5 @@
+#include "conclave/inspect/cluster_reading.h"
+
 #include <algorithm>
 #include <filesystem>
 #include <functional>
@@ -7,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/api/revision_bump.h"
 #include "conclave/api/revocation_report.h"
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
@@ -14,14 +17,12 @@
 #include "conclave/client/api_call.h"
 #include "conclave/client/core/cluster_check.h"
 #include "conclave/client/grpc/tls_files.h"
-#include "conclave/console/reading/member_link.h"
-#include "conclave/console/reading/store_reading.h"
-#include "conclave/replica/membership/cluster_start.h"
+#include "conclave/inspect/member_link.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/tls/files.h"
 #include "conclave/tls/revocation.h"
 
-namespace conclave::console {
+namespace conclave::inspect {
 namespace {
 
 constexpr std::chrono::milliseconds kMemberTimeout(2'000);
@@ -243,7 +244,7 @@ bool has_other_history(Client& client, const EndpointAnswer& answer, const Endpo
   if (!status || status->leader() != leader->second.member_id) return false;
   if (revision > status->header().revision()) return true;
   // After a restore, every member has data before it has joined. Empty members never get this far.
-  if (status->header().revision() >= replica::kRevisionBump) return false;
+  if (status->header().revision() >= api::kRevisionBump) return false;
   const auto list = link.call<api::MemberListCall>();
   return list && std::ranges::any_of(list->members(), [&answer](const etcdserverpb::Member& one) {
            return one.id() == answer.member_id && is_absent_founder(one);
@@ -457,4 +458,4 @@ std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint
   return fingerprints;
 }
 
-}  // namespace conclave::console
+}  // namespace conclave::inspect

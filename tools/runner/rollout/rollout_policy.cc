@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/rollout_policy.h"
+#include "conclave/runner/rollout/rollout_policy.h"
 
 #include <algorithm>
 #include <chrono>
@@ -23,8 +23,9 @@
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
 #include "conclave/runner/permit/checkpoint.h"
-#include "conclave/runner/permit/own_address.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/runner/rollout/group_survey.h"
+#include "conclave/runner/rollout/own_address.h"
 #include "conclave/runner/supervisor/retry.h"
 #include "conclave/session/store_calls.h"
 
@@ -39,38 +40,9 @@ constexpr const char* kIsStoppingLine =
 
 constexpr int kNoRebootNeededStatus = 3;
 
-// Reboots, unless no update needs that, or it has to say "not now". The guards are those of
-// conclave-reboot.service. On Debian, only a hook of some package makes /run/reboot-required for a
-// new kernel, so without such a hook the system cannot tell. The exit status of dnf is the same for
-// "needed" and for a missing plugin, so its words count.
-//
-// needrestart also knows of old microcode, and of processes that use replaced libraries. It only
-// lists them here. Conclave's own units do not count, because they are about to end. A reboot does
-// not cure everything that needrestart reports, such as a newer kernel that is not the default.
-// A version reboots a host at most once, but a standing plan would do so for ever. So there the
-// verdict counts only if dpkg has changed a package since the boot. A needrestart that runs out of
-// time cannot tell, which counts as outdated. Cron's PATH lacks the folder of needrestart.
-constexpr const char* kRebootIfNeededLine = R"sh(
-is_outdated() {
-  verdict=$(PATH=$PATH:/usr/sbin:/sbin timeout 45 needrestart -b -r l 2>/dev/null </dev/null)
-  test $? = 124 || echo "$verdict" | grep -Ev ': conclave-(rollout@|reboot)' |
-    grep -Eq '^NEEDRESTART-(KSTA: [23]|UCSTA: 2|SVC:|SESS:)' || return
-  test -n "$CONCLAVE_ROLLOUT_VERSION" ||
-    find /var/lib/dpkg/info -maxdepth 0 -newermt "@$(sed -n 's/^btime //p' /proc/stat)" \
-      ! -newermt now 2>/dev/null | grep -q .
-}
-if ! test -e /run/reboot-required && ! is_outdated; then
-  test -d /var/lib/dpkg/info && echo "$verdict" | grep -q '^NEEDRESTART-KSTA: [123]' && exit 3
-  grep -qs reboot-required /etc/kernel/postinst.d/* && exit 3
-  LC_ALL=C dnf needs-restarting -r 2>/dev/null | grep -q '^Reboot should not be' && exit 3
-  zypper needs-rebooting >/dev/null 2>&1 && exit 3
-fi
-systemctl is-active apt-daily-upgrade dnf-automatic dnf-automatic-install dnf5-automatic \
-  2>/dev/null | grep -q ^activ && exit 75
-busctl get-property org.freedesktop.login1 /org/freedesktop/login1 \
-  org.freedesktop.login1.Manager BlockInhibited 2>/dev/null | grep -q shutdown && exit 75
-if command -v systemctl >/dev/null; then systemctl reboot; else reboot; fi || exit 1
-)sh";
+constexpr const char* kRebootIfNeededLine =
+#include "reboot_if_needed.inc"
+    ;
 
 // The shell lines beside the command and --until. Each is absent unless the run may need it.
 struct RolloutLines {
@@ -164,22 +136,22 @@ class RolloutPolicy {
         boot_id_(std::move(boot_id)),
         reporter_(store_, options.host.rollout, options.host.request.id,
                   options.host.reboots ? boot_id_ : ""),
-        machine_({disk, store_.executor(), [this](const std::string& text) { tell(text); }, remark},
+        decider_({disk, store_.executor(), [this](const std::string& text) { tell(text); }, remark},
                  options.host, boot_id_) {
     if (const auto timeout = options.supervisor.timeout) deadline_ = BootClock::now() + *timeout;
   }
 
   Result<Outcome> run(const std::optional<RolloutRun>& saved) {
     const std::jthread check_ins = keep_checking_in();
-    for (Step step = machine_.start(saved); step != Step::exit;) step = take(step);
+    for (Step step = decider_.start(saved); step != Step::exit;) step = take(step);
     // A line with --resume only gives a permit back, and never asks for the next.
-    if (!machine_.declined().empty() && !options_.host.resume_only) {
-      reporter_.report_postponed(machine_.declined());
+    if (!decider_.declined().empty() && !options_.host.resume_only) {
+      reporter_.report_postponed(decider_.declined());
     }
-    if (machine_.run().phase == RolloutRun::Phase::rebooting) {
+    if (decider_.run().phase == RolloutRun::Phase::rebooting) {
       report(rollout::kRebootingActivity, "it waits for a reboot");
     }
-    return machine_.outcome();
+    return decider_.outcome();
   }
 
  private:
@@ -203,7 +175,7 @@ class RolloutPolicy {
   }
 
   Step take(Step step) {
-    machine_.check_invariants(step);
+    decider_.check_invariants(step);
     if (step != Step::drain && step != Step::run_command && step != Step::put_back) keeper_.reset();
     switch (step) {
       case Step::acquire:
@@ -219,7 +191,7 @@ class RolloutPolicy {
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
         const Outcome outcome = supervisor_.outcome_of(end, turn);
-        return machine_.on_command_end(end, outcome, turn.lost.stop_requested());
+        return decider_.on_command_end(end, outcome, turn.lost.stop_requested());
       }
       case Step::settle: {
         if (!options_.until.empty())
@@ -228,7 +200,7 @@ class RolloutPolicy {
         const HeldTurn turn = keep();
         const std::jthread drain_keeper = keep_drain();
         const Settling::End end = settling_.wait(supervisor_, turn, 0);
-        return machine_.on_settled(end.how, end.signal, turn.lost.stop_requested());
+        return decider_.on_settled(end.how, end.signal, turn.lost.stop_requested());
       }
       case Step::put_back:
         report(rollout::kReturningActivity, "it waits for its instances to be up");
@@ -252,14 +224,14 @@ class RolloutPolicy {
   }
 
   Step acquire() {
-    RolloutRequest request = machine_.request();
+    RolloutRequest request = decider_.request();
     // The instances of a host that is still drained may be gone, and with them their names.
-    const auto last = rollout::SavedPermit::decode(machine_.run().permit);
-    if (last && machine_.run().is_drained) request.drain_names = last->holder.drain_names;
+    const auto last = rollout::SavedPermit::decode(decider_.run().permit);
+    if (last && decider_.run().is_drained) request.drain_names = last->holder.drain_names;
     RolloutHostOptions host = options_.host;
     host.request = request;
     // After a recheck or a drain the time may be over, and the host still needs the store's answer.
-    const bool asks_again = machine_.has_asked() || request.rechecks_only;
+    const bool asks_again = decider_.has_asked() || request.rechecks_only;
     const bool tries_once =
         options_.supervisor.timeout == std::chrono::milliseconds(0) ||
         (asks_again && deadline_ && BootClock::now() + std::chrono::seconds(1) >= *deadline_);
@@ -269,14 +241,15 @@ class RolloutPolicy {
       tell("waiting: " + why.text);
       report_wait(why);
       const session::ScopedCallLimit limit(deadline_, wait.stop);
-      if (options_.prepare_survey) options_.prepare_survey(supervisor_.client(), host);
+      // This does the slow part of the survey in advance. If it fails, the survey reports the error.
+      static_cast<void>(registry_.scan(supervisor_.client(), host));
     };
     Result<RolloutAdmission> answer = RolloutAdmission{};
     std::vector<std::string> warnings;
     const auto survey = [&](bool is_poll) {
       auto found = survey_machine(host, is_poll, wait.stop);
       if (!found) return found;
-      found->not_now_ms = machine_.run().not_now_ms;
+      found->not_now_ms = decider_.run().not_now_ms;
       warnings = found->warnings;
       return found;
     };
@@ -290,12 +263,12 @@ class RolloutPolicy {
     for (const std::string& warning : warnings) {
       if (answer && answer->permit) remark(printable(warning));
     }
-    return machine_.on_admission(answer, signal);
+    return decider_.on_admission(answer, signal);
   }
 
   void report(const char* phase, const std::string& text) const {
-    const auto permit = rollout::SavedPermit::decode(machine_.run().permit);
-    const std::string& warning = machine_.drain_warning();
+    const auto permit = rollout::SavedPermit::decode(decider_.run().permit);
+    const std::string& warning = decider_.drain_warning();
     reporter_.report(
         {phase, text + (warning.empty() ? "" : "; " + warning), permit.value().holder.token});
   }
@@ -303,7 +276,7 @@ class RolloutPolicy {
   // A host in a queue is known by its key there. Only this process can tell whether a group still
   // refuses the host, so that report lasts only as long as the wait.
   void report_wait(const RolloutRefusal& why) {
-    const bool is_of_group = why.reason >= RolloutReason::group_busy;
+    const bool is_of_group = rollout::kind_of(why.reason) == rollout::RefusalKind::group;
     end_group_report(/*is_replaced=*/is_of_group);
     if (is_of_group) {
       group_reporter_ = std::jthread([this, why](const std::stop_token& stop) {
@@ -325,20 +298,21 @@ class RolloutPolicy {
     return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
-  // The store knows the first reasons anyway, and under `other_machine` the id is not this host's.
+  // The store knows the settled reasons anyway, and under `other_machine` the id is not this host's.
   void report_refusal(const RolloutRefusal& why) const {
-    if (why.reason > RolloutReason::aborted) reporter_.report(report_of(why));
+    if (rollout::kind_of(why.reason) != rollout::RefusalKind::settled)
+      reporter_.report(report_of(why));
   }
 
   Step ask_condition() {
     int status = 0;
-    const bool is_admitted = machine_.run().phase == RolloutRun::Phase::working;
-    const Variables variables = environment(is_admitted ? machine_.run().version : "");
+    const bool is_admitted = decider_.run().phase == RolloutRun::Phase::working;
+    const Variables variables = environment(is_admitted ? decider_.run().version : "");
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       status = status_of_line(lines_.condition, variables, stop);
     });
     const std::string failure = status < 0 ? "no answer" : "exit status " + std::to_string(status);
-    return machine_.on_condition(status == 0 ? "" : failure, signal);
+    return decider_.on_condition(status == 0 ? "" : failure, signal);
   }
 
   // Returns false if the wait was cut short.
@@ -354,11 +328,11 @@ class RolloutPolicy {
 
   Step reboot() {
     using Reboot = RolloutHostMachine::Reboot;
-    if (!lines_.reboot) return machine_.on_reboot(Reboot::interrupted, 0, false);
+    if (!lines_.reboot) return decider_.on_reboot(Reboot::interrupted, 0, false);
     report(rollout::kRebootingActivity, "it waits for a reboot");
     const HeldTurn turn = keep();
     const std::jthread drain_keeper = keep_drain();
-    const Variables variables{{"CONCLAVE_ROLLOUT_VERSION", machine_.run().version}};
+    const Variables variables{{"CONCLAVE_ROLLOUT_VERSION", decider_.run().version}};
     int status = -1;
     const auto try_until_free = [&](const std::stop_token& stop) {
       while (!stop.stop_requested()) {
@@ -366,9 +340,9 @@ class RolloutPolicy {
         // Another plan may have begun an upgrade since this run became overdue. If the survey
         // fails, the reboot goes ahead, so that an outage of the cluster does not delay it.
         std::string obstacle;
-        if (machine_.run().version.empty()) {
+        if (decider_.run().version.empty()) {
           const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
-          if (found) obstacle = machine_.reboot_obstacle(*found);
+          if (found) obstacle = decider_.reboot_obstacle(*found);
         }
         if (stop.stop_requested()) break;
         status = obstacle.empty() ? status_of_line(lines_.reboot, variables, stop) : kNotNowStatus;
@@ -383,9 +357,9 @@ class RolloutPolicy {
     const int signal = supervisor_.interruptible(try_until_free, turn.lost);
     const bool lost = turn.lost.stop_requested();
     if (signal != 0 || lost || status < 0)
-      return machine_.on_reboot(Reboot::interrupted, signal, lost);
-    if (status == kNoRebootNeededStatus) return machine_.on_reboot(Reboot::not_needed, 0, false);
-    return machine_.on_reboot(status == 0 ? Reboot::begun : Reboot::failed, 0, false);
+      return decider_.on_reboot(Reboot::interrupted, signal, lost);
+    if (status == kNoRebootNeededStatus) return decider_.on_reboot(Reboot::not_needed, 0, false);
+    return decider_.on_reboot(status == 0 ? Reboot::begun : Reboot::failed, 0, false);
   }
 
   // A shutdown may end a child of the command before its signal reaches this process.
@@ -395,44 +369,44 @@ class RolloutPolicy {
       is_stopping = status_of_line(lines_.is_stopping, {}, stop) == 0;
       if (!is_stopping) sleep_for(std::chrono::seconds(3), stop);
     });
-    return machine_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
+    return decider_.on_shutdown(is_stopping || (signal != 0 && signal != SIGINT));
   }
 
   Result<rollout::GroupSurvey> survey_machine(const RolloutHostOptions& host, bool is_poll,
-                                              const std::stop_token& stop) const {
-    auto found = options_.survey(supervisor_.client(), host, is_poll, stop);
+                                              const std::stop_token& stop) {
+    auto found = survey_groups(supervisor_.client(), host, registry_, is_poll, stop);
     if (found) add_local_runs(options_, *found);
     return found;
   }
 
   Step reach(Goal goal) {
-    const RolloutRun& run = machine_.run();
+    const RolloutRun& run = decider_.run();
     const auto is_in_the_way = [this](const LocalRun& other) {
-      return machine_.must_await(other.run, other.runs_command);
+      return decider_.must_await(other.run, other.runs_command);
     };
     const bool confirms = goal == Goal::confirm;
     const Instant patience =
-        machine_.is_timed() ? deadline_.value_or(Instant::max()) : Instant::max();
+        decider_.is_timed() ? deadline_.value_or(Instant::max()) : Instant::max();
     bool is_blocked = false;
     Result<void> ended;
     std::optional<Result<rollout::GroupSurvey>> survey;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       is_blocked = confirms && !await_other_runs(is_in_the_way, stop, patience);
       if (is_blocked) return;
-      const auto deadline = machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
-      ended = machine::run_operation<semaphore::PermitKeeper>(store_, machine_.keeper(goal), stop,
+      const auto deadline = decider_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
+      ended = machine::run_operation<semaphore::PermitKeeper>(store_, decider_.keeper(goal), stop,
                                                               deadline, tell_fact_);
-      if (ended && confirms && machine_.needs_survey())
+      if (ended && confirms && decider_.needs_survey())
         survey = survey_machine(options_.host, /*is_poll=*/true, stop);
     });
-    if (is_blocked && signal == 0) return machine_.on_blocked();
-    if (survey && signal == 0) return machine_.on_surveyed(*survey);
+    if (is_blocked && signal == 0) return decider_.on_blocked();
+    if (survey && signal == 0) return decider_.on_surveyed(*survey);
     if (ended && run.phase == RolloutRun::Phase::ending && run.version.empty() &&
         run.result.kind == RolloutResult::Kind::success) {
       reporter_.report_success();
     }
     if (ended && goal == Goal::record && run.has_booted) tell_all_plans_of_boot();
-    return confirms ? machine_.on_confirmed(ended, signal) : machine_.on_recorded(ended, signal);
+    return confirms ? decider_.on_confirmed(ended, signal) : decider_.on_recorded(ended, signal);
   }
 
   // If the user may not list the plans, the host's next --check-in tells each of them.
@@ -447,9 +421,9 @@ class RolloutPolicy {
   Step change_drain(DrainGoal goal) {
     const bool undoes = goal == DrainGoal::undo;
     const std::stop_token lost = undoes ? std::stop_token() : keep().lost;
-    const auto deadline = undoes && machine_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
+    const auto deadline = undoes && decider_.is_timed() ? keeper_deadline(deadline_) : std::nullopt;
     const auto tell_fact = [&](const DrainMachine::Fact& fact) {
-      machine_.on_drain_fact(fact);
+      decider_.on_drain_fact(fact);
       // While a keeper runs, it tells of every outage but a full store.
       const auto* outage = std::get_if<machine::Outage>(&fact);
       if (undoes || (outage != nullptr && machine::is_store_full(outage->error))) {
@@ -458,44 +432,44 @@ class RolloutPolicy {
     };
     Result<void> ended;
     const auto change = [&](const std::stop_token& stop) {
-      ended = machine::run_operation(store_, machine_.drainer(goal), stop, deadline, tell_fact);
+      ended = machine::run_operation(store_, decider_.drainer(goal), stop, deadline, tell_fact);
     };
     const int signal = supervisor_.interruptible(change, lost);
-    if (undoes) return machine_.on_drain_undone(ended, signal);
-    return goal == DrainGoal::drain ? machine_.on_drained(ended, signal, lost.stop_requested())
-                                    : machine_.on_put_back(ended, signal, lost.stop_requested());
+    if (undoes) return decider_.on_drain_undone(ended, signal);
+    return goal == DrainGoal::drain ? decider_.on_drained(ended, signal, lost.stop_requested())
+                                    : decider_.on_put_back(ended, signal, lost.stop_requested());
   }
 
   // The state file may be missing or old, so the version comes from the store.
   Step recheck() {
     if (options_.until.empty()) remark("there is no --until, so the recheck checks nothing");
     const Result<RolloutTerms> terms = rollout_.terms();
-    const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = machine_.run().version};
+    const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = decider_.run().version};
     const Instant deadline =
         plan.deadline.count() == 0 ? Instant::max() : BootClock::now() + plan.deadline;
     std::string failure;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       failure = settling_.check_once(environment(plan.version), stop, deadline);
-      if (!failure.empty() || !machine_.rechecks_left_drain()) return;
+      if (!failure.empty() || !decider_.rechecks_left_drain()) return;
       // A repair without --drain may rely on this drain.
       const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
       if (!found) failure = found.error().message;
       if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
     });
-    return machine_.on_rechecked(std::move(failure), signal);
+    return decider_.on_rechecked(std::move(failure), signal);
   }
 
   // Starts the keeper, unless it runs already.
   HeldTurn keep() {
-    if (!keeper_) keeper_.emplace(store_, machine_.keeper(Goal::keep), tell_fact_);
-    Variables variables = environment(machine_.run().version);
-    variables.emplace_back("CONCLAVE_ROLLOUT_DRAIN_HOST", machine_.drain_host());
-    return {.what = machine_.what(), .lost = keeper_->lost(), .environment = std::move(variables)};
+    if (!keeper_) keeper_.emplace(store_, decider_.keeper(Goal::keep), tell_fact_);
+    Variables variables = environment(decider_.run().version);
+    variables.emplace_back("CONCLAVE_ROLLOUT_DRAIN_HOST", decider_.drain_host());
+    return {.what = decider_.what(), .lost = keeper_->lost(), .environment = std::move(variables)};
   }
 
   // The drain is kept until the returned thread is destroyed.
   std::jthread keep_drain() {
-    const std::shared_ptr<DrainMachine> keeper = machine_.drain_keeper();
+    const std::shared_ptr<DrainMachine> keeper = decider_.drain_keeper();
     if (!keeper) return {};
     return std::jthread([this, keeper](const std::stop_token& stop) {
       const auto tell_note = [this](const DrainMachine::Fact& fact) {
@@ -515,7 +489,7 @@ class RolloutPolicy {
                       {"CONCLAVE_ROLLOUT_NAMESPACE", options_.key_namespace},
                       {"CONCLAVE_ROLLOUT_VERSION", version},
                       {"CONCLAVE_ROLLOUT_HOST", options_.host.request.id},
-                      {kCheckpointFileVariable, machine_.files().checkpoint_path().string()}});
+                      {kCheckpointFileVariable, decider_.files().checkpoint_path().string()}});
     return variables;
   }
 
@@ -531,7 +505,8 @@ class RolloutPolicy {
   const Rollout rollout_;
   const std::string boot_id_;
   const rollout::HostReporter reporter_;
-  RolloutHostMachine machine_;
+  RolloutHostMachine decider_;
+  RegistrySurveyor registry_{};
   const BackgroundKeeper::OnFact tell_fact_ = [this](const auto& fact) {
     tell(rollout::note_of(fact));
   };

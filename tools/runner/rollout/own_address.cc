@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/rollout/own_address.h"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "conclave/runner/permit/drain_survey.h"
+#include "conclave/runner/rollout/drain_survey.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,7 +7,7 @@
 
 #include "conclave/failover/stored/entries.h"
 #include "conclave/registry/host_match.h"
-#include "conclave/runner/permit/election_group.h"
+#include "conclave/runner/rollout/election_group.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::runner {

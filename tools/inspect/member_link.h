@@ -8,7 +8,7 @@
 
 #include "conclave/client/api_call.h"
 
-namespace conclave::console {
+namespace conclave::inspect {
 
 // A URL, and the member that is meant by it.
 struct MemberAddress {
@@ -77,4 +77,4 @@ class MemberLink {
   std::optional<Client> own_client_;  // its connection through a load balancer ends at the member
 };
 
-}  // namespace conclave::console
+}  // namespace conclave::inspect

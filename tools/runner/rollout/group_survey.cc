@@ -1,4 +1,4 @@
-#include "conclave/cli/rollout/group_survey.h"
+#include "conclave/runner/rollout/group_survey.h"
 
 #include <algorithm>
 #include <map>
@@ -11,14 +11,15 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
-#include "conclave/cli/rollout/member_survey.h"
-#include "conclave/console/reading/store_reading.h"
+#include "conclave/inspect/grants.h"
 #include "conclave/rollout/rules/other_plans.h"
-#include "conclave/runner/permit/election_group.h"
-#include "conclave/runner/permit/own_address.h"
+#include "conclave/runner/rollout/election_group.h"
+#include "conclave/runner/rollout/member_survey.h"
+#include "conclave/runner/rollout/own_address.h"
+#include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
-namespace conclave::cli {
+namespace conclave::runner {
 namespace {
 
 using rollout::Group;
@@ -32,10 +33,10 @@ bool has_item(const std::vector<std::string>& list, const std::string& item) {
 
 class GroupSurveyor {
  public:
-  GroupSurveyor(Client& client, const runner::RolloutHostOptions& host, std::stop_token stop)
+  GroupSurveyor(Client& client, const RolloutHostOptions& host, std::stop_token stop)
       : client_(client), host_(host), stop_(std::move(stop)) {
-    whole_machine_ = KnownMachine::of(host.request.drain_host, own_hosts_, own_fingerprint(),
-                                      runner::own_containers());
+    whole_machine_ =
+        KnownMachine::of(host.request.drain_host, own_hosts_, own_fingerprint(), own_containers());
     whole_machine_.host_name = host.host_name;
   }
 
@@ -103,10 +104,12 @@ class GroupSurveyor {
 
   // The names of the items below a recipe's root that the user's roles name.
   Result<std::vector<std::string>> granted_names(const std::string& root) {
-    const auto rights = console::read_rights(client_, {.prefixes = {root}}, stop_);
-    if (!rights && rights.error().code != Errc::permission_denied) return rights.error();
+    const inspect::KeyRanges below{inspect::KeyRange::of_prefix(root)};
+    const auto grants = inspect::read_grants(client_, below, {.stop = stop_});
+    if (!grants && grants.error().code != Errc::permission_denied) return grants.error();
     std::vector<std::string> names;
-    for (const console::KeyRange& range : rights ? rights->reads : console::KeyRanges()) {
+    if (!grants) return names;
+    for (const inspect::KeyRange& range : inspect::intersection(grants->reads, below)) {
       for (std::string from = range.begin; range.is_before_end(from);) {
         const auto first = session::read(
             client_, {.key = from, .range_end = range.end, .limit = 1, .keys_only = true});
@@ -167,14 +170,15 @@ class GroupSurveyor {
   Result<void> read_elections_below(const std::string& prefix) {
     const std::string root(roots::kElections);
     std::map<std::string, std::vector<KeyValue>> elections;
-    Result<void> read = read_in_pages(client_, prefix, kElectionPageKeys, [&](GetResult& page) {
-      for (const KeyValue& kv : page.kvs) {
-        elections[rollout::Keys::id_in(root, kv.key.substr(0, kv.key.find('/', root.size())))]
-            .push_back(kv);
-        if (const auto entry = election::Entry::decode(kv.value)) learn_name_of(*entry);
-      }
-      return true;
-    });
+    Result<void> read =
+        session::read_in_pages(client_, prefix, kElectionPageKeys, [&](GetResult& page) {
+          for (const KeyValue& kv : page.kvs) {
+            elections[rollout::Keys::id_in(root, kv.key.substr(0, kv.key.find('/', root.size())))]
+                .push_back(kv);
+            if (const auto entry = election::Entry::decode(kv.value)) learn_name_of(*entry);
+          }
+          return true;
+        });
     if (!read) return read;
     KnownMachine machine = whole_machine_;
     // A --drain-host that is not among the machine's addresses may stand for a part of it, such as
@@ -183,7 +187,7 @@ class GroupSurveyor {
       machine.fingerprint.clear();
     }
     for (const auto& [name, kvs] : elections) {
-      Group group = runner::election_group(name, kvs, machine);
+      Group group = election_group(name, kvs, machine);
       if (std::ranges::none_of(group.members, &Group::Member::is_own)) continue;
       for (const KeyValue& kv : kvs) {
         if (!drains() || !kv.key.starts_with(election::Keys(name).drains)) continue;
@@ -201,14 +205,14 @@ class GroupSurveyor {
   // may have many candidates, so only the names of those with this host name are looked up.
   void learn_name_of(const election::Entry& entry) {
     if (entry.process.host != host_.host_name) return;
-    const rollout::Location location = runner::location_of(entry, /*is_shared=*/false);
+    const rollout::Location location = location_of(entry, /*is_shared=*/false);
     const std::string& name = location.host;
     // A VALUE without a port need not be a name at all.
     if (!location.host_name.empty() || has_item(whole_machine_.hosts, name)) return;
     const auto is_own = [this](const std::string& host) {
       return has_item(whole_machine_.hosts, host);
     };
-    const std::vector<std::string> hosts = runner::with_addresses(name);
+    const std::vector<std::string> hosts = with_addresses(name);
     if (std::ranges::none_of(hosts, is_own)) return;
     whole_machine_.hosts.push_back(name);
     // A name with further addresses may stand for the instances of other machines too.
@@ -226,9 +230,9 @@ class GroupSurveyor {
   }
 
   Client& client_;
-  const runner::RolloutHostOptions& host_;
+  const RolloutHostOptions& host_;
   std::stop_token stop_;
-  const std::vector<std::string> own_hosts_ = runner::own_hosts();
+  const std::vector<std::string> own_hosts_ = own_hosts();
   // A reboot takes everything on the machine down. So for the cluster and the elections, the
   // machine has all its addresses, also if the host drains only one of them, or nothing.
   KnownMachine whole_machine_{};
@@ -239,11 +243,11 @@ class GroupSurveyor {
 
 }  // namespace
 
-Result<rollout::GroupSurvey> survey_groups(Client& client, const runner::RolloutHostOptions& host,
+Result<rollout::GroupSurvey> survey_groups(Client& client, const RolloutHostOptions& host,
                                            RegistrySurveyor& registry, bool is_poll,
                                            const std::stop_token& stop) {
   const session::ScopedCallLimit limit(std::nullopt, stop);
   return GroupSurveyor(client, host, stop).run(registry, is_poll);
 }
 
-}  // namespace conclave::cli
+}  // namespace conclave::runner

@@ -1,4 +1,4 @@
-#include "conclave/console/reading/member_link.h"
+#include "conclave/inspect/member_link.h"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/url.h"
 
-namespace conclave::console {
+namespace conclave::inspect {
 namespace {
 
 // A load balancer that chooses at random then misses a member in fewer than 1 of 20,000 checks.
@@ -134,4 +134,4 @@ Result<void> MemberLink::search() {
   return checked;
 }
 
-}  // namespace conclave::console
+}  // namespace conclave::inspect
