@@ -122,7 +122,11 @@ void send_txn(Store& store, Txn txn, Instant deadline, Store::Done<TxnResult> do
 }
 
 void TimerWatch::observe(const std::vector<KeyValue>& timers, Instant now) {
-  const auto before = std::exchange(watched_, {});
+  auto before = std::exchange(watched_, {});
+  const Duration outage = std::exchange(has_outage_, false) ? now - observed_at_ : Duration();
+  for (auto& [key, timer] : before) {
+    if (timer.end > observed_at_ && timer.end < Instant::max() - outage) timer.end += outage;
+  }
   observed_at_ = now;
   for (const KeyValue& timer : timers) {
     const auto known = before.find(timer.key);

@@ -37,6 +37,10 @@ class TimerWatch {
   // Records the timer keys that a read has returned at `now`, and forgets all other timers.
   void observe(const std::vector<KeyValue>& timers, Instant now);
 
+  // Call it when the store has not answered, or this process could not have noticed that. The time
+  // from the last observe() to the next one then does not count, since nobody could report in it.
+  void note_outage() { has_outage_ = true; }
+
   // Whether the timer was running at the last observe(). A timer that was not read has expired.
   bool is_running(std::string_view key) const;
   // Returns when the next timer's full duration will have passed, or Instant::max() if none runs.
@@ -50,6 +54,7 @@ class TimerWatch {
 
   std::map<std::string, Watched, std::less<>> watched_{};
   Instant observed_at_{};
+  bool has_outage_ = false;
 };
 
 }  // namespace conclave::machine

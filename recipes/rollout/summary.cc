@@ -20,6 +20,13 @@ std::string remedy(const char* when, const char* verb, const RolloutState& state
          shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
 }
 
+// A host that is retired is never upgraded, although the rollout may succeed.
+std::string remedy_for_permit(const RolloutState& state, const std::string& host) {
+  return remedy("if it was re-imaged", "release", state, host) +
+         (state.plan.is_standing() ? "" : " and then retry") +
+         remedy("if it is gone for good", "retire", state, host);
+}
+
 std::string remedy_for_stop(const RolloutState& state) {
   if (state.plan.is_standing()) return remedy("to go on all the same", "forgive", state);
   return remedy("if the version is good", "forgive", state) +
@@ -53,8 +60,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   if_any_host(out, state, holds_long, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("held_long",
                 summary::first_and_more(host.id, count, "has", "have") +
-                    " held a permit for more than a day" +
-                    remedy("if it is gone for good", "retire", state, host.id),
+                    " held a permit for more than a day" + remedy_for_permit(state, host.id),
                 host.since_ms);
   });
   const auto is_blocked = [&state](const RolloutHost& host) {
@@ -136,7 +142,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
         "overdue",
         first_and_more(host.id, count, "is overdue", "are overdue") +
             (host.activity == rollout::kRebootingActivity ? ", and waits for a reboot" : "") +
-            remedy("if it is gone for good", "retire", state, host.id),
+            remedy_for_permit(state, host.id),
         host.deadline_ms);
   });
   // Also check deadlines against the wall clock. etcd restarts lease TTLs when its Raft leader

@@ -23,6 +23,8 @@ class FailureCounter {
     for (Holder& holder : seen.holders) holder.timer_running = timers_.is_running(holder.timer);
   }
 
+  void note_outage() { timers_.note_outage(); }
+
   // Returns the next request needed to record new failures, or nullopt if there are none.
   std::optional<Request> count(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
     if (limit.limit.failure_budget == 0) return std::nullopt;

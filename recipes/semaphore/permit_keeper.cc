@@ -83,6 +83,7 @@ void PermitKeeper::on_timer(machine::Clocks clocks) {
 void PermitKeeper::on_error(Instant now, const Error& error) {
   const bool may_pass = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
   if (!may_pass && goal_ != Goal::keep) return end(error);
+  timers_.note_outage();
   if (!outage_) report(machine::Outage{error});
   outage_ = error;
   read_at_ = now + lasting_refusal_.pause(now, error, backoff_.next());

@@ -11,6 +11,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/machine/operation.h"
+#include "conclave/machine/store_timer.h"
 #include "conclave/store/lasting_refusal.h"
 
 namespace conclave::semaphore {
@@ -109,6 +110,8 @@ class PermitKeeper {
   bool is_result_in_doubt() const { return result_in_doubt_; }
   // True if writing the permit back failed with permission_denied. The write is retried once.
   bool was_denied() const { return was_denied_; }
+
+  machine::TimerWatch timers_{};
 
  private:
   void read(Instant now);

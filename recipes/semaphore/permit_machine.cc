@@ -221,6 +221,7 @@ class PermitMachine final : public session::ClaimMachine {
   }
 
   void on_error(Instant now, const Error& error) {
+    failures_.note_outage();
     const bool is_transient = machine::is_transient(error.code);
     if (phase_ != Phase::holding && !is_transient && !machine::is_store_full(error)) {
       if (asked_.admits_others) {

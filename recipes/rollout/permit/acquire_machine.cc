@@ -29,8 +29,10 @@ constexpr Duration kGroupPollInterval = std::chrono::seconds(3);
 constexpr Duration kSurveyPollInterval = std::chrono::milliseconds(10);
 constexpr std::size_t kPlanWatchSlot = 0;
 constexpr std::size_t kBlockerWatchSlot = 1;  // Watches the key that keeps the host waiting.
-constexpr std::size_t kFirstServiceSlot = 2;
-constexpr std::size_t kMostWatchSlots = 32;
+constexpr std::size_t kHoldWatchSlot = 2;
+constexpr std::size_t kRecordWatchSlot = 3;
+constexpr std::size_t kFirstServiceSlot = 4;
+constexpr std::size_t kMostWatchSlots = 34;
 constexpr std::size_t kMostCompares = 120;  // etcd takes 128 in a transaction by default.
 constexpr Duration kRevokeTimeout = std::chrono::seconds(1);
 constexpr std::size_t kLongestRecheckFailure = 1024;
@@ -169,14 +171,15 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   if (giving_up_ || (!waits_ && outage_ && machine::is_store_full(*outage_))) {
     return end(clocks, answer_without_permit());
   }
-  if (!choose_queue(clocks, reading)) return read(clocks);
+  const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts,
+                                                 request_.use_plan_zone ? plan.local_zone : "");
+  const bool stays_out = snapshot.hold || (windows && !windows->at(clocks.wall_ms).open);
+  if (!choose_queue(clocks, reading, stays_out)) return read(clocks);
   const Holder* overdue = unsettled_holder(snapshot, clocks.wall_ms);
   if (overdue != nullptr && reading.gate.ahead.empty()) {
     change.settle_overdue(*overdue);
     return send(clocks, Request::update, change.txn());
   }
-  const Result<Windows> windows = Windows::parse(plan.terms.windows, plan.terms.blackouts,
-                                                 request_.use_plan_zone ? plan.local_zone : "");
   if (!windows) return end(clocks, Error{Errc::refused, windows.error().message});
   reading.window_changes_ms = windows->at(clocks.wall_ms).until_ms;
   reading.obstacles =
@@ -260,14 +263,16 @@ std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading)
 
 // Derives the host's zone and queue priority from the plan. Returns false if the caller must read
 // the store again. That is the case if the zone or the priority has changed, or if the last read
-// lacks the instances of the services that must keep a minimum up.
-bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading) {
+// lacks the instances of the services that must keep a minimum up. `stays_out`: the host is held, or
+// its window is closed.
+bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool stays_out) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;
   const bool is_next =
       reading.gate.ahead.empty() && (reading.gate.taken || reading.zone.ahead.empty());
   // A host that polls its groups reads the services only when those have let it go.
-  if (services_.needs(services, (is_next || goes_first(reading)) && !is_needed_by_group_,
+  if (services_.needs(services,
+                      (is_next || goes_first(reading)) && !is_needed_by_group_ && !stays_out,
                       is_read_stale_) &&
       !reading.capacity) {
     return false;
@@ -392,7 +397,16 @@ void AcquireMachine::wait(Clocks clocks, const Reading& reading, const std::stri
   report_waiting(clocks, reading);
   watch(kPlanWatchSlot, keys_.plan, reading.snapshot.revision);
   watch(kBlockerWatchSlot, watched, reading.snapshot.revision);
+  watch(kHoldWatchSlot, Keys::of(keys_.holds, request_.id), reading.snapshot.revision);
+  watch(kRecordWatchSlot, Keys::of(keys_.records, request_.id), reading.snapshot.revision);
   watch_instances(reading);
+  // A command about one host rewrites the plan as it is. That concerns only that host, the first in
+  // the queue, and those whose rank depends on other hosts.
+  const bool minds_others =
+      is_first || done_refusal_ || is_away_ || goes_first(reading) || reading.snapshot.record.begun;
+  known_plan_ = minds_others ? "" : reading.snapshot.plan_value;
+  // Without a lease to renew, the host would not notice an outage.
+  if (lease_ == 0 && !done_refusal_) timers_.note_outage();
   if (is_read_stale_) return read(clocks);
   const bool awaits_canary = reading.find(RolloutReason::canaries_first) != nullptr;
   // Another plan may leave the host drained meanwhile.
@@ -481,6 +495,9 @@ void AcquireMachine::on_watch(Clocks clocks, machine::WatchId id, const WatchNot
     is_read_stale_ = true;
     return;
   }
+  const auto is_known = [this](const Event& event) { return event.kv.value == known_plan_; };
+  if (watched == keys_.plan && !known_plan_.empty() && std::ranges::all_of(notice.events, is_known))
+    return;
   const auto frees_zone = [this](const Event& event) {
     return std::ranges::count(zone_permits_, event.kv.key) > 0;
   };
@@ -643,6 +660,7 @@ void AcquireMachine::on_renew(Clocks clocks, const Result<Renewal>& answer) {
   renew_at_ = clocks.now + Duration(request_.ttl) / (answer && current ? 3 : 10);
   if (answer || !current) return;
   had_outage_ = true;
+  timers_.note_outage();
   if (answer.error().code == Errc::not_found) drop_lease(clocks);
   // The renewal has failed. Read the store now, because only a failed transaction makes us report
   // an outage to the caller.
@@ -668,6 +686,7 @@ void AcquireMachine::on_error(Clocks clocks, const Error& error) {
       error.code != Errc::not_found) {
     return end(clocks, error);
   }
+  timers_.note_outage();
   if (!outage_) actions_.emplace_back(Fact(machine::Outage{error}));
   outage_ = error;
   had_outage_ = had_outage_ || machine::is_transient(error.code);

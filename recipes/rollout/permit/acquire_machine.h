@@ -137,7 +137,7 @@ class AcquireMachine {
   void on_read(machine::Clocks clocks, Request sent, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
-  bool choose_queue(machine::Clocks clocks, const Reading& reading);
+  bool choose_queue(machine::Clocks clocks, const Reading& reading, bool stays_out);
   bool write_note(machine::Clocks clocks, const Reading& reading);
   void queue_up(machine::Clocks clocks, const Reading& reading);
   void join_queue(machine::Clocks clocks, const Snapshot& snapshot, QueueTicket& ticket);
@@ -213,6 +213,7 @@ class AcquireMachine {
   QueueTicket zone_{keys_.zone_queue(own_zone_)};
   std::map<std::size_t, std::string> watched_{};  // The watched key for each watch id.
   std::vector<std::string> zone_permits_{};
+  std::string known_plan_{};  // A plan that is rewritten with this value does not wake the host.
 
   Instant read_at_ = Instant::max();
   Instant renew_at_ = Instant::max();

@@ -81,7 +81,6 @@ class RolloutKeeper final : public semaphore::PermitKeeper {
   bool is_checking_ = false;
   bool has_yielded_ = false;
   Snapshot snapshot_{};
-  machine::TimerWatch timers_{};
 };
 
 // Returns the status message for a notification from RolloutKeeper or AcquireMachine, or "".

@@ -1,5 +1,6 @@
 #include "conclave/rollout/rules/other_plans.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -106,6 +107,12 @@ std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const G
     return RolloutRefusal{RolloutReason::group_busy, std::move(text)};
   }
   return std::nullopt;
+}
+
+bool is_rebooting(const GroupSurvey& survey, std::int64_t now_ms) {
+  return std::ranges::any_of(survey.own_runs, [now_ms](const OtherRun& run) {
+    return may_reboot(run.permit) && !needs_repair(run, Snapshot{}, now_ms);
+  });
 }
 
 }  // namespace conclave::rollout

@@ -258,6 +258,21 @@ class LargeRegistry(Groups):
         self.register(range(1000, 10000))
         self.assertIn(self.calls_of_admission("10000"), range(1, few + 1))
 
+    def test_a_command_about_one_host_makes_no_other_waiting_host_read(self) -> None:
+        self.register(range(3000))
+        for number in range(1, 13):
+            self.do("put", f"+svc/web/own{number}/instance", f"address=127.0.0.{number}:80")
+        self.order("start", "--version", "v2", "--fleet", 20, "--limit", 1, "--keep-up", "web=1")
+        self.order("pause")
+        for number in range(1, 13):
+            self.upgrade(number, NOTE, "--ttl", 600)
+        self.until("the queue", lambda: self.state()["waiting"] == 12)
+        before = self.settled_calls()
+        self.order("hold", "h99")
+        self.assertLess(self.settled_calls() - before, 8)
+        self.order("hold", "h7")
+        self.until("the end of its wait", lambda: "held" in self.output("get", "+rollout/up/p/h7"))
+
     def test_a_refused_host_does_not_read_the_registry_again(self) -> None:
         def sent_bytes() -> float:
             metrics = get(int(self.endpoints.split(":")[1]), "/metrics")[1]

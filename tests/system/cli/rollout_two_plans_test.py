@@ -44,6 +44,27 @@ class OnConclaved(Groups):
         self.ends(reboot)
         self.assertEqual(self.lines(), ["h1 v1", "h2 reboots", "h1 reboots"])
 
+    def test_a_recheck_takes_turns_with_a_reboot(self) -> None:
+        self.order("start", "--version", "v2", "--waves", "1,100%", "--recheck", "--soak", "1s")
+        check = "test ! -e ran || { test -e checked || { touch checked; exit 0; }; touch rechecks; until test -e go; do sleep 0.1; done; test ! -e sick; }"
+        upgrade = self.host("h1", NOTE, "--until", check)
+        self.until("its recheck", (self.folder / "rechecks").exists)
+        self.ends(self.reboot(1))
+        (self.folder / "sick").touch()
+        (self.folder / "go").touch()
+        self.until("its wait", lambda: "another rollout reboots this machine" in self.recent())
+        self.boot("h1")
+        (self.folder / "sick").unlink()
+        self.ends(self.reboot(1))
+        self.ends(upgrade)
+        self.assertIn("has passed its recheck", self.recent())
+
+    def test_status_names_the_cure_for_a_host_that_was_reimaged(self) -> None:
+        self.order("start", "--version", "v2", "--deadline", "1s")
+        self.ends(self.host("h1", NOTE, "--reboot"))
+        self.until("its deadline", lambda: self.hosts()["h1"] == "overdue")
+        self.assertIn("if it was re-imaged, run conclave rollout release up h1 and then retry", self.overview(2))
+
     def test_an_upgrade_may_run_the_plan_for_reboots(self) -> None:
         inner = shlex.join([str(CONCLAVE), "--endpoints", self.endpoints, *self.reboot_words(1, "--timeout", "0")])
         self.ends(self.host("h1", f"env -u CONCLAVE_ROLLOUT_NAME {inner} && true"))

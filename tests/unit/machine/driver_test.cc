@@ -146,6 +146,21 @@ TEST_F(StoreTimerTest, EndsForAWatcherAlthoughTheStoreRestartsItsLeases) {
   EXPECT_EQ(watch.next_end(), Instant::max());
 }
 
+TEST_F(StoreTimerTest, DoesNotCountAnOutage) {
+  start({start_timer("t", 5s)});
+  TimerWatch watch;
+  ASSERT_TRUE(is_running(watch, "t"));
+  pass(2s);
+  ASSERT_TRUE(is_running(watch, "t"));
+  for (int second = 0; second < 60; ++second) {
+    server_.store().renew_all(world_.now());
+    watch.note_outage();
+    pass(1s);
+  }
+  EXPECT_TRUE(is_running(watch, "t"));
+  EXPECT_EQ(watch.next_end(), executor_.now() + 3s);
+}
+
 TEST_F(StoreTimerTest, RunsItsWholeLengthWhenItIsStartedAgain) {
   start({start_timer("t", 5s)});
   TimerWatch watch;

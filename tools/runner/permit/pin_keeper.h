@@ -61,7 +61,6 @@ class PinKeeper final : public semaphore::PermitKeeper {
   std::optional<std::string> checkpoint_;
   bool maybe_recorded_;
   Snapshot snapshot_{};
-  machine::TimerWatch timers_{};
   // The revision of the store's checkpoint: as we have written it, and as last seen.
   std::optional<std::int64_t> copied_revision_{};
   std::int64_t checkpoint_revision_ = 0;

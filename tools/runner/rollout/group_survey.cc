@@ -40,12 +40,14 @@ class GroupSurveyor {
     whole_machine_.host_name = host.host_name;
   }
 
+  Result<rollout::GroupSurvey> other_plans() {
+    const Result<void> read = read_other_plans();
+    if (!read) return read.error();
+    return survey_;
+  }
+
   Result<rollout::GroupSurvey> run(RegistrySurveyor& registry, bool is_poll) {
-    survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
-    if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
-    survey_.key_namespace = client_.options().key_namespace;
-    Result<void> read = read_other_permits();
-    if (read) read = read_own_runs();
+    Result<void> read = read_other_plans();
     if (read) read = registry.survey(client_, host_, is_poll, survey_);
     if (read && !drains()) {
       read = read_groups(/*with_health=*/false);
@@ -81,6 +83,14 @@ class GroupSurveyor {
   void warn_of_outage(const std::string& group) {
     survey_.warnings.push_back(group +
                                " has no machine to spare, so it may be down during this upgrade");
+  }
+
+  Result<void> read_other_plans() {
+    survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
+    if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
+    survey_.key_namespace = client_.options().key_namespace;
+    const Result<void> read = read_other_permits();
+    return read ? read_own_runs() : read;
   }
 
   Result<void> drop_abandoned(std::vector<rollout::Drain>& drains) {
@@ -248,6 +258,12 @@ Result<rollout::GroupSurvey> survey_groups(Client& client, const RolloutHostOpti
                                            const std::stop_token& stop) {
   const session::ScopedCallLimit limit(std::nullopt, stop);
   return GroupSurveyor(client, host, stop).run(registry, is_poll);
+}
+
+Result<rollout::GroupSurvey> survey_other_plans(Client& client, const RolloutHostOptions& host,
+                                                const std::stop_token& stop) {
+  const session::ScopedCallLimit limit(std::nullopt, stop);
+  return GroupSurveyor(client, host, stop).other_plans();
 }
 
 }  // namespace conclave::runner

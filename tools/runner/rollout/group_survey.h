@@ -15,4 +15,8 @@ Result<rollout::GroupSurvey> survey_groups(Client& client, const RolloutHostOpti
                                            RegistrySurveyor& registry, bool is_poll,
                                            const std::stop_token& stop);
 
+// The part of that survey which finds the other plans, and this machine's runs under them.
+Result<rollout::GroupSurvey> survey_other_plans(Client& client, const RolloutHostOptions& host,
+                                                const std::stop_token& stop);
+
 }  // namespace conclave::runner

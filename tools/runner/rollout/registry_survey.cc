@@ -66,7 +66,7 @@ std::vector<std::string> RegistrySurveyor::look_up(const std::string& host) {
   return {host};
 }
 
-Result<void> RegistrySurveyor::scan(Client& client, const RolloutHostOptions& host) {
+Result<void> RegistrySurveyor::scan(Store& store, const RolloutHostOptions& host) {
   Scan next{.ports = listening_ports(), .containers = own_containers()};
   if (scan_ && scan_->ports == next.ports && scan_->containers == next.containers) return {};
   rollout::LocalFacts facts = local_facts_of(host);
@@ -79,7 +79,7 @@ Result<void> RegistrySurveyor::scan(Client& client, const RolloutHostOptions& ho
   int pages = 0;
   std::vector<KeyValue> kvs;  // The overrides, and then the machine's instances too.
   Result<void> read = session::read_in_pages(
-      client, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
+      store, registry::registry_prefix(), kRegistryPageKeys, [&](GetResult& page) {
         for (const KeyValue& kv : page.kvs) finder.take(kv);
         std::ranges::copy_if(page.kvs, std::back_inserter(kvs),
                              [](const KeyValue& kv) { return kv.key.ends_with("/override"); });
@@ -105,53 +105,52 @@ Result<void> RegistrySurveyor::scan(Client& client, const RolloutHostOptions& ho
 
 // Reads the service until it is clear that it can spare the machine. The machine's instances that
 // lie beyond that point are taken from the scan.
-Result<void> RegistrySurveyor::read_service(Client& client, const std::string& name,
+Result<void> RegistrySurveyor::read_service(Store& store, const std::string& name,
                                             rollout::GroupSurvey& survey) {
   const std::string prefix = registry::service_prefix(name);
   std::vector<KeyValue> kvs;
   std::vector<rollout::ServiceGroup> groups;
-  Result<void> read =
-      session::read_in_pages(client, prefix, kServicePageKeys, [&](GetResult& page) {
-        std::ranges::move(page.kvs, std::back_inserter(kvs));
-        const std::size_t read_keys = kvs.size();
-        for (const KeyValue& own : scan_.value().names.instances) {
-          if (page.more && own.key.starts_with(prefix) && own.key > kvs.at(read_keys - 1).key) {
-            kvs.push_back(own);
-          }
-        }
-        groups = rollout::service_groups(kvs, survey.machine);
-        kvs.resize(read_keys);
-        return !groups.empty() && !groups.front().is_ample();
-      });
+  Result<void> read = session::read_in_pages(store, prefix, kServicePageKeys, [&](GetResult& page) {
+    std::ranges::move(page.kvs, std::back_inserter(kvs));
+    const std::size_t read_keys = kvs.size();
+    for (const KeyValue& own : scan_.value().names.instances) {
+      if (page.more && own.key.starts_with(prefix) && own.key > kvs.at(read_keys - 1).key) {
+        kvs.push_back(own);
+      }
+    }
+    groups = rollout::service_groups(kvs, survey.machine);
+    kvs.resize(read_keys);
+    return !groups.empty() && !groups.front().is_ample();
+  });
   std::ranges::move(groups, std::back_inserter(survey.services));
   return read;
 }
 
 // A small registry costs no more to read again.
-bool RegistrySurveyor::is_scan_enough_for_poll(Client& client) const {
+bool RegistrySurveyor::is_scan_enough_for_poll(Store& store) const {
   if (!scan_ || (scan_->whole && std::ssize(*scan_->whole) <= kServicePageKeys)) return false;
   const std::vector<conclave::Compare>& all = scan_->unchanged;
   Txn txn;
   for (const conclave::Compare& compare : all) {
     txn.compares.push_back(compare);
     if (txn.compares.size() < kComparesPerRequest && &compare != &all.back()) continue;
-    const Result<TxnResult> answer = session::commit(client, std::exchange(txn, {}));
+    const Result<TxnResult> answer = session::commit(store, std::exchange(txn, {}));
     if (!answer || !answer->succeeded) return false;
   }
   return true;
 }
 
-Result<void> RegistrySurveyor::survey(Client& client, const RolloutHostOptions& host, bool is_poll,
+Result<void> RegistrySurveyor::survey(Store& store, const RolloutHostOptions& host, bool is_poll,
                                       rollout::GroupSurvey& survey) {
   // A reboot may wait for days, in which another plan may leave the machine drained.
   const bool lasts = scan_ && !scan_->whole && scan_->own_drains.empty() && !host.reboots;
   // A host that loses races against a busy plan must not scan at each attempt.
   const bool is_recent = scan_ && !scan_->whole && BootClock::now() < scan_->ended_at + kRecentScan;
   const bool keeps_scan =
-      (lasts && !is_poll) || ((is_poll || is_recent) && is_scan_enough_for_poll(client));
+      (lasts && !is_poll) || ((is_poll || is_recent) && is_scan_enough_for_poll(store));
   if (!keeps_scan) scan_.reset();
   const bool drains = !host.request.drain_host.empty();
-  if (Result<void> read = scan(client, host); !read) return drains ? read : Result<void>();
+  if (Result<void> read = scan(store, host); !read) return drains ? read : Result<void>();
   const Scan& scanned = scan_.value();
   std::set<std::string> services;
   for (const KeyValue& kv : scanned.names.instances) {
@@ -170,7 +169,7 @@ Result<void> RegistrySurveyor::survey(Client& client, const RolloutHostOptions& 
     return {};
   }
   for (const std::string& name : services) {
-    if (Result<void> read = read_service(client, name, survey); !read) return read;
+    if (Result<void> read = read_service(store, name, survey); !read) return read;
   }
   return {};
 }

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "conclave/client/client.h"
 #include "conclave/rollout/location/name_finder.h"
 #include "conclave/rollout/rules/groups.h"
 #include "conclave/runner/rollout/rollout_host.h"
+#include "conclave/store/store.h"
 
 namespace conclave::runner {
 
@@ -25,10 +25,10 @@ class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
   // a name server has not answered, and the caller should try again.
-  Result<void> scan(Client& client, const RolloutHostOptions& host);
+  Result<void> scan(Store& store, const RolloutHostOptions& host);
   // Fills in the names and the services of `survey`, and adds warnings about the names. If the user
   // may not read the registry, it finds nothing. Errors: as for scan().
-  Result<void> survey(Client& client, const RolloutHostOptions& host, bool is_poll,
+  Result<void> survey(Store& store, const RolloutHostOptions& host, bool is_poll,
                       rollout::GroupSurvey& survey);
 
  private:
@@ -43,9 +43,9 @@ class RegistrySurveyor {
         unchanged{};  // These hold while the machine's keys are as scanned.
   };
 
-  bool is_scan_enough_for_poll(Client& client) const;
+  bool is_scan_enough_for_poll(Store& store) const;
   std::vector<std::string> look_up(const std::string& host);
-  Result<void> read_service(Client& client, const std::string& name, rollout::GroupSurvey& survey);
+  Result<void> read_service(Store& store, const std::string& name, rollout::GroupSurvey& survey);
 
   std::optional<Scan> scan_{};
   std::map<std::string, std::vector<std::string>> addresses_{};  // by name

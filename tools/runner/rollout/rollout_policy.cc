@@ -19,6 +19,7 @@
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/rules/other_plans.h"
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
@@ -440,22 +441,48 @@ class RolloutPolicy {
                                     : decider_.on_put_back(ended, signal, lost.stop_requested());
   }
 
+  // If the survey fails, the host goes ahead, as it does before a reboot.
+  bool is_rebooting(const std::stop_token& stop) {
+    auto found = survey_other_plans(supervisor_.client(), options_.host, stop);
+    if (found) add_local_runs(options_, *found);
+    return found && rollout::is_rebooting(*found, store_.executor().wall_clock_ms());
+  }
+
+  // Returns false if the wait was cut short.
+  bool await_reboot(const std::stop_token& stop) {
+    for (bool is_first = true; is_rebooting(stop); is_first = false) {
+      if (is_first) tell("waiting: another rollout reboots this machine");
+      if (BootClock::now() >= deadline_.value_or(Instant::max())) return false;
+      if (!sleep_for(std::chrono::seconds(3), stop)) return false;
+    }
+    return true;
+  }
+
   // The state file may be missing or old, so the version comes from the store.
   Step recheck() {
     if (options_.until.empty()) remark("there is no --until, so the recheck checks nothing");
     const Result<RolloutTerms> terms = rollout_.terms();
     const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = decider_.run().version};
-    const Instant deadline =
-        plan.deadline.count() == 0 ? Instant::max() : BootClock::now() + plan.deadline;
     std::string failure;
+    // If the check of a left drain fails, the drain only stays.
+    const bool takes_turn = !decider_.rechecks_left_drain();
+    bool is_blocked = false;
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
-      failure = settling_.check_once(environment(plan.version), stop, deadline);
+      // A reboot may also begin while the check runs.
+      do {
+        is_blocked = takes_turn && !await_reboot(stop);
+        if (is_blocked) return;
+        const Instant deadline =
+            plan.deadline.count() == 0 ? Instant::max() : BootClock::now() + plan.deadline;
+        failure = settling_.check_once(environment(plan.version), stop, deadline);
+      } while (takes_turn && !failure.empty() && is_rebooting(stop));
       if (!failure.empty() || !decider_.rechecks_left_drain()) return;
       // A repair without --drain may rely on this drain.
       const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
       if (!found) failure = found.error().message;
       if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
     });
+    if (is_blocked && signal == 0) return decider_.on_blocked();
     return decider_.on_rechecked(std::move(failure), signal);
   }
 
