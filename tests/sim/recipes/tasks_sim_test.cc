@@ -99,7 +99,7 @@ class QueueSimulation : public Simulation {
     ending = true;
     weather_ = {};
     for (TasksProcess& process : processes_) process.heal();
-    advance(10s);
+    advance(30s);  // the longest step of a worker
     set(checker_.keys().paused(), 0);
     // A survivor may still revive a task, so the queue must stay empty for a while.
     const Instant end = world.now() + 15min;

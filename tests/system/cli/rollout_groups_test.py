@@ -269,7 +269,7 @@ class LargeRegistry(Groups):
         self.until("the queue", lambda: self.state()["waiting"] == 12)
         before = self.settled_calls()
         self.order("hold", "h99")
-        self.assertLess(self.settled_calls() - before, 8)
+        self.assertLess(self.settled_calls() - before, 15, "the command and the first host make about nine")
         self.order("hold", "h7")
         self.until("the end of its wait", lambda: "held" in self.output("get", "+rollout/up/p/h7"))
 
