@@ -12,8 +12,8 @@ namespace conclave::server {
 // long as the name servers take.
 bool leads_here(const NodeOptions& options, const std::vector<std::string>& urls);
 
-// The peer URLs that `stored` has after --force-new-cluster; see replica::takes_told_address(). Tells
-// the operator of the choice. May block too.
+// The peer URLs that `stored` has after --force-new-cluster; see replica::takes_told_address().
+// Tells the operator of the choice. May block too.
 std::vector<std::string> choose_peer_urls(const NodeOptions& options,
                                           const replica::Member& stored);
 

@@ -409,8 +409,8 @@ void Start::note_given_up(const replica::Membership& before) {
          "its data. Never start one of them with its old data again, and remove the flag");
 }
 
-// A copy of the directory has the mark `alone` too, and would run as the real member in spite of the
-// option. So the mark records that the member's address has led to it.
+// A copy of the directory has the mark `alone` too, and would run as the real member in spite of
+// the option. So the mark records that the member's address has led to it.
 Result<void> Start::notice_copy() {
   constexpr std::uint64_t kWasAtItsAddress = 2;
   if (!options_.force_new_cluster || is_forced_) return {};
@@ -433,8 +433,8 @@ Result<void> Start::notice_copy() {
                    mark};
 }
 
-// The revisions follow the clock, as after a restore. So fences rise whatever the other members have
-// issued, and whichever member was forced or restored before.
+// The revisions follow the clock, as after a restore. So fences rise whatever the other members
+// have issued, and whichever member was forced or restored before.
 raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition last) const {
   const replica::Member self = replica_options(options_, member_.identity).self;
   const replica::Member* stored = state.membership().find(self.id);

@@ -75,8 +75,8 @@ class [[nodiscard]] Task {
   // Saves the task's progress for later attempts, in a format of your choice. Errors: not_held: the
   // handle is lost or has ended. invalid_argument: more than kLargestCheckpoint. unavailable:
   // nothing was written in time. unknown_outcome: the checkpoint may still be stored, but never in
-  // place of one that you have saved since. resource_exhausted: the store is full. Of two calls that
-  // overlap in time, either may win.
+  // place of one that you have saved since. resource_exhausted: the store is full. Of two calls
+  // that overlap in time, either may win.
   Result<void> save_checkpoint(std::string bytes, Timeout timeout = kTimeout) const;
 
   // Lets another process, such as a child, read and save the checkpoint for as long as this attempt

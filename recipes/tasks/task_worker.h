@@ -55,8 +55,8 @@ struct TakeOptions {
 // task delays the others by that time.
 //
 // Threads: any, and several at once; each take() gets a task of its own. Lifetime: the Session
-// should outlive the worker. Tasks may outlive it. The destructor ends waiting calls with cancelled,
-// and waits up to 2 s for the cluster.
+// should outlive the worker. Tasks may outlive it. The destructor ends waiting calls with
+// cancelled, and waits up to 2 s for the cluster.
 //
 //   TaskWorker worker(session, "videos", {.initial_limit = 3});
 //   while (Result<Task> task = worker.take({.stop = stop, .until_empty = true})) {

@@ -164,8 +164,8 @@ void Worker::register_worker() {
              }));
 }
 
-// A restore of etcd can bring back a key that we have removed, and go unnoticed. That key would block
-// the queue for as long as our lease lives. `suspects` had no take at the previous look.
+// A restore of etcd can bring back a key that we have removed, and go unnoticed. That key would
+// block the queue for as long as our lease lives. `suspects` had no take at the previous look.
 void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects) {
   const auto is_current = [this, lease] {
     return lock_session_ && lock_session_->lease() == lease;

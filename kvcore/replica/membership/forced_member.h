@@ -25,8 +25,8 @@ struct PeerRefusal {
   bool is_given_up = false;  // the caller must never serve again
 };
 
-// Why a member refuses a caller that has the id of its cluster, if it does. `own_lineage` is that of
-// `membership`, or, while that is empty, that of the cluster which the member joins.
+// Why a member refuses a caller that has the id of its cluster, if it does. `own_lineage` is that
+// of `membership`, or, while that is empty, that of the cluster which the member joins.
 std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::uint64_t own_lineage,
                                            const Introduction& caller);
 

@@ -281,8 +281,8 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   } else if (auto applied = apply_order(keys, snapshot, order, now_ms, plan, change); !applied) {
     return applied.error();
   }
-  // Always rewrite the plan. That wakes the first waiting host, and keeps any host from taking a permit
-  // on the basis of a read from before this command.
+  // Always rewrite the plan. That wakes the first waiting host, and keeps any host from taking a
+  // permit on the basis of a read from before this command.
   change.write(plan);
   change.announce({kOrderEvents.at(static_cast<std::size_t>(order.kind)), order.host,
                    plan.terms.version, order.reason});

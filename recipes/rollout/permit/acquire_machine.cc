@@ -263,8 +263,8 @@ std::optional<std::string> AcquireMachine::need_to_store(const Reading& reading)
 
 // Derives the host's zone and queue priority from the plan. Returns false if the caller must read
 // the store again. That is the case if the zone or the priority has changed, or if the last read
-// lacks the instances of the services that must keep a minimum up. `stays_out`: the host is held, or
-// its window is closed.
+// lacks the instances of the services that must keep a minimum up. `stays_out`: the host is held,
+// or its window is closed.
 bool AcquireMachine::choose_queue(Clocks clocks, const Reading& reading, bool stays_out) {
   const Snapshot& snapshot = reading.snapshot;
   const std::vector<RolloutPlan::KeepUp>& services = snapshot.plan.value().terms.keep_up;

@@ -26,8 +26,8 @@ bool is_for_same_machine(const Holder& permit, const RolloutRequest& request);
 std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const GroupSurvey& survey,
                                                std::int64_t now_ms);
 
-// Whether another plan's reboot of this machine is under way, from its drain to its check. A recheck
-// needs no permit, but takes its turn too, because it would fail for the reboot.
+// Whether another plan's reboot of this machine is under way, from its drain to its check. A
+// recheck needs no permit, but takes its turn too, because it would fail for the reboot.
 bool is_rebooting(const GroupSurvey& survey, std::int64_t now_ms);
 
 }  // namespace conclave::rollout

@@ -47,8 +47,8 @@ std::set<std::string> keys_in(const replica::StateMachine& state);
 // In the environment, CONCLAVE_SEED=n gives only that seed, and CONCLAVE_SEEDS=n gives n seeds.
 std::vector<std::uint64_t> seeds_to_play();
 
-// Machines are numbered from 1, and machine N has the peer URL url_of(N). A founder's id is the number
-// of its machine. No client deletes a key.
+// Machines are numbered from 1, and machine N has the peer URL url_of(N). A founder's id is the
+// number of its machine. No client deletes a key.
 class CopiedCluster {
  public:
   struct Machine {

@@ -453,7 +453,8 @@ std::int64_t Holds::valid_until_ns() {
 
 void Holds::close(std::function<void()> done) {
   waits_->close();
-  // The parent has died with these tasks. Ending their session first would excuse that as an outage.
+  // The parent has died with these tasks. Ending their session first would excuse that as an
+  // outage.
   std::erase_if(held_, [this](const auto& each) { return task(each.first) != nullptr; });
   if (!session_) return done();
   // Revoking the lease removes all keys in one step, before the handles would one by one.

@@ -6,12 +6,12 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <type_traits>
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/policies/tasks.h"
+#include "conclave/runner/supervisor/retry.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/write_order.h"
@@ -73,12 +73,14 @@ auto call_for_task(const Arguments& arguments, const Call& call) {
     if (!client) return client.error();
     return call(*client);
   };
-  auto result = once();
-  while (!result && runner::may_pass(result.error()) && !arguments.has(kCommandTimeoutFlag)) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  std::optional<decltype(once())> result;
+  runner::retry({}, Instant::max(), [&]() -> std::optional<Duration> {
     result = once();
-  }
-  return result;
+    if (*result || !runner::may_pass(result->error()) || arguments.has(kCommandTimeoutFlag))
+      return std::nullopt;
+    return std::chrono::milliseconds(500);
+  });
+  return *std::move(result);  // NOLINT(bugprone-unchecked-optional-access)
 }
 
 Result<std::optional<std::string>> get_checkpoint(const Arguments& arguments,

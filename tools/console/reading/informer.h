@@ -24,8 +24,8 @@ struct InformerOptions {
 
 // Keeps a Model up to date. It reads the recipes' keys once, and then runs a follower
 // (machine/prefix_follower.h) for each range that the user may read, because a lock may appear
-// anywhere. It asks the members, and counts the tasks of queues, every two seconds. After an outage,
-// a gap in the events or a change of rights, it reads the keys again.
+// anywhere. It asks the members, and counts the tasks of queues, every two seconds. After an
+// outage, a gap in the events or a change of rights, it reads the keys again.
 //
 // Threads: any; it has two of its own. Lifetime: the client must outlive it. The destructor may
 // wait for a request, 5 s at most.

@@ -440,7 +440,8 @@ class Guardian {
   GuardOptions options_;
   SharedTerminal terminal_;
   // systemd signals each process of a unit, and the command must not get a second signal from here.
-  // So one that systemd sends to the guardian is held back until the given time. If the keeper reports it too, it counts as sent to all, and is left out once.
+  // So one that systemd sends to the guardian is held back until the given time. If the keeper
+  // reports it too, it counts as sent to all, and is left out once.
   std::map<int, Instant> held_;
   std::set<int> sent_to_all_;
   std::optional<KillSchedule> schedule_;  // null until the command starts

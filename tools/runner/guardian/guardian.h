@@ -18,8 +18,8 @@ struct GuardOptions {
   // The command runs many times, one after another. If the keeper is a terminal's job, the command
   // is a part of it: it stays in that process group, reads from the terminal and is suspended too.
   bool repeated = false;
-  // With `repeated`: each run gets its own process group, like a command that runs once. It gets the
-  // terminal only when it needs it, so that ^C normally reaches the keeper.
+  // With `repeated`: each run gets its own process group, like a command that runs once. It gets
+  // the terminal only when it needs it, so that ^C normally reaches the keeper.
   bool own_group = false;
   // Standard input is /dev/null, as under xargs.
   bool without_input = false;

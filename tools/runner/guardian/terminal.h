@@ -54,7 +54,8 @@ class SharedTerminal {
   void hear_listener();
   void on_listener_status(int wait_status);
 
-  // SIGTSTP, SIGTTIN or SIGTTOU has come for COMMAND's group, or for the job. So may kTerminalRequest.
+  // SIGTSTP, SIGTTIN or SIGTTOU has come for COMMAND's group, or for the job. So may
+  // kTerminalRequest.
   void on_command_stop(int signal);
   void on_job_stop(int signal);
   // Does what is due. True: it must be called again within a tenth of a second or so.

@@ -242,7 +242,8 @@ class RolloutPolicy {
       tell("waiting: " + why.text);
       report_wait(why);
       const session::ScopedCallLimit limit(deadline_, wait.stop);
-      // This does the slow part of the survey in advance. If it fails, the survey reports the error.
+      // This does the slow part of the survey in advance. If it fails, the survey reports the
+      // error.
       static_cast<void>(registry_.scan(supervisor_.client(), host));
     };
     Result<RolloutAdmission> answer = RolloutAdmission{};
@@ -299,7 +300,8 @@ class RolloutPolicy {
     return {std::string(name_of(why.reason)), "not admitted: " + why.text};
   }
 
-  // The store knows the settled reasons anyway, and under `other_machine` the id is not this host's.
+  // The store knows the settled reasons anyway, and under `other_machine` the id is not this
+  // host's.
   void report_refusal(const RolloutRefusal& why) const {
     if (rollout::kind_of(why.reason) != rollout::RefusalKind::settled)
       reporter_.report(report_of(why));
