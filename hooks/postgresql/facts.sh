@@ -10,7 +10,7 @@ ask_identity() {
     \set ON_ERROR_STOP off
     TIMELINE_HISTORY :timeline;'
   connection_options=$(list_connection_options)
-  exec {identity}< <(on_leader psql -XAtqw -v ON_ERROR_STOP=1 -d "$connection_options replication=true" <<< "$script" 2>&1 && echo answered)
+  exec {identity}< <(on_leader psql -XAtqw -v ON_ERROR_STOP=1 -d "$connection_options $AS_RECEIVER" <<< "$script" 2>&1 && echo answered)
 }
 
 # Sets `connection_options`, `leader_system`, `leader_timeline`, `leader_position` and `leader_history`.

@@ -1,9 +1,12 @@
 # shellcheck shell=bash
 # Connects to the leader's server. First call parse_leader, and set `connection_options` from list_connection_options.
 
+# The WAL receiver looks its password up under this database, whatever primary_conninfo names.
+AS_RECEIVER='dbname=replication replication=true'
+
 on_leader() { PGHOST=$leader_host PGPORT=$leader_port PGAPPNAME=conclave PGOPTIONS=$SESSION_OPTIONS run "$bin/$1" "${@:2}"; }
 ask_leader() { on_leader psql -XAtqw -d "$connection_options dbname=postgres" -c "$1"; }
-ask_walsender() { on_leader psql -XAtqw -d "$connection_options replication=true" -c "$1"; }
+ask_walsender() { on_leader psql -XAtqw -d "$connection_options $AS_RECEIVER" -c "$1"; }
 
 # Prints the parameters of all connections to the leader: those of the operator's own primary_conninfo, and then libpq's
 # variables, which the server does not inherit. The password is left out, because ps shows a command line to everybody.
@@ -12,15 +15,17 @@ list_connection_options() {
   if has_data; then note_connection_options; fi
   if [[ -e $state/connection-options ]]; then printf %s "$(exec "${as_owner[@]}" cat "$state/connection-options")"; fi
   for name in passfile sslmode sslrootcert sslcert sslkey sslcrl sslcrldir gssencmode channel_binding require_auth \
-    ssl_min_protocol_version sslnegotiation; do
+    ssl_min_protocol_version sslnegotiation ssl_max_protocol_version sslsni krbsrvname; do
     parameter "$name" "PG${name//_/}"
   done
+  ((version < 16)) || parameter sslcertmode PGSSLCERTMODE
 }
 
 # Prints the parameter $1 if the variable $2 is set.
 parameter() {
   local variable=${2^^} value
   value=${!variable:-}
+  if is_relative_file "$1" "$value"; then value=$data/$value; fi
   value=${value//\\/\\\\}
   if [[ -n $value ]]; then printf " %s='%s'" "$1" "${value//\'/\\\'}"; fi
 }
@@ -38,6 +43,21 @@ note_if_left_out() {
   fi
 }
 
+# Sets `server_variables` to the variables that change the running server's logins, and that the hooks neither share nor override.
+server_variables=() variables_of=''
+find_server_variables() {
+  local each name all=()
+  [[ $variables_of != "${pid:-}" ]] || return 0
+  server_variables=() variables_of=${pid:-}
+  { mapfile -d '' all < "/proc/${pid:-none}/environ"; } 2> /dev/null || return 0
+  for each in "${all[@]}"; do
+    name=${each%%=*}
+    if [[ $name =~ ^PG(PASS|SSL)[A-Z]+$ && -z ${!name:-} ]] || [[ $name == HOME && $each != "HOME=${HOME:-}" ]]; then
+      server_variables+=("$each")
+    fi
+  done
+}
+
 # Logs in at the server $1 as its replica would, and takes that server for the leader from now on. Sets `peer_archive_mode` and
 # `peer_names`, its synchronous_standby_names, or else fails and sets `problem`. A caller that has just logged in gives both as $2.
 # shellcheck disable=SC2034  # The callers use the variables.
@@ -46,7 +66,7 @@ try_replication() {
   problem="cannot replicate from ${1@Q}; give that candidate the VALUE HOST:PORT"
   parse_value "$1" || return 1
   leader_host=$value_host leader_port=$value_port
-  if [[ -z $said ]] && ! said=$(on_leader psql -XAtqw -d "$connection_options replication=true" -c '\echo :' -c 'SHOW archive_mode' \
+  if [[ -z $said ]] && ! said=$(on_leader psql -XAtqw -d "$connection_options $AS_RECEIVER" -c '\echo :' -c 'SHOW archive_mode' \
     -c 'SHOW synchronous_standby_names' 2>&1); then
     said=${said%%$'\n'*}
     if [[ -n ${PGPASSWORD:-} ]]; then password=PGPASSWORD; fi
@@ -57,6 +77,13 @@ try_replication() {
   # Warnings may precede the colon.
   said=${said#*:$'\n'}
   read -r peer_archive_mode peer_names <<< "${said//[$'\t\n']/ }"
+  find_server_variables
+  ((${#server_variables[@]} > 0)) || return 0
+  said=$(export "${server_variables[@]}" && cd "$data" && ask_walsender IDENTIFY_SYSTEM 2>&1) && return
+  said=${said%%$'\n'*}
+  problem="could not follow $1; the server was started with its own ${server_variables[*]%%=*}; restart it without, or set PGPASSFILE,"
+  problem+=" PGPASSWORD or the variables for TLS for conclave: ${said#* failed: }"
+  return 1
 }
 
 # For the primary, after try_replication: whether enough of the other servers are in the synchronous_standby_names of the server $1.

@@ -81,7 +81,7 @@ ask_all_servers() {
   ((${#found_since[@]} == 0)) || return 1
   for each in "${peers[@]}"; do
     parse_value "$each" || return 1
-    commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} replication=true'"
+    commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} $AS_RECEIVER'"
       'SHOW archive_mode' 'SHOW synchronous_standby_names')
   done
   each=$(PGAPPNAME=conclave sql "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1

@@ -94,10 +94,11 @@ find_owner() {
   ((uid != 0)) || fail "$path belongs to root; give it to the user that runs PostgreSQL"
   if ((EUID == 0)); then
     as_owner=(setpriv --reuid "$uid" --regid "$gid" --init-groups)
-    export HOME=$home
   elif ((EUID != uid)); then
     fail "$path belongs to $owner; run conclave as $owner or as root"
   fi
+  # Debian starts a server without HOME, so it finds its password and certificates in its user's own home.
+  if ((EUID == 0)) || [[ -n $cluster ]]; then export HOME=$home; fi
 }
 
 # Root never writes into the owner's directories itself, because it would follow a link that was put there.

@@ -80,9 +80,12 @@ set_upstream() {
   edit_settings '/^\s*primary_conninfo\b/Id' "primary_conninfo = $value"
 }
 
+# Whether the parameter $1 has a relative path $2. The server looks for such a file in its data directory, and the hooks work elsewhere.
+is_relative_file() { [[ $1 =~ ^(passfile|ssl(rootcert|cert|key|crl|crldir))$ && $2 == [!/]* && $2 != system && $2 != *:* ]]; }
+
 # The operator's own primary_conninfo may demand TLS or name this replica. That outlasts the change of the address.
 note_connection_options() {
-  local rest last_upstream kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)" ours="host=[^ ]+ port=[0-9]+ user='"
+  local rest name value last_upstream kept='' pair="^\s*([a-z_]+)\s*=\s*('([^'\\]|\\\\.)*'|\S*)(.*)" ours="host=[^ ]+ port=[0-9]+ user='"
   peek_upstream
   [[ ! $last_upstream =~ ^\'(\'$|$ours) ]] || return 0
   rest=$(setting primary_conninfo)
@@ -93,12 +96,13 @@ note_connection_options() {
     printf -v rest %b "$rest"
   fi
   while [[ $rest =~ $pair ]]; do
-    rest=${BASH_REMATCH[4]}
-    case ${BASH_REMATCH[1]} in
+    name=${BASH_REMATCH[1]} value=${BASH_REMATCH[2]} rest=${BASH_REMATCH[4]}
+    if is_relative_file "$name" "${value//\'/}"; then value="'${data//\'/\\\'}/${value//\'/}'"; fi
+    case $name in
       # These say where to connect, and as whom.
       host | hostaddr | port | service | dbname | replication | target_session_attrs | user | password | passfile) ;;
       sslcert | sslkey | sslpassword) ;;
-      *) kept+=" ${BASH_REMATCH[1]}=${BASH_REMATCH[2]}" ;;
+      *) kept+=" $name=$value" ;;
     esac
   done
   make_state_directory

@@ -138,28 +138,60 @@ read_theirs() {
   [[ $answer == *'# '* ]]
 }
 
-# Sets `login` to the arguments of AUTH with which this server replicates. $1 has the answers to LOGIN_QUESTIONS, whose quoting
-# redis-cli also reads. Without masterauth, a replica is the default user.
-LOGIN_QUESTIONS=$'config get masteruser\nconfig get masterauth'
+# Sets `login` to the arguments of AUTH with which this server replicates, and `replica_cli`. $1 has the answers to LOGIN_QUESTIONS,
+# whose quoting redis-cli also reads. Without masterauth, a replica is the default user.
+LOGIN_QUESTIONS=$'config get masteruser\nconfig get masterauth\nconfig get tls-*\nconfig get dir'
 find_login() {
   local user pattern=$'"masteruser",([^\n]*)\n"masterauth",([^\n]*)'
   [[ $1 =~ $pattern ]] || return 1
   user=${BASH_REMATCH[1]} login=${BASH_REMATCH[2]}
   if [[ $login != \"?*\" ]]; then login='default ""'; elif [[ $user == \"?*\" ]]; then login="$user $login"; fi
+  find_replica_cli "$1"
 }
 
-# Logs in at the server $1 as on-follower would, and then as a replica with the login $2. If that fails, it sets `problem`, which never
-# quotes Redis, because an error can repeat the password.
+# Sets `replica_cli` to a redis-cli that uses TLS as this server does when it replicates. If the hooks cannot use the server's files, as
+# with a container or an encrypted key, their own flags have to do. This needs the section server in `ours`.
+find_replica_cli() {
+  local each path flags=() own=tls previous=''
+  local -A setting=()
+  replica_cli=("${cli[@]}")
+  if [[ $1 == *'"tls-replication","yes"'* ]]; then
+    for each in dir tls-{,client-}{cert-file,key-file,key-file-pass} tls-ca-cert-{file,dir}; do
+      if [[ $1 =~ \"$each\",\"([^\"]+)\" ]]; then setting[$each]=${BASH_REMATCH[1]}; fi
+    done
+    if [[ -n ${setting[tls-client-cert-file]:-} ]]; then own=tls-client; fi
+    [[ -z ${setting[$own-key-file-pass]:-} ]] || return 0
+    flags=(--tls)
+    for each in "cert=$own-cert-file" "key=$own-key-file" cacert=tls-ca-cert-file cacertdir=tls-ca-cert-dir; do
+      path=${setting[${each#*=}]:-}
+      [[ -n $path ]] || continue
+      [[ $path == /* ]] || path=${setting[dir]:-}/$path
+      [[ -r $path ]] && shares_path "$path" || return 0
+      flags+=("--${each%=*}" "$path")
+    done
+  fi
+  replica_cli=()
+  for each in "${cli[@]}"; do
+    [[ "$previous $each" =~ (^|\ )--(cert|key|cacert|cacertdir)(\ |$) || $each =~ ^--(tls|insecure)$ ]] || replica_cli+=("$each")
+    previous=$each
+  done
+  replica_cli+=("${flags[@]}")
+}
+
+# Logs in at the server $1 with the hooks' password, and then as a replica with the login $2. The further arguments are the redis-cli.
+# If that fails, it sets `problem`, which never quotes Redis, because an error can repeat the password.
 try_replication() {
   local said host port
   problem="cannot replicate from ${1@Q}; give that candidate the VALUE HOST:PORT"
   parse_address "$1" || return 1
-  said=$(timeout --foreground 5 "${cli[@]}" -h "$host" -p "$port" --csv 2>&1 <<< $'info cluster\n'"auth $2"$'\nreplconf') || true
+  said=$(timeout --foreground 5 "${@:3}" -h "$host" -p "$port" --csv 2>&1 <<< $'info cluster\n'"auth $2"$'\nreplconf') || true
   case $said in
     *'# Cluster'*$'"OK"\n"OK"') return 0 ;;
     *'# Cluster'*) problem="check masterauth and masteruser here, and that user's password and rights there" ;;
     *AUTH* | *NOPERM*) problem="check REDISCLI_AUTH here, and the password and rights of the hooks' user there" ;;
     *'Connection refused'*) problem="nothing listens at that address; check bind and the firewall there" ;;
+    *certificate* | *'unknown ca'* | *'private key'*)
+      problem="check the certificates in REDIS_CLI_ARGS and in Redis's tls- settings here, and tls-ca-cert-file there" ;;
     *) problem="check bind, protected-mode, maxclients, TLS and the firewall there" ;;
   esac
   problem="could not follow $1; $problem"

@@ -4,9 +4,9 @@
 
 # $1 is this server's role.
 test_readiness() {
-  local each said login
+  local each said login replica_cli
   local -A memory=()
-  said=$(timeout --foreground 10 "${local_cli[@]}" --csv 2>&1 <<< "$LOGIN_QUESTIONS"$'\nconfig get tls-replication\ninfo memory') || true
+  said=$(timeout --foreground 10 "${local_cli[@]}" --csv 2>&1 <<< "$LOGIN_QUESTIONS"$'\ninfo memory') || true
   if ! find_login "$said"; then
     # The monitor itself reports a Redis that is full.
     [[ $said != *AUTH* && $said != *NOPERM* ]] || finding 5 "refuses a new connection of the hooks; check REDISCLI_AUTH, and their user's rights [hooks_refused]"
@@ -24,7 +24,7 @@ test_readiness() {
     finding 15 "was the master, but has restarted as a replica and takes no writes; if the election is paused, use --resume [runs_as_replica]"
   fi
   for each in "${peers[@]}"; do
-    try_replication "$each" "$login" && continue
+    try_replication "$each" "$login" "${replica_cli[@]}" && continue
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
     if [[ $problem != *firewall* ]]; then finding 5 "$problem [cannot_follow]"; elif [[ $1 != none || $problem != *'nothing listens'* ]]; then finding 20 "$problem [peer_unreachable]"; fi
   done
