@@ -51,15 +51,30 @@ test_slot_copies() {
   done
 }
 
+# Prints what changes when somebody mends a password, in its file or with ALTER ROLE.
+print_password_version() {
+  stat -Lc %z "${PGPASSFILE:-${HOME:-}/.pgpass}" 2> /dev/null || true
+  sql "SELECT xmin FROM pg_authid WHERE rolname = '${PGUSER//\'/\'\'}'" 2> /dev/null || true
+}
+
 # $1 is the other server, $2 this server's role, and $3 what `ask_all_servers` has got from the other server, if anything.
 test_peer() {
-  local problem peer_archive_mode peer_names own_name
+  local problem peer_archive_mode peer_names own_name test=login:${1//[[:space:]]/_}
+  if [[ -n ${postponed[$test]:-} ]] && is_postponed "$test" "$2 ${password_version:=$(print_password_version)}"; then return 0; fi
   if ! try_replication "$1" "$3"; then
     # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
-    if is_passing_error "$problem"; then finding 20 "$problem [peer_unreachable]"; else finding 5 "$problem [cannot_follow]"; fi
+    if is_passing_error "$problem"; then
+      finding 20 "$problem [peer_unreachable]"
+    elif [[ $problem == *'authentication failed'* ]]; then
+      postpone_failure "$test" "$2 ${password_version:=$(print_password_version)}" "$problem [cannot_follow]"
+    else
+      # The cure for any other refusal usually lies on the other machine, where only a login can see it.
+      postpone "$test" "$2 ${password_version:=$(print_password_version)}" 50 "$TEST_INTERVAL_S" "$problem [cannot_follow]"
+    fi
     return 0
   fi
+  postponed[$test]=
   find_own_name "$cluster_name"
   # A replica is left out on purpose if it is delayed, or if it has been given a name that its own list lacks too.
   if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
@@ -93,7 +108,7 @@ ask_all_servers() {
 
 # Call is_running first.
 test_readiness() {
-  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' answers=()
+  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then

@@ -6,12 +6,40 @@ TEST_INTERVAL_S=60
 RETEST_INTERVAL_S=8
 # A change of roles goes first.
 FIRST_TEST_DELAY_S=5
+POSTPONEMENT_MAX_S=600
 
 # For `test_readiness`. The further arguments become a warning once every test for $1 seconds has found them. With 0 they count at
 # once, and cause no further tests.
 finding() {
   local text="${*:2}"
   findings+="$1 ${text//[$'\r\n']/ }"$'\n'
+}
+
+# Some tests are a burden to others: a wrong password, for one, can get this machine banned. Such a test is repeated the later, the longer
+# its result has been the same. Each has an entry "SINCE DUE INPUTS [FINDING]" under its name, which must be one word.
+declare -A postponed=()
+
+# Notes that the test $1 has run with the inputs $2. It waits for $3 percent of its result's age, but at most $4 seconds. $5 is its finding.
+postpone() {
+  local since inputs found wait text=${5:-}
+  read -r since _ inputs found <<< "${postponed[$1]:-}"
+  [[ $inputs == "=${2//[[:space:]]/_}" && ${found:+yes} == "${text:+yes}" ]] || since=$tested_at
+  wait=$(((tested_at - since) * $3 / 100))
+  postponed[$1]="$since $((tested_at + (wait < $4 ? wait : $4))) =${2//[[:space:]]/_} ${text//[$'\r\n']/ }"
+  [[ -z $text ]] || finding 5 "$text"
+}
+
+# After a wrong password, the attempts come 8 s, about a minute and then ten minutes apart. By default, fail2ban allows four in ten minutes.
+postpone_failure() { postpone "$1" "$2" 800 "$POSTPONEMENT_MAX_S" "$3"; }
+postpone_success() { postpone "$1" "$2" 50 "$POSTPONEMENT_MAX_S"; }
+end_postponement() { postponed[$1]=; }
+
+# Whether the test $1 can wait, because its inputs are still $2. If so, this repeats its finding.
+is_postponed() {
+  local due inputs found
+  read -r _ due inputs found <<< "${postponed[$1]:-}"
+  [[ $inputs == "=${2//[[:space:]]/_}" ]] && ((tested_at < due)) || return 1
+  [[ -z $found ]] || finding 5 "$found"
 }
 
 declare -A found_since=()
@@ -22,8 +50,12 @@ take_findings() {
   local -A still_found=()
   read -r -d '' -u "$tester" findings || true
   exec {tester}<&-
-  tester='' readiness_warnings=''
+  tester='' readiness_warnings='' postponed=()
   while read -r patience text && [[ -n $text ]]; do
+    if [[ $patience == postponed ]]; then
+      postponed[${text%% *}]=${text#* }
+      continue
+    fi
     first=${found_since[$text]:-$tested_at}
     still_found[$text]=$first
     if ((tested_at - first >= patience)); then readiness_warnings+="warning $text"$'\n'; fi
@@ -50,6 +82,9 @@ watch_readiness() {
     tested_at=$now test_due=$((now + TEST_INTERVAL_S))
     exec {tester}< <(
       test_readiness "$@" < /dev/null >&2 || true
+      for name in "${!postponed[@]}"; do
+        if [[ -n ${postponed[$name]} ]]; then findings+="postponed $name ${postponed[$name]}"$'\n'; fi
+      done
       printf '%s\0' "$findings" 2> /dev/null
     )
   fi

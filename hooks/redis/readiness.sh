@@ -2,6 +2,28 @@
 # Does this server take writes as the master, and could it follow each of the others? Open connections outlast a new password, so
 # every test here logs in anew. periodic.sh runs the tests.
 
+# The hooks' own certificate is in use all the time, at this server and at the leader. So it is seldom tried at the server $1.
+try_hooks_certificate() {
+  [[ ${replica_cli[*]} != "${cli[*]}" ]] && ! is_postponed "hooks:$1" '' || return 0
+  try_replication "$1" "$login" "${cli[@]}" && postpone_success "hooks:$1" ''
+}
+
+# $1 is the other server, and $2 this server's role.
+test_peer() {
+  local test=login:${1//[[:space:]]/_} inputs="$2 $login ${replica_cli[*]}"
+  ! is_postponed "$test" "$inputs" || return 0
+  if try_replication "$1" "$login" "${replica_cli[@]}" && try_hooks_certificate "$1"; then
+    end_postponement "$test"
+  elif [[ $problem == *password* ]]; then
+    postpone_failure "$test" "$inputs" "$problem [cannot_follow]"
+  elif [[ $problem != *firewall* ]]; then
+    postpone "$test" "$inputs" 50 "$TEST_INTERVAL_S" "$problem [cannot_follow]"
+  elif [[ $2 != none || $problem != *'nothing listens'* ]]; then
+    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
+    finding 20 "$problem [peer_unreachable]"
+  fi
+}
+
 # $1 is this server's role.
 test_readiness() {
   local each said login replica_cli
@@ -23,9 +45,5 @@ test_readiness() {
   if [[ $1 == none && -e $notes.promoted && ! -e $notes.upstream ]] && follows 127.0.0.1 0; then
     finding 15 "was the master, but has restarted as a replica and takes no writes; if the election is paused, use --resume [runs_as_replica]"
   fi
-  for each in "${peers[@]}"; do
-    try_replication "$each" "$login" "${replica_cli[@]}" && continue
-    # A server that has died is soon no peer any more. In a pause, the operator may have stopped it.
-    if [[ $problem != *firewall* ]]; then finding 5 "$problem [cannot_follow]"; elif [[ $1 != none || $problem != *'nothing listens'* ]]; then finding 20 "$problem [peer_unreachable]"; fi
-  done
+  for each in "${peers[@]}"; do test_peer "$each" "$1"; done
 }

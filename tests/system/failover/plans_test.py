@@ -95,6 +95,14 @@ class Plans(unittest.TestCase):
                 line = f"names_replica {shlex.join([names, name])} && echo True || echo False"
                 self.assertEqual(call("postgresql/copies.sh", "eval", line), str(is_named))
 
+    def test_postponed_tests(self) -> None:
+        """The monitor asks every 8 s for half an hour, and the inputs change after 1600 s."""
+        script = """for ((tested_at = 0; tested_at < 1800; tested_at += 8)); do
+            findings= inputs="a $((tested_at / 1600))"
+            is_postponed test "$inputs" || { echo "$tested_at"; postpone_failure test "$inputs" "is wrong"; }
+            [[ $findings == "5 is wrong"? ]]; done"""
+        self.assertEqual(call("postgresql/periodic.sh", "eval", script).split(), "0 8 72 648 1248 1600 1608 1672".split())
+
     def test_disks(self) -> None:
         for *facts, word in [("ok", 9, 99, ""), ("ok", 29, 99, "warning"), ("ok", 30, 30, "error"), ("ok", 99, 1, "warning"),
                              ("full /data", 0, 99, "warning"), ("failed EIO", 0, 0, "error")]:
