@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # Does this server take writes as the primary, and could it follow each of the others? Open connections outlast a new password or
 # a new pg_hba.conf, so every test here logs in anew. periodic.sh runs the tests.
+# shellcheck source-path=SCRIPTDIR
+. "${BASH_SOURCE[0]%/*}/commands.sh"
 
 # The hooks' own session overrides this setting, so the files have to tell. A site may give only some roles the right to write.
 IS_READ_ONLY="(SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings WHERE lower(name) = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1)
@@ -20,10 +22,17 @@ SLOTS_IN_USE="SELECT concat(CASE WHEN current_setting('server_version_num')::int
   WHERE active AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' AND (slot_type = 'logical'
     OR active_pid IN (SELECT pid FROM pg_stat_replication WHERE write_lsn IS NOT NULL AND replay_lsn IS NULL AND application_name <> 'pg_basebackup'))"
 
+# Settings that may contain any character. They are separated by the character 31, and 30 stands for the end of a line.
+FREE_TEXTS="translate(concat_ws(chr(31), current_setting('cluster_name'), current_setting('restore_command'),
+  current_setting('recovery_end_command'), CASE WHEN pg_is_in_recovery() AND current_setting('archive_mode') = 'on'
+    AND coalesce(current_setting('archive_library', true), '') = '' THEN current_setting('archive_command') ELSE '' END,
+  CASE WHEN current_setting('ssl')::bool THEN concat_ws(chr(31), current_setting('ssl_cert_file'), current_setting('ssl_key_file'),
+    current_setting('ssl_ca_file'), current_setting('ssl_crl_file')) END), chr(10), chr(30))"
+
 # A line of pg_hba.conf that PostgreSQL cannot parse has no type. The column `error` also has remarks about lines that can never match.
 READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_number) FROM pg_hba_file_rules WHERE type IS NULL),
   current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
-  current_setting('recovery_min_apply_delay'), current_setting('cluster_name') FROM pg_stat_get_archiver()"
+  current_setting('recovery_min_apply_delay'), $FREE_TEXTS FROM pg_stat_get_archiver()"
 
 test_primary() {
   local copies named_replicas row mark stranded slots=("$data"/pg_replslot/*)
@@ -74,7 +83,7 @@ test_peer() {
     fi
     return 0
   fi
-  postponed[$test]=
+  end_postponement "$test"
   find_own_name "$cluster_name"
   # A replica is left out on purpose if it is delayed, or if it has been given a name that its own list lacks too.
   if ((${CONCLAVE_COPIES:-1} > 1)) && [[ -n $peer_names && $delay == 0 && ! -e $state/left-out ]] && ! names_replica "$peer_names" "$own_name" &&
@@ -106,20 +115,37 @@ ask_all_servers() {
   for each in "${!peers[@]}"; do answers+=("${lines[*]:2*each+1:2}"); done
 }
 
+# The arguments are the files for TLS, without which the server does not start. While nothing is wrong, one program tests everything.
+test_files() {
+  local each files=() writable=(-d /) readable=()
+  if [[ -d $state ]]; then writable=(-w "$data" -a -w "$state" -a -w "${data%/*}"); fi
+  for each; do
+    [[ $each != [!/]* ]] || each=$data/$each
+    if [[ -n $each ]]; then files+=("$each") readable+=(-a -r "$each"); fi
+  done
+  ! run test "${writable[@]}" "${readable[@]}" || return 0
+  run test "${writable[@]}" || finding 5 "could not change its role; let $owner write in $data, $state and ${data%/*} [not_writable]"
+  for each in "${files[@]}"; do
+    run test -r "$each" || finding 5 "would not start again; let $owner read $each [unreadable_file]"
+  done
+}
+
 # Call is_running first.
 test_readiness() {
-  local row each is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
+  local row each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
     finding 15 "refuses a new connection of the hooks; check max_connections, and the local lines of pg_hba.conf: ${row%%$'\n'*} [hooks_refused]"
     return
   fi
-  IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name <<< "${row##*$'\n'}"
+  IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay texts <<< "${row##*$'\n'}"
+  mapfile -t -d $'\37' texts <<< "$texts"$'\37'
+  unset 'texts[-1]'
+  texts=("${texts[@]//$'\36'/$'\n'}") cluster_name=${texts[0]}
   [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off [read_only]"
   [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf [bad_hba]"
-  [[ ! -d $state ]] || run test -w "$data" -a -w "$state" -a -w "${data%/*}" ||
-    finding 5 "could not change its role; let $owner write in $data, $state and ${data%/*} [not_writable]"
+  test_files "${texts[@]:4}"
   if [[ -n $waiting && ($archive_mode == always || $archive_mode$is_standby == onf) ]]; then
     if [[ $waiting == "$failed" ]]; then each=15; else each=40; fi
     finding "$each" "its archiver keeps failing or hangs at $waiting; see the server's log, and mend archive_command [archiver_fails]"
@@ -130,4 +156,5 @@ test_readiness() {
     finding 15 "was the primary, but runs as a standby and takes no writes; if the election is paused, use --resume [runs_as_standby]"
   fi
   for each in "${!peers[@]}"; do test_peer "${peers[each]}" "$1" "${answers[each]:-}"; done
+  test_commands "${texts[@]:1:3}"
 }

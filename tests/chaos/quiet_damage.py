@@ -96,6 +96,18 @@ def break_archive(site, act: Act) -> Iterator[str]:
     site.database.sql(primary, "SELECT pg_switch_wal()")
 
 
+@quiet_damage(database="postgresql")
+def break_restore_command(site, act: Act) -> Iterator[str]:
+    if not site.manual.offers("PG_TEST_RESTORE"):
+        raise Missed("this release does not try restore_command")
+    host = act.chance.choice(site.replicas())
+    site.database.sql(host, "ALTER SYSTEM SET restore_command = 'exit 255'")
+    host.reload(site.database.unit)
+    yield rf"{site.database.value(host)}: would stop at a failover"
+    site.database.sql(host, "ALTER SYSTEM RESET restore_command")
+    host.reload(site.database.unit)
+
+
 @quiet_damage(database="redis", backlog="small")
 def repeat_full_sync(site, act: Act) -> Iterator[str]:
     """The replica misses more than the backlog holds, and cannot store the master's dump."""

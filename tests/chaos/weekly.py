@@ -29,7 +29,7 @@ DRILL_SEEDS = {
     29: ({"database": "redis", "servers": "two"}, "reboot_one_of_two go_alone_and_crash"),
     30: ({"database": "postgresql", "servers": "two", "start": "adopted"}, "reboot_one_of_two go_alone_and_crash step_down_beside_slow_replay"),
     42: ({"database": "postgresql", "archive": "on", **quiet_damage.NEEDS},
-         f"{quiet_damage.OF_BOTH_DATABASES} forget_line_for_replication break_archive"),
+         f"{quiet_damage.OF_BOTH_DATABASES} forget_line_for_replication break_archive break_restore_command"),
     43: ({"database": "redis", "backlog": "small", **quiet_damage.NEEDS}, f"{quiet_damage.OF_BOTH_DATABASES} repeat_full_sync"),
 }
 # One machine has the earlier release. Its candidate must not be promoted without the writes of a primary that is alone.

@@ -115,6 +115,78 @@ class Readiness(WithCandidates):
                 self.assertGreater(int(self.ask(monitor, f"{role} {leader.value}")[1]), before)
 
 
+class Logins(WithCandidates):
+    def with_passwords(self) -> tuple[Server, Server, pathlib.Path]:
+        leader, replica = self.group(2)
+        leader.sql(f'ALTER ROLE "{OWNER.pw_name}" PASSWORD \'secret\'')
+        for server in leader, replica:
+            (server.data / "pg_hba.conf").write_text("local all all trust\nhost all,replication all 127.0.0.1/32 scram-sha-256\n")
+            self.change(server, "ALTER SYSTEM SET synchronous_standby_names = '*'")
+        passwords = replica.data / "passwords"
+        replica.as_owner("install", "-m", "600", "/dev/null", passwords)
+        replica.environment["PGPASSFILE"] = str(passwords)
+        return leader, replica, passwords
+
+    def test_the_password_is_the_one_that_the_server_would_find(self) -> None:
+        leader, replica, passwords = self.with_passwords()
+        passwords.write_text(f"*:*:{OWNER.pw_name}:*:secret\n*:*:postgres:*:secret\n")
+        self.refuses(replica, "on-follower", "cannot replicate", CONCLAVE_LEADER=leader.value)
+        passwords.write_text("*:*:replication:*:secret\n")
+        replica.environment["PGPASSFILE"] = passwords.name
+        self.follow(replica, leader)
+        replica.environment["PGPASSWORD"] = "former"
+        self.assertTrue(replica.pg_ctl("restart"), self.recent())
+        del replica.environment["PGPASSWORD"]
+        self.watch(replica, leader)
+        self.expect("none", leader, "PGPASSWORD; restart it")
+
+    def test_a_stale_password_is_not_tried_again_until_it_changes(self) -> None:
+        leader, replica, passwords = self.with_passwords()
+        passwords.write_text("*:*:*:*:former\n")
+        self.watch(replica, leader)
+        self.expect("follower", leader, "password authentication failed")
+        # This finding takes two further tests.
+        replica.append("pg_hba.conf", "nonsense")
+        self.expect("follower", leader, "password authentication failed", "would not start again")
+        self.assertEqual(leader.server_log().count("password authentication failed"), 3)
+        passwords.write_text("*:*:*:*:secret\n")
+        self.expect("follower", leader, "would not start again")
+
+
+class Commands(WithCandidates):
+    def test_only_a_fatal_result_is_reported_and_nothing_cleans_up(self) -> None:
+        server = Server(self, "a")
+        server.environment["ARCHIVE"] = "of-the-server"
+        server.create()
+        del server.environment["ARCHIVE"]
+        script = """for each in wal health leader periodic readiness server; do . "$0/$each.sh"; done
+            findings= COMMAND_PATIENCE_S=2; is_running; test_commands "$@"; echo "$findings" """
+        for *commands, switch, found in [
+            ("echo %f %r 100%% $ARCHIVE > ../asked; touch %p", "touch ../cleaned", "touch ../cleaned", "", ""),
+            ("exit 125", "missing || true", "", "", ""), ("sleep 60", "", "", "", ""), ("exit 255", "", "", "no", ""),
+            ("exit 255", "", "", "", "status 255"), ("missing %f", "", "", "", "status 127"), ("kill -9 $$", "", "", "", "status 137"),
+            ("", "/missing %r", "", "", "recovery_end_command"), ("", "", "./PG_VERSION %p", "", "archive_command"),
+        ]:
+            with self.subTest(commands):
+                said = subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", *commands], text=True,
+                                               env=server.hook_environment(PG_TEST_RESTORE=switch)).strip()
+                self.assertTrue(found in said if found else not said, said)
+        self.assertEqual((server.folder / "asked").read_text(), f"7FFFFFFF.history {'0' * 24} 100% of-the-server\n")
+        self.assertEqual([*server.folder.glob("cleaned"), *server.data.glob("pg_wal/*history")], [])
+
+    def test_the_monitor_names_a_broken_command_and_a_lost_key(self) -> None:
+        leader, replica = self.group(2, SYNCHRONOUS)
+        replica.as_owner("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=db", "-keyout", "data/server.key",
+                         "-out", "data/server.crt")
+        self.change(replica, "ALTER SYSTEM SET ssl = on")
+        self.change(replica, "ALTER SYSTEM SET restore_command = 'true | exit 255'")
+        (replica.data / "server.key").unlink()
+        self.watch(replica, leader)
+        self.expect("follower", leader, "restore_command exits with status 255", f"read {replica.data}/server.key")
+        self.change(replica, "ALTER SYSTEM SET restore_command = 'false'")
+        self.expect("follower", leader, "server.key")
+
+
 class SlotCopies(WithCandidates):
     def test_a_failover_slot_that_a_replica_lacks_is_reported(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS, "wal_level = logical")
@@ -226,6 +298,23 @@ class Redis(RedisRig):
         self.ask(master, "config", "set", "masterauth", password)
         self.until("its end", lambda: "warning" not in self.round(monitor, "leader"))
         self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=successor)
+
+    def test_the_servers_own_certificate_is_tried(self) -> None:
+        for name in "trusted", "other":
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={name}", "-keyout", name,
+                            "-out", name], check=True, stderr=self.log, cwd=self.folder)
+        trusted = str(self.folder / "trusted")
+        self.cli_words = ["--tls", "--cacert", trusted, "--cert", trusted, "--key", trusted]
+        self.variables["REDIS_CLI_ARGS"] = " ".join(self.cli_words)
+        master, replica = self.site(2, "port 0", "tls-port PORT", "tls-replication yes",
+                                    *(f"tls-{kind}-file ../trusted" for kind in ("cert", "key", "ca-cert")))
+        successor = f"127.0.0.1:{replica}"
+        self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=successor)
+        self.assertEqual(self.ask(master, "config", "set", "tls-client-cert-file", "../other", "tls-client-key-file", "../other"), "OK")
+        self.assertEqual(self.hook("before-hand-over", master, CONCLAVE_SUCCESSOR=successor), 1)
+        (self.folder / "candidates").write_text(f"{successor}\n")
+        monitor = self.monitor(master, CONCLAVE_CANDIDATES=str(self.folder / "candidates"))
+        self.until("a warning", lambda: f"warning could not follow {successor};" in self.round(monitor, "leader"))
 
     def test_a_master_that_takes_no_writes_in_a_pause_says_so(self) -> None:
         master, replica = self.site(2)

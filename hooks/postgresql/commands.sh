@@ -1,0 +1,50 @@
+# shellcheck shell=bash
+# Tries the operator's commands that PostgreSQL runs only when the roles change. hooks/README.md lists them. Call is_running first.
+
+COMMAND_PATIENCE_S=10
+
+# Runs the shell command $1 as the server would: as its user, in its directory and with its environment. Fails, and sets `result`, only
+# if PostgreSQL would take the outcome for fatal, which is a signal or a status above 125. The output may have secrets.
+is_survivable() {
+  local began=$SECONDS
+  result=0
+  # shellcheck disable=SC2016  # The script expands its own arguments.
+  { run timeout -s KILL "$COMMAND_PATIENCE_S" env -i "$BASH" -c 'mapfile -d "" all < "/proc/$1/environ" && cd "$2" || exit 1
+      export "${all[@]}"; exec /bin/sh -c "$3"' bash "$pid" "$data" "$1"; } &> /dev/null || result=$?
+  ((result <= 125 || SECONDS - began >= COMMAND_PATIENCE_S))
+}
+
+# Asks for the history of a timeline that does not exist, as each promotion does. For a history, PostgreSQL too gives %r a name
+# before all WAL, so that a command which also cleans up removes nothing.
+can_restore() {
+  local command=${1//%%/$'\1'} target=pg_wal/pgsql_tmp.conclave-history status=0
+  command=${command//%p/$target}
+  command=${command//%f/7FFFFFFF.history}
+  command=${command//%r/000000000000000000000000}
+  is_survivable "${command//$'\1'/%}" || status=1
+  [[ ! -e $data/$target ]] || run rm -f "$data/$target"
+  return "$status"
+}
+
+# For a command that must not be run. If it is one program with arguments, this looks for that program.
+has_program() {
+  [[ $1 != *[\;\&\|$'\n']* && $1 =~ ^\ *([[:alnum:]_./+-]+)(\ |$) ]] || return 0
+  is_survivable "found=\$(command -v -- ${BASH_REMATCH[1]}) || exit 127; case \$found in */*) test -x \"\$found\" || exit 126; esac"
+}
+
+# The arguments are restore_command, recovery_end_command, and archive_command if the server does not run it yet.
+test_commands() {
+  local result restore=$1
+  [[ ${PG_TEST_RESTORE:-yes} != no ]] || restore=
+  [[ -n $restore$2$3 ]] && ! is_postponed commands "$pid $*" || return 0
+  if [[ -n $restore ]] && ! can_restore "$restore"; then
+    postpone_failure commands "$pid $*" "would stop at a failover, because restore_command exits with status $result; mend that command,\
+ or let it exit with 1 [restore_fails]"
+  elif ! has_program "$2"; then
+    postpone_failure commands "$pid $*" "would stop when it is promoted; install the program of recovery_end_command [missing_program]"
+  elif ! has_program "$3"; then
+    postpone_failure commands "$pid $*" "would not archive as the primary; install the program of archive_command [missing_program]"
+  else
+    postpone_success commands "$pid $*"
+  fi
+}
