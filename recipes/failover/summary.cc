@@ -251,6 +251,22 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
   }
 }
 
+// After a crash, Holders::possibly_ahead_of() counts the lost leader, and each replica that has
+// received more than the best candidate. That can be any replica that never leads. Which one is
+// ahead changes with every write, so this goes by the flags alone.
+void add_layout_findings(summary::Summary& out, const ElectionStatus& status,
+                         const std::string& flag) {
+  CandidateList barred = running_with(status, &CandidateStatus::takes_part);
+  for (const CandidateStatus& one : status.absent) barred.push_back(&one);
+  std::erase_if(barred, [](const auto* one) { return !one->never_leads || one->copies == 0; });
+  if (barred.empty() || 1 + std::ssize(barred) < status.copies) return;
+  std::ranges::sort(barred, {}, [](const auto* one) { return one->contender.value; });
+  out.notice("never_lead_may_block",
+             "may have no leader after a crash: " + subject_and(barred, "has", "have") +
+                 " --never-lead and can get the last write first; " + flag +
+                 " then waits for the former leader, or for --hand-over VALUE --force");
+}
+
 void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
   const std::string flag = "--copies " + std::to_string(status.copies);
@@ -269,6 +285,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     add_subjects(out, others);
   }
   add_waiting_writes_findings(out, status, flag);
+  add_layout_findings(out, status, flag);
   if (status.leader_acts && status.unreplicated_on) {
     out.problem("alone", "has no failover: " + unreplicated_text(status) +
                              "; only a replica that is known to have every write could take over");

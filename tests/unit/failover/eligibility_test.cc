@@ -2,6 +2,7 @@
 
 #include "conclave/failover/rules/eligibility.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <variant>
@@ -16,6 +17,7 @@
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/failover/rules/verdict.h"
+#include "conclave/failover/summary.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
@@ -196,6 +198,37 @@ TEST(Eligibility, NobodyCouldTakeOverWhileAReplicaFetchesDataThatItHasLost) {
       EXPECT_EQ(Holders(snapshot.memory, snapshot.records, 2).has_successor(snapshot),
                 position >= 1000)
           << position;
+    }
+  }
+}
+
+TEST(Eligibility, StatusNotesEachLayoutInWhichReplicasThatNeverLeadCanBlockAFailover) {
+  for (const int copies : {2, 3}) {
+    for (const int barred : {0, 1, 2}) {
+      SCOPED_TRACE(testing::Message() << copies << " copies, " << barred << " never lead");
+      // The leader a has crashed, and its last write has reached only those that never lead.
+      Snapshot snapshot = three_in_sync();
+      snapshot.records["d"] = snapshot.records.at("c");
+      ElectionStatus status;
+      status.copies = copies;
+      for (auto& [name, entry] : snapshot.records) {
+        const bool never_leads = name.front() > 'd' - barred;
+        entry.candidate = name;
+        entry.position = never_leads ? 1001 : 1000;
+        entry.follower.is_detached = name != "a";
+        entry.reading.after_term = snapshot.memory.terms.back().id;
+        CandidateStatus& one = status.aside.emplace_back();
+        one.takes_part = true;
+        one.never_leads = never_leads;
+        one.copies = copies;
+      }
+      const Holders holders(snapshot.memory, snapshot.records, copies);
+      const bool blocks = std::ssize(holders.possibly_ahead_of(snapshot.records.at("b"))) >= copies;
+      const auto is_note = [](const summary::Finding& finding) {
+        return finding.kind == "never_lead_may_block" && !finding.is_problem;
+      };
+      EXPECT_EQ(blocks, barred >= copies - 1);
+      EXPECT_EQ(std::ranges::any_of(summarize({.status = status}).findings, is_note), blocks);
     }
   }
 }
