@@ -2,12 +2,18 @@
 
 #include <algorithm>
 #include <cstring>
+#include <fstream>
+#include <iterator>
 #include <memory>
+#include <sstream>
+#include <string_view>
+#include <utility>
 
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <resolv.h>
 
 #include "conclave/base/os/ipv4_resolver.h"
 
@@ -32,8 +38,8 @@ std::uint16_t SocketAddress::port() const {
 
 namespace {
 
-Result<std::vector<SocketAddress>> resolve_in_family(int family, const std::string& host,
-                                                     std::uint16_t port, int flags) {
+Result<std::vector<SocketAddress>> ask_system(int family, const std::string& host,
+                                              std::uint16_t port, int flags) {
   addrinfo hints{};
   hints.ai_family = family;
   // Without a type, each address would come once for each protocol.
@@ -60,6 +66,55 @@ Result<std::vector<SocketAddress>> resolve_in_family(int family, const std::stri
     std::memcpy(&address.storage, one->ai_addr, one->ai_addrlen);
   }
   return addresses;
+}
+
+// The words that follow `keyword` in the first line that begins with it.
+std::vector<std::string> setting_in(const char* path, std::string_view keyword) {
+  std::ifstream file(path);
+  for (std::string line; std::getline(file, line);) {
+    std::ranges::replace(line, ':', ' ');
+    std::istringstream words(line);
+    if (std::string first; words >> first && first == keyword) {
+      return {std::istream_iterator<std::string>(words), {}};
+    }
+  }
+  return {};
+}
+
+// glibc reports only what the last source in nsswitch.conf has said. With "files dns myhostname",
+// that is "no such name" even if no name server has answered.
+bool may_hide_outage() {
+  const auto is_dns = [](const std::string& word) { return word == "dns" || word == "resolve"; };
+  std::vector<std::string> sources = setting_in("/etc/nsswitch.conf", "hosts");
+  std::erase_if(sources,
+                [](const std::string& word) { return word.find('=') != std::string::npos; });
+  return std::ranges::any_of(sources, is_dns) && !is_dns(sources.back()) &&
+         !setting_in("/etc/resolv.conf", "nameserver").empty();
+}
+
+// Whether the name servers themselves say that `host` has no address. An address is no such answer
+// either: they have come back since the lookup that failed.
+bool name_servers_deny(int family, const std::string& host, int flags) {
+  struct __res_state state {};
+  if (::res_ninit(&state) != 0) return false;
+  const std::unique_ptr<struct __res_state, void (*)(res_state)> closer(&state, ::res_nclose);
+  for (const auto& [type, example] : {std::pair(ns_t_a, "0.0.0.0"), std::pair(ns_t_aaaa, "::")}) {
+    // The family or AI_ADDRCONFIG may rule out this type of address.
+    if (!ask_system(family, example, 0, flags | AI_NUMERICHOST)) continue;
+    unsigned char answer[NS_PACKETSZ];
+    const int size = ::res_nsearch(&state, host.c_str(), ns_c_in, type, answer, sizeof(answer));
+    if (size >= 0 || state.res_h_errno == TRY_AGAIN) return false;
+    if (state.res_h_errno != NO_DATA) break;
+  }
+  return true;
+}
+
+Result<std::vector<SocketAddress>> resolve_in_family(int family, const std::string& host,
+                                                     std::uint16_t port, int flags) {
+  Result<std::vector<SocketAddress>> found = ask_system(family, host, port, flags);
+  if (found || found.error().code != Errc::not_found || (flags & AI_NUMERICHOST) != 0) return found;
+  if (!may_hide_outage() || name_servers_deny(family, host, flags)) return found;
+  return Error{Errc::io, ::gai_strerror(EAI_AGAIN)};
 }
 
 }  // namespace

@@ -4,4 +4,4 @@ conclave_test(base_test
   LINKS conclave_base
   LABELS core quick
   APART Resolver.AnAddressThatIsListedTwiceComesOnce Resolver.ANameWithoutAnAddressIsNotFound HostLookups.*
-        ProgramStart.TheFirstProcess*)
+        Resolver.ALaterSource* Resolver.AMachineWithout* ProgramStart.TheFirstProcess*)

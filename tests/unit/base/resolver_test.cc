@@ -7,8 +7,10 @@
 #include <fstream>
 #include <functional>
 #include <stop_token>
+#include <string_view>
 #include <thread>
 
+#include <arpa/nameser.h>
 #include <gtest/gtest.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -27,16 +29,23 @@ namespace {
 constexpr int kNoNamespaces = 77;
 
 // Answers "the name exists, but has no such record", unless the name begins with "silent". A name
-// that begins with "ipv4" has such an address, and other questions about it are dropped.
+// that begins with "ipv4" has such an address, and other questions about it are dropped. Names
+// that begin with "gone", "failing" and "refused" get those errors. "flaky" fails at first, and
+// then is like "ipv4".
 [[noreturn]] void answer_without_records(int socket) {
-  for (;;) {
+  for (int questions = 1;; ++questions) {
     std::array<unsigned char, 512> packet{};
     SocketAddress from{.size = sizeof(sockaddr_storage)};
     ssize_t size = ::recvfrom(socket, packet.data(), packet.size() / 2, 0,
                               reinterpret_cast<sockaddr*>(&from.storage), &from.size);
     constexpr std::size_t kNameOffset = 13;
-    if (size < 4 || std::memcmp(&packet[kNameOffset], "silent", 6) == 0) continue;
-    if (std::memcmp(&packet[kNameOffset], "ipv4", 4) == 0) {
+    const auto is = [&packet](std::string_view name) {
+      return std::memcmp(&packet[kNameOffset], name.data(), name.size()) == 0;
+    };
+    if (size < 4 || is("silent")) continue;
+    // A lookup asks twice for each of the two families.
+    const bool fails = is("failing") || (is("flaky") && questions <= 4);
+    if (is("ipv4") || (is("flaky") && !fails)) {
       if (packet[size - 3] != 1) continue;
       constexpr unsigned char kRecord[] = {0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 9, 0, 4, 127, 0, 0, 7};
       std::memcpy(&packet[size], kRecord, sizeof(kRecord));
@@ -45,6 +54,9 @@ constexpr int kNoNamespaces = 77;
     }
     packet[2] = 0x85;
     packet[3] = 0x80;
+    if (fails) packet[3] |= ns_r_servfail;
+    if (is("gone")) packet[3] |= ns_r_nxdomain;
+    if (is("refused")) packet[3] |= ns_r_refused;
     ::sendto(socket, packet.data(), static_cast<std::size_t>(size), 0, from.get(), from.size);
   }
 }
@@ -63,13 +75,14 @@ bool enter_own_network(const std::string& etc) {
   return true;
 }
 
-void expect_in_own_network(const std::function<bool()>& holds) {
+void expect_in_own_network(const std::function<bool()>& holds, const char* sources = "files dns",
+                           const char* settings = "nameserver 127.0.0.1\noptions timeout:30") {
   std::string etc = testing::TempDir() + "etc-XXXXXX";
   ASSERT_NE(::mkdtemp(etc.data()), nullptr);
   std::ofstream(etc + "/hosts") << "127.0.0.1 twice\n127.0.0.1 twice\n";
   std::ofstream(etc + "/host.conf") << "multi on\n";
-  std::ofstream(etc + "/nsswitch.conf") << "hosts: files dns\n";
-  std::ofstream(etc + "/resolv.conf") << "nameserver 127.0.0.1\noptions timeout:30\n";
+  std::ofstream(etc + "/nsswitch.conf") << "hosts: " << sources << "\n";
+  std::ofstream(etc + "/resolv.conf") << settings << "\n";
   const pid_t child = ::fork();
   if (child == 0) ::_exit(!enter_own_network(etc) ? kNoNamespaces : holds() ? 0 : 1);
   int status = -1;
@@ -91,6 +104,34 @@ TEST(Resolver, ANameWithoutAnAddressIsNotFound) {
     const auto found = resolve_host("empty.test", 80);
     return !found && found.error().code == Errc::not_found;
   });
+}
+
+bool fails_with(Errc code, const char* host) {
+  const auto found = resolve_host(host, 80);
+  return !found && found.error().code == code;
+}
+
+TEST(Resolver, ALaterSourceDoesNotHideAnOutageOfTheNameServers) {
+  for (const char* sources : {"files dns", "dns files", "dns [NOTFOUND=return] files"}) {
+    SCOPED_TRACE(sources);
+    expect_in_own_network(
+        [] {
+          return fails_with(Errc::io, "flaky.test") && fails_with(Errc::io, "failing.test") &&
+                 fails_with(Errc::io, "refused.test") && fails_with(Errc::not_found, "gone.test") &&
+                 fails_with(Errc::not_found, "empty.test");
+        },
+        sources);
+  }
+  const auto is_outage = [] { return fails_with(Errc::io, "silent.test"); };
+  expect_in_own_network(is_outage, "dns files",
+                        "nameserver 127.0.0.1\noptions timeout:1 attempts:1");
+  expect_in_own_network(is_outage, "dns files", "nameserver 127.0.0.2");
+}
+
+TEST(Resolver, AMachineWithoutNameServersHasNoOutage) {
+  const auto is_unknown = [] { return fails_with(Errc::not_found, "failing.test"); };
+  expect_in_own_network(is_unknown, "files");
+  expect_in_own_network(is_unknown, "dns files", "");
 }
 
 TEST(HostLookups, ALookupThatHangsHoldsUpNoOther) {
