@@ -43,7 +43,8 @@ struct DirectoryOptions {
   // So the directory keeps showing each, marked `missing`, until it returns or `keep_for` has
   // passed (0 disables this). It does so when at least `keep_min` instances, and at least
   // `keep_percent` of the service's available ones, vanish. It also keeps every instance that
-  // vanishes right after a store outage, or that a restored or wiped store does not have.
+  // vanishes right after a store outage, or that a restored or wiped store does not have. If the
+  // last instances vanish of a service that once had `keep_min`, it keeps them until another is up.
   int keep_percent = 50;
   int keep_min = 3;
   std::chrono::milliseconds keep_for{60'000};

@@ -24,7 +24,11 @@ constexpr Duration kDoubtTime = std::chrono::minutes(10);
 }  // namespace
 
 bool DirectoryState::Entry::is_taken_out() const {
-  return announced && !registry::gets_requests(Instance{}, decided);
+  return announced && is_overridden_out();
+}
+
+bool DirectoryState::Entry::is_overridden_out() const {
+  return !registry::gets_requests(Instance{}, decided);
 }
 
 InstancePointer DirectoryState::Service::known(const std::string& id) const {
@@ -200,11 +204,16 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
     missing_at_.emplace(before.announced->address, name.service, name.id);
     missing_since_.emplace(now, name.service, name.id);
     if (now < keeps_missing_until_) service.missing.keep(name.id);
+    if (service.available == 1 && was_large(service)) {
+      service.stale.merge(service.missing.set_last_resort(true));
+    }
   } else if (got && !gets) {
     service.missing.one_has_left();
   }
   if (before.announced && !stays) leave_address(*before.announced);
   service.available += static_cast<int>(gets) - static_cast<int>(got);
+  service.most_available = std::max(service.most_available, service.available);
+  if (service.available > 0) service.stale.merge(service.missing.set_last_resort(false));
 
   if (entry.announced) {
     if (!is_instance && entry.is_taken_out()) take_address(now, entry, /*is_new=*/false);
@@ -293,6 +302,15 @@ Instant DirectoryState::next_expiry() const {
 bool DirectoryState::keeps_missing(const Service& service) const {
   if (service.missing.count() < std::max<std::int64_t>(rule_.min, 1)) return false;
   return service.available * 100 <= (100 - rule_.percent) * service.missing.expected();
+}
+
+bool DirectoryState::was_large(const Service& service) const {
+  if (service.most_available >= rule_.min) return true;
+  // A directory that began during a rollout knows the absent instances only by their overrides.
+  // Those may also be former primaries, so it must have seen several instances at once.
+  const auto absent = std::ranges::count_if(
+      service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
+  return service.most_available > 1 && service.missing.count() + absent >= rule_.min;
 }
 
 // Merges the stale instances into the last view; both are sorted by id.

@@ -39,6 +39,10 @@ struct KeepRule {
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
 // if others come back.
 //
+// A rollout can leave a service with fewer than KeepRule::min instances. So if the last instance
+// of a service that was that large vanishes, the missing ones are kept too, but only until another
+// instance gets requests. A service that has one primary at a time is never that large.
+//
 // A key may expire after a successor with another id has come to its address. The old id is then
 // missing too, because both may be living workers that share a port. But nothing is missing at the
 // address of an instance that an override takes out, or requests would go on throughout a drain.
@@ -101,13 +105,15 @@ class DirectoryState {
     bool gets_requests() const { return announced && registry::gets_requests(*announced, decided); }
     // Whether an override keeps requests from the announced instance, however healthy it is.
     bool is_taken_out() const;
+    bool is_overridden_out() const;  // the same, even if no instance is announced
   };
   // All by instance id. The work for a change depends on what changed, so nothing iterates over
   // `entries`.
   struct Service {
     std::unordered_map<std::string, Entry> entries;
     MissingInstances missing;
-    std::int64_t available = 0;            // how many announced instances get requests
+    std::int64_t available = 0;  // how many announced instances get requests
+    std::int64_t most_available = 0;
     std::multiset<std::string> taken_out;  // the address of each entry that is_taken_out()
     std::shared_ptr<const ServiceView> shown = std::make_shared<const ServiceView>();
     std::set<std::string> stale;  // the instances for which `shown` is out of date
@@ -148,6 +154,7 @@ class DirectoryState {
   void drop_missing(const std::string& name, const std::string& id);
   void forget_missing(Service& service, const std::string& id);
   bool keeps_missing(const Service& service) const;
+  bool was_large(const Service& service) const;
   void refresh(Service& service) const;
 
   KeepRule rule_;

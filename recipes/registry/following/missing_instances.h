@@ -34,10 +34,14 @@ class MissingInstances {
   void keep(const std::string& id) { not_kept_.erase(id); }
   // Calls keep() for all missing instances, and returns the ids of those not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
-  bool is_kept(const std::string& id) const {
-    return by_id_.contains(id) && !not_kept_.contains(id);
+  // While this is set, all missing instances count as kept. Returns the ids that a change affects.
+  std::set<std::string> set_last_resort(bool is_set) {
+    return std::exchange(is_last_resort_, is_set) != is_set ? not_kept_ : std::set<std::string>();
   }
-  bool keeps_any() const { return by_id_.size() > not_kept_.size(); }
+  bool is_kept(const std::string& id) const {
+    return by_id_.contains(id) && (is_last_resort_ || !not_kept_.contains(id));
+  }
+  bool keeps_any() const { return by_id_.size() > (is_last_resort_ ? 0 : not_kept_.size()); }
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.
   std::int64_t count() const { return std::ssize(by_id_); }
@@ -50,6 +54,7 @@ class MissingInstances {
   std::set<std::string> not_kept_;
   std::multiset<std::int64_t> expected_;  // the `expected` field of each entry in by_id_
   std::int64_t left_ = 0;
+  bool is_last_resort_ = false;
 };
 
 }  // namespace conclave::registry

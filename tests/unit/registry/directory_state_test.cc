@@ -128,6 +128,53 @@ TEST(DirectoryState, AFewThatVanishHaveDied) {
   EXPECT_EQ(story.available(), "(a) (b) (c)");
 }
 
+TEST(DirectoryState, TheLastOfALargerServiceAreKeptUntilAnotherIsUp) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  for (const char* id : {"a", "b", "c"}) story.says(id);
+  story.says("a", InstanceStatus::draining);
+  story.vanishes("a");
+  story.pass(1h);
+  story.vanishes("b");
+  EXPECT_EQ(story.available(), "c");
+  story.vanishes("c");
+  EXPECT_EQ(story.available(), "(b) (c)");
+  EXPECT_TRUE(story.state().shows_missing("web"));
+  story.says("d", InstanceStatus::starting);
+  EXPECT_EQ(story.available(), "(b) (c)");
+  story.says("d");
+  EXPECT_EQ(story.available(), "d");
+  story.says("d", InstanceStatus::draining);
+  EXPECT_EQ(story.available(), "") << "the last one has left in order";
+  story.pass(60s);
+  story.says("d");
+  story.vanishes("d");
+  EXPECT_EQ(story.available(), "(d)");
+  story.pass(60s);
+  EXPECT_EQ(story.available(), "");
+}
+
+TEST(DirectoryState, AnOverrideTellsOfAnAbsenceThatBeganEarlier) {
+  for (const bool is_planned : {false, true}) {
+    Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+    if (is_planned) story.decides("a", encode(InstanceOverride{.status = InstanceStatus::down}));
+    for (const char* id : {"b", "c"}) story.says(id);
+    for (const char* id : {"b", "c"}) story.vanishes(id);
+    EXPECT_EQ(story.available(), is_planned ? "(b) (c)" : "");
+  }
+}
+
+TEST(DirectoryState, AFormerPrimaryLeavesHoweverManyWereDrainedBeforeIt) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  for (const char* id : {"a", "b", "c"}) {
+    story.says(id);
+    story.decides(id, encode(InstanceOverride{.status = InstanceStatus::draining}));
+    story.vanishes(id);
+  }
+  story.says("d");
+  story.vanishes("d");
+  EXPECT_EQ(story.available(), "");
+}
+
 TEST(DirectoryState, WhoSaysThatItLeavesIsNotMissing) {
   Story story;
   for (const char* id : {"a", "b"}) story.says(id);

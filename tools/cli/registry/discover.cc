@@ -122,8 +122,8 @@ constexpr std::string_view kDiscoverDetails =
     "followed by an empty line. While the cluster is unreachable, the last list stays valid, and\n"
     "stderr says from time to time how old it is. JSON output then has \"live\":false.\n"
     "\n"
-    "If at least half of the instances, and at least three, vanish without draining, the cause\n"
-    "may be a fault of the cluster. The bridges then keep sending them requests for a minute.\n"
+    "If many instances vanish without draining, or the last of three or more, the cause may be\n"
+    "a fault of the cluster. The bridges then keep sending them requests for a minute.\n"
     "discover shows such instances as missing.";
 
 constexpr Verb kDiscoverVerbs[] = {
