@@ -207,6 +207,23 @@ TEST_F(DnsZoneTest, AbsoluteWeightsDoNotDependOnOtherInstances) {
                           "SRV 0 65535 80 h10002.web.example.internal."));
 }
 
+TEST_F(DnsZoneTest, AnAliasIsFollowedByItsAddress) {
+  const std::vector<InstancePointer> instances{std::make_shared<const KnownInstance>(
+      KnownInstance{.instance = {.service = "web", .id = "c", .address = "c.example.org:82"}})};
+  serve(instances);
+  zone_.hosts().apply({{nullptr, instances[0]}});
+  zone_.hosts().on_lookup(now_, "c.example.org", std::vector<std::string>{"10.0.0.8"});
+  for (const char* name : {"web.example.internal", "c.web.example.internal"}) {
+    EXPECT_THAT(ask(name, LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.8", "CNAME c.example.org."));
+    EXPECT_EQ(ttl_seconds_, 0U);
+    for (int i = 0; i < 20; ++i) {
+      EXPECT_TRUE(
+          zone_.answer(query(name, LDNS_RR_TYPE_A), true).ends_with(address_bytes("10.0.0.8")));
+    }
+    EXPECT_THAT(ask(name, LDNS_RR_TYPE_AAAA), ElementsAre("CNAME c.example.org."));
+  }
+}
+
 TEST_F(DnsZoneTest, GivesTheAddressOfAHostNameWhileAnInstanceHasIt) {
   using Ips = std::vector<std::string>;
   const std::string name = "c.example.org";

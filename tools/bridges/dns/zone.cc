@@ -171,8 +171,7 @@ class DnsZone::Reply {
   }
   // Adds the address unless it is empty or of a type that was not asked for. False: no room.
   bool add_address(const std::string& bytes) {
-    const Record::Type type = bytes.size() == 4 ? Record::Type::a : Record::Type::aaaa;
-    return bytes.empty() || !asks_for(type) || add_answer({.type = type, .address = bytes}, {});
+    return !asks_for_address(bytes) || add_answer({.type = type_of(bytes), .address = bytes}, {});
   }
 
   // False: there is no room for it, and the reply is truncated. `service`: its label.
@@ -185,7 +184,9 @@ class DnsZone::Reply {
       answer = make(ldns_rdf_clone(owner), LDNS_RR_TYPE_CNAME, {name});
       // The name has SRV records, too. A resolver that kept the alias would look for them there.
       ldns_rr_set_ttl(answer.get(), 0);
-    } else if (record.type != Record::Type::srv) {
+      return add_if_room(std::move(answer)) && add_address_of_alias(name, record.target);
+    }
+    if (record.type != Record::Type::srv) {
       answer = make_address(owner, record.address);
     } else {
       std::string target = record.target;
@@ -208,10 +209,14 @@ class DnsZone::Reply {
 
   // The addresses of SRV targets are left out unless there is room for all of them.
   std::string encode() {
-    // Shuffles the answers, since clients use the first one.
-    for (std::size_t i = answers_.size(); i > 0; --i) {
-      std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
-      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, answers_[i - 1].release());
+    // Shuffles the answers, since clients use the first one. But an alias precedes its address.
+    if (has_answers() && ldns_rr_get_type(answers_.front().get()) != LDNS_RR_TYPE_CNAME) {
+      for (std::size_t i = answers_.size(); i > 0; --i) {
+        std::swap(answers_[i - 1], answers_[zone_.random_.below(i)]);
+      }
+    }
+    for (WireRecord& record : answers_) {
+      ldns_pkt_push_rr(packet_.get(), LDNS_SECTION_ANSWER, record.release());
     }
     std::string bytes = encode_packet();
     if (additional_.empty() || ldns_pkt_tc(packet_.get())) return bytes;
@@ -224,6 +229,23 @@ class DnsZone::Reply {
 
  private:
   const ldns_rr& question() const { return *ldns_rr_list_rr(ldns_pkt_question(packet_.get()), 0); }
+
+  // Neither dnsmasq nor the C library follows an alias by itself. False: no room.
+  bool add_address_of_alias(const ldns_rdf* name, std::string_view host) {
+    const std::string bytes = address_of_host(host);
+    if (!asks_for_address(bytes)) return true;
+    WireRecord address = make_address(name, bytes);
+    // A resolver that kept the address would give it back to the bridge's own next lookup.
+    ldns_rr_set_ttl(address.get(), 0);
+    return add_if_room(std::move(address));
+  }
+
+  static Record::Type type_of(const std::string& address) {
+    return address.size() == 4 ? Record::Type::a : Record::Type::aaaa;
+  }
+  bool asks_for_address(const std::string& bytes) const {
+    return !bytes.empty() && asks_for(type_of(bytes));
+  }
 
   bool add_if_room(WireRecord answer) {
     // Instances in different zones may have the same address.
