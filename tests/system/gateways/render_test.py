@@ -33,6 +33,12 @@ class Render(Rig):
         self.do(*self.words, "--owner", os.geteuid(), "--mode", "644")
         self.assertEqual((self.out.read_text(), self.access()), ("a=2", (user, group, 0o640)))
 
+    def test_the_name_of_a_new_file_is_synced(self) -> None:
+        traced = self.start("/usr/bin/strace", "-f", "-y", "-o", "calls", "-e", "trace=fsync,/rename",
+                            BIN / "conclave", "--endpoints", self.endpoints, *self.words)
+        self.assertEqual(traced.wait(), 0, self.recent())
+        self.assertRegex((self.folder / "calls").read_text(), rf'(?s)/out".*fsync\(\d+<{self.folder.resolve()}>')
+
     def test_a_gateway_gets_a_file_before_its_first_backend(self) -> None:
         self.out.write_text("of the package")
         self.do("render", "nginx-upstreams", "out", "--service", "web", "--once")

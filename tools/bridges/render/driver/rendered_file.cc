@@ -72,6 +72,14 @@ Result<void> overwrite(const std::string& path, std::string_view text) {
   return {};
 }
 
+// Lets a new or removed name survive a power cut. The change is in force already, so a folder that
+// cannot be read or synced must not keep it from being checked and loaded.
+void sync_folder_of(const fs::path& file) {
+  const fs::path path = file.has_parent_path() ? file.parent_path() : ".";
+  const UniqueFd folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (folder.valid()) ::fsync(folder.get());
+}
+
 bool is_private_folder(const fs::path& path) {
   struct stat there {};
   return ::lstat(path.c_str(), &there) == 0 && S_ISDIR(there.st_mode) &&
@@ -213,7 +221,9 @@ class RenderedFile final : public OutputFile {
     if (place_.in_place) {
       good = write_in_place(path_, prepared_, stop_);
       if (good) written_ = prepared_;
-    } else if (std::rename(prepared_path_.c_str(), place_.path.c_str()) != 0) {
+    } else if (std::rename(prepared_path_.c_str(), place_.path.c_str()) == 0) {
+      sync_folder_of(place_.path);
+    } else {
       const bool is_mounted = errno == EBUSY || !temp_folder_.empty();
       good = is_mounted ? overwrite(place_.path, prepared_) : cannot_write(place_.path);
     }
@@ -229,6 +239,7 @@ class RenderedFile final : public OutputFile {
 
   Result<void> remove() override {
     if (::unlink(place_.path.c_str()) != 0) return cannot_write(place_.path);
+    sync_folder_of(place_.path);
     return {};
   }
 
