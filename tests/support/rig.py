@@ -17,11 +17,11 @@ PEERS = pathlib.Path(os.environ["CONCLAVE_PEERS"])
 Process = subprocess.Popen[bytes]
 
 
-def get(port: int, path: str, method: str = "GET") -> tuple[int, str, str]:
+def get(port: int, path: str, method: str = "GET", body: bytes | None = None) -> tuple[int, str, str]:
     """Status, body and index. The status is 0 without an answer."""
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
     try:
-        connection.request(method, path, headers={"Host": "web"})
+        connection.request(method, path, body, headers={"Host": "web"})
         answer = connection.getresponse()
         return answer.status, answer.read().decode(), answer.getheader("X-Consul-Index", "")
     except (OSError, http.client.HTTPException) as error:

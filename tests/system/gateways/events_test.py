@@ -1,6 +1,7 @@
 """One table of events for every configuration that Conclave ships or teaches. It needs root.
 
-The gateways of a case follow the same six instances on two machines, in a network of the test's own. Each gets 20 requests a second.
+The gateways of a case follow the same six instances on two machines, in a network of the test's own. Each gets 20 requests a second,
+of which half are POSTs with a body. Caddy must be 2.11.2 or later for those.
 """
 import concurrent.futures
 import ctypes
@@ -131,7 +132,7 @@ class Events(EnvoyRig):
 
     def ask(self, row: str) -> None:
         began = time.monotonic()
-        status, body, _ = get(self.ports[row], "/web/")
+        status, body, _ = get(self.ports[row], "/web/", *random.choice((("GET", None), ("POST", b"order=1"))))
         self.requests[row].append(Request(began, time.monotonic(), status, body))
 
     def send_requests(self, stop: threading.Event) -> None:
@@ -192,7 +193,8 @@ class Events(EnvoyRig):
         """Traefik reloads when its file changes. Envoy has no reload, but gets everything again from a new bridge."""
         for reload in self.reloads:
             reload()
-        lines = {"nginx_by_render": "nginx -s reload", "traefik_by_catalog": "sed -i s/20/21/ retry.yml",
+        lines = {"nginx_by_render": self.command("render nginx-upstreams", "gateways.md")[-1],
+                 "traefik_by_catalog": "sed -i s/20/21/ retry.yml",
                  "haproxy_by_render": self.command("render haproxy-backends", "gateways.md")[-1],
                  "caddy_by_dns": "caddy reload --force --config Caddyfile",
                  "caddy_by_render": "caddy reload --force --config etc/caddy/Caddyfile"}

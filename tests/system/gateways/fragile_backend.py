@@ -6,8 +6,13 @@ import threading
 
 
 def serve(client: socket.socket) -> None:
-    with client, contextlib.suppress(OSError):
-        while (request := client.recv(65536)) and b"/bug " not in request:
+    with client, client.makefile("rb") as lines, contextlib.suppress(OSError):
+        while (request := lines.readline()) and b"/bug " not in request:
+            length = 0
+            while header := lines.readline().strip().lower():
+                if header.startswith(b"content-length:"):
+                    length = int(header.partition(b":")[2])
+            lines.read(length)
             client.sendall(f"HTTP/1.1 200 OK\r\nContent-Length: {len(sys.argv[3])}\r\n\r\n{sys.argv[3]}".encode())
 
 
