@@ -1,6 +1,8 @@
 """The configurations of docs/gateways.md under load, while backends, the store and the bridges fail."""
 import json
 import pathlib
+import re
+import socket
 import sys
 import threading
 import time
@@ -99,6 +101,29 @@ class Gateways(ManualGateways):
 class Debian(Gateways):
     def test_nginx_haproxy_and_prometheus(self) -> None:
         self.endure([self.nginx_by_render(), self.haproxy_by_dns()], self.prometheus(PEERS / "prometheus", 1), 1)
+
+    def test_the_manuals_reloads_succeed_only_if_the_gateway_takes_the_file(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("put", "+svc/web/a/instance", f"address=127.0.0.1:{self.port()}")
+        self.start_nginx()
+        self.start_haproxy_master()
+        taken = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        for template, file, line in (("nginx-upstreams", "etc/nginx/conf.d/site.conf", f"server {{ listen {address}; }}\n"),
+                                     ("haproxy-backends", "etc/haproxy/haproxy.cfg", f"  bind {address}\n")):
+            words = (*self.command(f"render {template}", "gateways.md"), "--once")
+            good = (self.folder / file).read_text()
+            self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
+            (self.folder / file).write_text(good + line)
+            self.assertEqual(self.conclave(*words, "--exec-timeout", "5s").wait(), 1, self.recent())
+            (self.folder / file).write_text(good)
+            self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
+
+    def test_no_frontend_of_the_manual_is_named_like_a_backend(self) -> None:
+        """HAProxy 3.3 refuses that, and Debian's is older."""
+        for page in "gateways.md", "tutorial-gateway.md":
+            text = (HERE / "../../../docs" / page).read_text()
+            self.assertFalse(set(re.findall(r"^frontend (\S+)", text, re.M)) & set(re.findall(r"^backend (\S+)", text, re.M)), page)
 
 
 class Conda(Gateways):

@@ -67,7 +67,7 @@ class ManualGateways(Rig):
         self.start(CONDA / "caddy", "run", "--config", path)
         return self.listening(port)
 
-    def nginx_by_render(self) -> int:
+    def start_nginx(self) -> int:
         port = self.configure("site.conf", folder="etc/nginx/conf.d")
         self.first_file("nginx-upstreams", "etc/nginx/conf.d/upstreams.conf")
         (self.folder / "nginx.conf").write_text(
@@ -75,7 +75,10 @@ class ManualGateways(Rig):
         words = (DEBIAN / "nginx", "-p", self.folder, "-c", "nginx.conf", "-e", "stderr")
         self.stand_in("nginx", f'exec {shlex.join(map(str, words))} "$@"')
         self.start(*words)
-        self.listening(port)
+        return self.listening(port)
+
+    def nginx_by_render(self) -> int:
+        port = self.start_nginx()
         self.bridge("render nginx-upstreams")
         return port
 

@@ -27,7 +27,7 @@ class Sandbox:
             (root / folder).mkdir(parents=True)
         for name in SUCCEEDING:
             (self.bin / name).symlink_to(STAND_INS / "succeed")
-        for name in ("conclave", "nginx", "sudo"):
+        for name in ("conclave", "nginx", "pgrep", "sudo"):
             (self.bin / name).symlink_to(STAND_INS / name)
         (root / "home/serve").symlink_to(STAND_INS / "serve")
         found_in = os.pathsep.join(str(folder) for folder in programs)

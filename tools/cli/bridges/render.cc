@@ -182,9 +182,9 @@ std::string render_details() {
     text.append(each.check).append("\n");
   }
   return text +
-         "\nFor --exec, use 'nginx -s reload' or 'systemctl reload caddy'. HAProxy ignores\n"
-         "'systemctl reload' while it is still reloading, so the manual's page on\n"
-         "gateways has a line that reloads HAProxy through its master socket.";
+         "\nFor Caddy, use --exec 'systemctl reload caddy'. nginx and HAProxy can refuse a\n"
+         "reload after the command has succeeded, so the manual's page on gateways has\n"
+         "lines that confirm it.";
 }
 
 }  // namespace
