@@ -10,7 +10,7 @@ import sys
 from ._errors import ProgramError
 
 HOW_TO_GET = (
-    "Install Conclave 0.4 or later, or the wheel that `make wheel` builds in Conclave's source,"
+    "Install Conclave, or the wheel that `make wheel` builds in Conclave's source,"
     " which has the programs in it. See docs/python.md there."
 )
 

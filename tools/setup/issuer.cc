@@ -66,10 +66,9 @@ Result<Issuer> Issuer::open(const IssuingOptions& options) {
   if (holds_private_key(issuer.authority.certificate) ||
       std::ranges::any_of(issuer.bundles, &Bundle::had_authority_key)) {
     remark("warning: ca.pem in " + issuer.directory.string() +
-           " has or had a private key in it, which release 0.5 has put into every bundle. If a "
-           "machine has got "
-           "that file or such a bundle, replace the CA. Otherwise keep only certificates in that "
-           "file");
+           " has or had a private key in it, which an earlier release may have put into every "
+           "bundle. If a machine has got that file or such a bundle, replace the CA. Otherwise "
+           "keep only certificates in that file");
   }
   return issuer;
 }

@@ -17,7 +17,7 @@ std::string shared_address_warning(const std::string& sharer, const std::string&
                                    const std::string& machine) {
   return "warning: the member " + sharer + " also has the address " + host +
          ", so only those member certificates of " + machine +
-         " are revoked that the directory has. If release 0.5 has made others, replace the CA";
+         " are revoked that the directory has. If the CA has issued others, replace the CA";
 }
 
 }  // namespace

@@ -194,7 +194,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
         issuer.revocations.covering({.hosts = {address}}).empty()) {
       return refusal(
           "nothing is revoked, because " + doubt +
-          "; if release 0.5 has made one, add --force, and otherwise leave the address out");
+          "; if the CA has issued one, add --force, and otherwise leave the address out");
     }
     remark("warning: " + doubt + ", so check that the address is right");
     request.hosts.push_back(address);
@@ -245,7 +245,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   }
   if (spares && !is_known) {
     return refusal("nothing is revoked, because " + name +
-                   " is a running member. For a former member of release 0.5, write " + name +
+                   " is a running member. For a former member that is not recorded, write " + name +
                    "=ADDRESS. Otherwise stop it, or run conclave setup remove " + name);
   }
   if (!is_known && !is_forced && !revokes_name(issuer.revocations, name)) {
@@ -268,8 +268,8 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
     remark("the present member " + name +
            " keeps its certificate; to revoke that too, first run conclave setup remove " + name);
     if (request.hosts.empty())
-      remark("warning: no former member " + name + " is recorded; for one of release 0.5, write " +
-             name + "=ADDRESS");
+      remark("warning: no former member " + name + " is recorded; if there was one, write " + name +
+             "=ADDRESS");
     if (request.has_user)
       remark("the client " + name + " is revoked too; make a new one with conclave setup client");
   }
@@ -388,8 +388,7 @@ Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::s
                    unaware->fault(issuer.revocations) +
                    ". Choose another name, or upgrade the members. If they have loaded " +
                    (issuer.directory / kCrlFile).string() +
-                   ", and release 0.5 has not renewed a certificate of " + name +
-                   ", add --crl-installed");
+                   ", and that list has every certificate of " + name + ", add --crl-installed");
   }
   for (const MemberAnswer& answer : *answers) {
     if (const std::string fault = answer.fault(issuer.revocations); !fault.empty())

@@ -223,7 +223,7 @@ void NameFinder::warn_of_unknown(Entries foreign, const std::set<std::uint16_t>&
   const std::string& host = doubtful.front()->location.host;
   warn(doubtful,
        "is not drained, because other machines may have that address too; if it is a "
-       "container here, register it with conclave 0.6 or later, and run this command as root; "
+       "container here, register it with a current conclave, and run this command as root; "
        "or, if only this machine uses the address, add --drain-host " +
            host);
 }

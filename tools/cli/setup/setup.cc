@@ -111,7 +111,7 @@ constexpr auto kSetupClientFlags = concatenated(
     {kForRow,
      {kEnableAuthFlag, {.help = "turn authentication on, also if you have made the CA yourself"}},
      {kCrlInstalledFlag,
-      {.help = "use a revoked name again; the members that run etcd or release 0.5 have loaded "
+      {.help = "use a revoked name again; the members that run etcd have loaded "
                "revoked.crl"}}},
     kIssuerFlags);
 constexpr auto kSetupMemberFlags =
@@ -179,7 +179,7 @@ constexpr Verb kSetupVerbs[] = {
      .summary = "revoke all certificates of a machine, and take its rights away",
      .details = "NAME is a client, a member, or root for the administrator. A running member "
                 "keeps its present certificate, and the command lists what stays valid. Write "
-                "NAME=ADDRESS for a former member that release 0.5 has not recorded. The "
+                "NAME=ADDRESS for a former member that the directory has not recorded. The "
                 "command fails unless every member confirms that it refuses the "
                 "certificates. Without NAME, it gives the cluster any earlier revocation that it "
                 "lacks, and checks the members again.",

@@ -61,7 +61,7 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
     found.problem("revocation",
                   "lacks " + std::to_string(member.lacking_revocations) +
                       " of the cluster's revocations, so it may accept a revoked certificate" +
-                      (member.enforces_revocations ? "" : "; upgrade it to 0.6 or later"));
+                      (member.enforces_revocations ? "" : "; upgrade it"));
   }
   if (member.lag >= kNoticeableLag) {
     found.notice("lagging", "is " + std::to_string(member.lag) + " entries behind");

@@ -54,7 +54,7 @@ void find_unprotected_hosts(const KeyCache& keys, const StoreState& state,
       const std::string group = unnamed_group(keys, state, permit);
       if (group.empty()) continue;
       const std::string text = "leaves " + group + " unprotected on " + permit.id +
-                               "; the host needs conclave rollout run of release 0.5, and the "
+                               "; the host needs a current conclave rollout run, and the "
                                "right to read its elections";
       found.push_back({{false, "unprotected", text, permit.since_ms}, Section::rollouts, name});
       break;
