@@ -5,6 +5,7 @@
 import shutil
 
 from ...chaos.__main__ import TREE
+from ...chaos.manual import Manual
 from .clients import CREATE_USER
 from .kubernetes_test import HOME, Story
 from .support import RELEASE, expect, run, say, unpack_from_release, until
@@ -29,8 +30,8 @@ class Upgrade(Story):
         if flag and "rollingUpdate" in strategy():
             # A server-side apply cannot remove what the API server has filled in, whatever the manifest says.
             has_succeeded, said = self.attempt(apply("today", flag))
-            expect(not has_succeeded and "spec.updateStrategy" in said, f"the manual's patch is not what is missing:\n{said}")
-            self.follow("patch statefulset", ("-n conclave", f"-n {namespace}"))
+            expect(not has_succeeded and "spec.updateStrategy" in said, f"the changelog's patch is not what is missing:\n{said}")
+            self.do(Manual(TREE).block("CHANGELOG.md", "patch statefulset").replace("-n conclave", f"-n {namespace}"))
         # The first time changes who owns the fields.
         for _ in range(2):
             self.do(apply("today", flag))
