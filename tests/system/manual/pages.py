@@ -7,7 +7,7 @@ import subprocess
 MARK = re.compile(r"<!-- (not run|file|before|terminal|own server)(?:: (.+))? -->")
 UNREAD_FENCE = re.compile(r"\s*(~~~|>[>\s]*```)")
 MARKS_WITH_TEXT = {"not run", "file", "before"}
-CHECKED_LANGUAGES = {"console", "crontab", "cpp", "text"}
+CHECKED_LANGUAGES = {"console", "crontab", "cpp", "text", "mermaid"}
 
 
 @dataclasses.dataclass
