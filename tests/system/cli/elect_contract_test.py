@@ -1,4 +1,4 @@
-"""What docs/hooks.md promises to those who write hooks, on real processes."""
+"""What docs/hooks.md and hooks/PROTOCOL.md promise to those who write hooks, on real processes."""
 import json
 import signal
 import time
