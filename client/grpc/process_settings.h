@@ -15,7 +15,7 @@ bool lacks_grpc_threads();
 
 // The following settings are for a program's own code, never for the library.
 
-// Debian's Abseil searches for deadlocks in each of gRPC's locks; see docs/library.md.
+// Debian's Abseil searches for deadlocks in each of gRPC's locks; see client/README.md.
 void turn_off_deadlock_search();
 
 // A thread of gRPC may still be closing a TLS connection while the process exits, and would crash
