@@ -60,6 +60,8 @@ TABLE = {
         ["steps '$LOCK handle 0'", "?holding", "^C", "?tidying"], ["$", T.go], "130 handled", [T.go, "$"], "0 handled next"),
     "Ctrl-C that COMMAND handles in a pipeline": Row(
         ["steps '$LOCK handle 0 | cat'", "?holding", "^C", "?tidying", T.go, "$"], "130 handled"),
+    "Ctrl-C, and output while COMMAND tidies up": differs(
+        ["$LOCK sh -c 'trap \"sleep 0.3; echo bye; echo tidied >> notes\" INT; hold' | cat", "?holding", "^C"], ["."], "", ["."], "tidied"),
     "SIGINT from elsewhere": Row(["steps '$LOCK hold'", "?holding", interrupt_command, "$"], "0 next"),
     "SIGINT from COMMAND to its group": differs(["steps '$LOCK sh -c \"kill -INT 0\"'", "$"], [], "130", [], "0 next"),
 
@@ -79,6 +81,7 @@ TABLE = {
     "in the middle of a pipeline": Row(["steps 'cat input | $LOCK password | cat'", *PASSWORD], "0 sesame dump next"),
     "last in a pipeline": Row(["steps 'cat input | $LOCK password'", *PASSWORD], "0 sesame dump next"),
     "before a pager": Row(["steps '$LOCK sh -c \"echo; work\" | pager'", "?More? ", "q", "$"], "0 q worked next"),
+    "typed before a pager": Row(["$LOCK sh -c 'echo; work' | pager", "?More? ", "q", "."], "q worked"),
     "a question, and then a pager": Row(
         ["$LOCK sh -c 'ask; echo; work' | pager", "?Name? ", "ann", "?More? ", "q", "."], "ann q worked"),
     "after a question": Row(["steps '{ ask; echo; } | $LOCK cat'", *ANSWER], "0 ann next"),
@@ -92,7 +95,9 @@ TABLE = {
     "redirected input in a script": Row(["steps '$LOCK password < input'", *PASSWORD], "0 sesame dump next"),
     "a child that catches SIGTTOU": Row(["steps '$LOCK steps catch < input'", *PASSWORD], "0 sesame dump next next"),
     "SIGTTIN ignored": Row([f"$LOCK {IGNORING_SIGTTIN} password < input", *PASSWORD], "0 sesame dump"),
-    "SIGTTIN ignored in a pipeline": differs([f"$LOCK {IGNORING_SIGTTIN} ask | cat"], ANSWER, "0 ann", ["$"], "0"),
+    "SIGTTIN ignored in a pipeline": Row([f"$LOCK {IGNORING_SIGTTIN} ask | cat", *ANSWER], "0 ann"),
+    "SIGTTIN ignored in a script's pipeline": differs(
+        [f"steps '$LOCK {IGNORING_SIGTTIN} ask | cat'"], ANSWER, "0 ann next", ["$"], "0 next"),
 
     "a background job": Row(["$LOCK work &", "$", "?holding", "ask", *ANSWER, T.go, "wait", "$"], "0 0 0 ann worked"),
     "a background job that ignores SIGTTOU": Row([f"{IGNORING_SIGTTIN} $LOCK stty sane & wait $!", "$"], "0"),

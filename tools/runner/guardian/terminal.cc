@@ -26,11 +26,12 @@ bool has_file_type(int descriptor, mode_t type) {
 }
 
 // Whether nobody else in the job is likely to need the terminal. Such a process would be stopped
-// together with a calling script, and the shell would notice that.
+// together with a calling script, and the shell would notice that. Without such a script, a pager
+// may just as well ask for the terminal, and then Ctrl-C spares `tee` until COMMAND has tidied up.
 bool is_only_user(pid_t supervisor, pid_t job) {
-  if (has_file_type(STDOUT_FILENO, S_IFIFO)) return false;
-  return ::tcgetpgrp(STDIN_FILENO) >= 0 ||
-         (supervisor == job && has_file_type(STDIN_FILENO, S_IFREG));
+  const bool reads_terminal = ::tcgetpgrp(STDIN_FILENO) >= 0;
+  if (supervisor == job) return reads_terminal || has_file_type(STDIN_FILENO, S_IFREG);
+  return reads_terminal && !has_file_type(STDOUT_FILENO, S_IFIFO);
 }
 
 // Reports signals until the connection is shut down, and also those that have come by then.
