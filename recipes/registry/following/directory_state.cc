@@ -305,9 +305,10 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 }
 
 bool DirectoryState::was_large(const Service& service) const {
-  if (service.most_available >= rule_.min) return true;
-  // A directory that began during a rollout knows the absent instances only by their overrides.
-  // Those may also be former primaries, so it must have seen several instances at once.
+  // The service may have been scaled down, and then the loss of a single instance is just a crash.
+  if (service.most_available >= rule_.min && service.missing.count() > 1) return true;
+  // An override tells of a planned absence, also of one that began before this directory did. It
+  // may be that of a former primary, so the directory must have seen several instances at once.
   const auto absent = std::ranges::count_if(
       service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
   return service.most_available > 1 && service.missing.count() + absent >= rule_.min;

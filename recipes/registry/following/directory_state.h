@@ -39,8 +39,8 @@ struct KeepRule {
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
 // if others come back.
 //
-// A rollout can leave a service with fewer than KeepRule::min instances. So if the last instance
-// of a service that was that large vanishes, the missing ones are kept too, but only until another
+// A rollout can leave a service with fewer than KeepRule::min instances. So if the last instances
+// of a service that was that large vanish, the missing ones are kept too, but only until another
 // instance gets requests. A service that has one primary at a time is never that large.
 //
 // A key may expire after a successor with another id has come to its address. The old id is then

@@ -148,7 +148,18 @@ TEST(DirectoryState, TheLastOfALargerServiceAreKeptUntilAnotherIsUp) {
   story.pass(60s);
   story.says("d");
   story.vanishes("d");
-  EXPECT_EQ(story.available(), "(d)");
+  EXPECT_EQ(story.available(), "") << "the only instance of a service that was scaled down";
+}
+
+TEST(DirectoryState, ASingleInstanceIsKeptWhileTheOthersAreDrained) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  for (const char* id : {"a", "b", "c"}) story.says(id);
+  for (const char* id : {"a", "b"}) {
+    story.decides(id, encode(InstanceOverride{.status = InstanceStatus::draining}));
+    story.vanishes(id);
+  }
+  story.vanishes("c");
+  EXPECT_EQ(story.available(), "(c)");
   story.pass(60s);
   EXPECT_EQ(story.available(), "");
 }
