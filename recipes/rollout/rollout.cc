@@ -71,18 +71,26 @@ Edit overdue_edit(const Keys& keys, const Snapshot& snapshot, const Holder& hold
   return {change.txn(), false};
 }
 
-Result<Snapshot> snapshot_in(Store& store, const Keys& keys, const std::string& id,
-                             const TxnResult& answer, SeenTimers& timers) {
+void note_outage(SeenTimers& timers) {
   const std::lock_guard lock(timers.mutex);
-  return Snapshot::read(keys, id, answer, timers.watch, store.executor().now(), store.cluster_id());
+  timers.watch.note_outage();
+}
+
+Result<Snapshot> snapshot_in(Store& store, const Keys& keys, const std::string& id,
+                             const Result<TxnResult>& read, SeenTimers& timers) {
+  if (!read) {
+    note_outage(timers);
+    return read.error();
+  }
+  const std::lock_guard lock(timers.mutex);
+  return Snapshot::read(keys, id, *read, timers.watch, store.executor().now(), store.cluster_id());
 }
 
 Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timers,
                                const RolloutOrder& order) {
   if (Result<void> good = check_name(keys.name); !good) return good.error();
   const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
-  if (!read) return read.error();
-  return snapshot_in(store, keys, order.host, *read, timers);
+  return snapshot_in(store, keys, order.host, read, timers);
 }
 
 // Reads a snapshot, and commits the transaction that `make` builds from it, retrying on conflicts.
@@ -401,8 +409,7 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
   const Keys keys(name);
   const Result<TxnResult> read =
       session::commit(store, {.success = {Get{keys.root, prefix_end(keys.root)}}});
-  if (!read) return read.error();
-  Result<Snapshot> snapshot = snapshot_in(store, keys, "", *read, timers);
+  Result<Snapshot> snapshot = snapshot_in(store, keys, "", read, timers);
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
   auto services = rollout::read_kept_services(store, snapshot->plan->terms.keep_up);
@@ -521,7 +528,9 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   const Instant end = wait.deadline.value_or(Instant::max());
   for (Instant count_at{}; !wait.stop.stop_requested() && executor.now() < end;) {
     if (executor.now() >= count_at) {
-      if (reader.has_unsettled_holder(*timers_, executor.now(), executor.wall_clock_ms())) {
+      if (is_unreachable) {
+        note_outage(*timers_);
+      } else if (reader.has_unsettled_holder(*timers_, executor.now(), executor.wall_clock_ms())) {
         count_or_predict();
       }
       count_at = executor.now() + std::chrono::seconds(1);

@@ -215,6 +215,23 @@ class OnConclaved(Fleet):
         self.ends(self.host("a"))
         self.assertEqual((self.hosts(), self.lines()), ({"a": "done"}, ["a v1", "[late]"]))
 
+    def test_a_watcher_counts_no_outage_against_the_deadline(self) -> None:
+        self.order("start", "--version", "v1", "--deadline", "10s")
+        self.conclave("rollout", "watch", "up")
+        self.until("a watch", lambda: "watching up" in self.recent())
+        host = self.host("a", BLOCK, "--ttl", 60)
+        self.until("its start", self.lines)
+        time.sleep(1.2)  # The watcher looks at the deadlines once a second.
+        self.stop_store()
+        time.sleep(10)
+        self.restart_store()
+        self.until("the watch again", lambda: "watching up again" in self.recent())
+        time.sleep(1.2)
+        (self.folder / "go").touch()
+        self.ends(host)
+        self.assertEqual(self.hosts(), {"a": "done"})
+        self.assertNotIn("overdue", self.recent())
+
     def test_a_restored_store_learns_who_is_done(self) -> None:
         self.order("start", "--version", "v1")
         self.stop_store()
