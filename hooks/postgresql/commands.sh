@@ -34,17 +34,21 @@ has_program() {
 
 # The arguments are restore_command, recovery_end_command, and archive_command if the server does not run it yet.
 test_commands() {
-  local result restore=$1
-  [[ ${PG_TEST_RESTORE:-yes} != no ]] || restore=
-  [[ -n $restore$2$3 ]] && ! is_postponed commands "$pid $*" || return 0
-  if [[ -n $restore ]] && ! can_restore "$restore"; then
-    postpone_failure commands "$pid $*" "would stop at a failover, because restore_command exits with status $result; mend that command,\
+  local result
+  if [[ -n $1 && ${PG_TEST_RESTORE:-yes} != no ]] && ! is_postponed restore "$pid $1"; then
+    if can_restore "$1"; then
+      postpone_success restore "$pid $1"
+    else
+      postpone_failure restore "$pid $1" "would stop at a failover, because restore_command exits with status $result; mend that command,\
  or let it exit with 1 [restore_fails]"
-  elif ! has_program "$2"; then
-    postpone_failure commands "$pid $*" "would stop when it is promoted; install the program of recovery_end_command [missing_program]"
+    fi
+  fi
+  [[ -n $2$3 ]] && ! is_postponed programs "$pid $2 $3" || return 0
+  if ! has_program "$2"; then
+    finding 5 "would stop when it is promoted; install the program of recovery_end_command [missing_program]"
   elif ! has_program "$3"; then
-    postpone_failure commands "$pid $*" "would not archive as the primary; install the program of archive_command [missing_program]"
+    finding 5 "would not archive as the primary; install the program of archive_command [missing_program]"
   else
-    postpone_success commands "$pid $*"
+    postpone_success programs "$pid $2 $3"
   fi
 }

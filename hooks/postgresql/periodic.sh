@@ -19,17 +19,18 @@ finding() {
 # its result has been the same. Each has an entry "SINCE DUE INPUTS [FINDING]" under its name, which must be one word.
 declare -A postponed=()
 
-# Notes that the test $1 has run with the inputs $2. It waits for $3 percent of its result's age, but at most $4 seconds. $5 is its finding.
+# Notes that the test $1 has run with the inputs $2. It waits $4 seconds, or $3 percent of its result's age if that is given and less.
+# $5 is its finding.
 postpone() {
   local since inputs found wait text=${5:-}
   read -r since _ inputs found <<< "${postponed[$1]:-}"
   [[ $inputs == "=${2//[[:space:]]/_}" && ${found:+yes} == "${text:+yes}" ]] || since=$tested_at
-  wait=$(((tested_at - since) * $3 / 100))
+  if [[ -n $3 ]]; then wait=$(((tested_at - since) * $3 / 100)); else wait=$4; fi
   postponed[$1]="$since $((tested_at + (wait < $4 ? wait : $4))) =${2//[[:space:]]/_} ${text//[$'\r\n']/ }"
   [[ -z $text ]] || finding 5 "$text"
 }
 
-# After a wrong password, the attempts come 8 s, about a minute and then ten minutes apart. By default, fail2ban allows four in ten minutes.
+# After a failure, the attempts come 8 s, about a minute and then ten minutes apart. By default, fail2ban allows four in ten minutes.
 postpone_failure() { postpone "$1" "$2" 800 "$POSTPONEMENT_MAX_S" "$3"; }
 postpone_success() { postpone "$1" "$2" 50 "$POSTPONEMENT_MAX_S"; }
 end_postponement() { postponed[$1]=; }

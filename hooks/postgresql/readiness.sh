@@ -75,6 +75,9 @@ test_peer() {
     [[ $2 != none || ! $problem =~ Connection\ refused|system\ is ]] || return 0
     if is_passing_error "$problem"; then
       finding 20 "$problem [peer_unreachable]"
+    elif [[ $problem == *'password authentication failed'* ]]; then
+      # The peer may log each attempt twice, with TLS and without. A new password shows in the inputs, wherever it is set.
+      postpone "$test" "$2 ${password_version:=$(print_password_version)}" '' "$POSTPONEMENT_MAX_S" "$problem [cannot_follow]"
     elif [[ $problem == *'authentication failed'* ]]; then
       postpone_failure "$test" "$2 ${password_version:=$(print_password_version)}" "$problem [cannot_follow]"
     else

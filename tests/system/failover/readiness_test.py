@@ -148,7 +148,7 @@ class Logins(WithCandidates):
         # This finding takes two further tests.
         replica.append("pg_hba.conf", "nonsense")
         self.expect("follower", leader, "password authentication failed", "would not start again")
-        self.assertEqual(leader.server_log().count("password authentication failed"), 3)
+        self.assertEqual(leader.server_log().count("password authentication failed"), 2)
         passwords.write_text("*:*:*:*:secret\n")
         self.expect("follower", leader, "would not start again")
 
