@@ -276,6 +276,8 @@ class Store(TasksRig):
         self.hold()
         lines = "".join(f"{number}\t{'x' * 10000}\n" for number in range(1000))
         self.assertIn("--skip-done", self.run_conclave("tasks", "add", "q", data=lines.encode(), status=1))
+        # Small writes still pass until the alarm is committed.
+        self.until("the alarm", lambda: "NOSPACE is raised" in self.recent())
         (self.folder / "go").touch()
         self.until("the task's end", lambda: self.queue()["running"] == 0)
         self.assertNotIn("a", [one["id"] for one in self.queue()["tasks"]])

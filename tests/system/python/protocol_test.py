@@ -111,6 +111,8 @@ class Protocol(PythonRig):
             self.assertEqual(self.ask(id=3, op="release", of=2, **ending), {"id": 3})
         self.assertEqual(self.ask(id=2, op="take", name="q", until_empty=True)["error"]["code"], "not_found")
         self.assertEqual(self.ask(id=2, op="take", name="q", timeout_ms=0)["error"]["code"], "timed_out")
+        # This key has a lease of a day, and belongs to no client.
+        self.assertEqual(self.ask(id=2, op="delete", key="+tasks/q/state/timer")["deleted"], True)
 
     def test_announced_tells_whether_any_process_has_the_instance(self) -> None:
         question = {"id": 1, "op": "announced", "service": "web", "instance": "rack/7"}

@@ -25,8 +25,9 @@ using testing::Not;
 class HabitsTest : public testing::Test {
  protected:
   // Each verb that runs a program, with all of its operands.
-  static constexpr const char* kBeginnings[] = {
-      "lock a", "elect a b", "once a", "watch a b", "register a b", "rollout run a", "semaphore a"};
+  static constexpr const char* kBeginnings[] = {"lock a",      "elect a b",    "once a",
+                                                "watch a b",   "register a b", "rollout run a",
+                                                "semaphore a", "tasks work a"};
 
   Result<Arguments> parse(const std::string& line) const {
     std::vector<std::string> words;

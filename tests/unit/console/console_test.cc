@@ -92,7 +92,7 @@ TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {
   state.hosts = {{.id = "a", .state = RolloutHost::State::overdue},
                  {.id = "b", .state = RolloutHost::State::overdue}};
   EXPECT_THAT(briefly(findings()), ElementsAre("!os stopped", "!os overdue", "os paused"));
-  EXPECT_TRUE(findings()[1].text.starts_with("a and 1 more are overdue; if it is gone for good"));
+  EXPECT_TRUE(findings()[1].text.starts_with("a and 1 more are overdue; if it was re-imaged"));
   state.outcome = RolloutState::Outcome::succeeded;
   EXPECT_THAT(findings(), IsEmpty());
 }

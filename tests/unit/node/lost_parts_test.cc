@@ -475,13 +475,17 @@ TEST_F(LostPartsTest, ForcingKeepsWhatIsLeft) {
     SCOPED_TRACE(std::string(state) + " without " + part);
     NodeOptions options = copy_of(state);
     fs::remove_all(at(part));
+    std::int64_t revision = 0;
     for (const bool is_forced : {true, false}) {
       options.force_new_cluster = is_forced;
       const Result<OpenedMember> member = opened(options);
       ASSERT_TRUE(member) << member.error().message;
       const replica::StateMachine last = final_state(*member);
       EXPECT_EQ(last.membership().all().size(), 1U);
-      EXPECT_EQ(last.store().current_revision() / replica::kRevisionBump, 1);
+      // Forcing raises the revision by the clock, and the start after it leaves it there.
+      if (is_forced) revision = last.store().current_revision();
+      EXPECT_GT(revision, replica::kRevisionBump);
+      EXPECT_EQ(last.store().current_revision(), revision);
       EXPECT_THAT(picture_of(*member), HasSubstr("first"));
     }
   }

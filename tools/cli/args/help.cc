@@ -175,7 +175,6 @@ std::string help_text(std::span<const Verb> verbs) {
          "  setup      make a cluster with TLS, and give machines access to it\n"
          "\n"
          "Example: conclave lock deploy -- ./deploy.sh\n"
-         "\n"
          "Name your conclaved or etcd with --endpoints or CONCLAVE_ENDPOINTS. The default\n"
          "is the cluster that conclave setup has configured, or else 127.0.0.1:2379.\n"
          "\n"

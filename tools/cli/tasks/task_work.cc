@@ -208,8 +208,8 @@ constexpr Verb kTaskWorkVerbs[] = {
                 "\n"
                 "An id that is still in the queue is left as it is, even if its task has failed. "
                 "An id that has finished runs again, unless you give --skip-done.",
-     .example = "  ls *.mov | conclave tasks add videos\n"
-                "  conclave tasks add videos intro.mov --payload 1080p",
+     .example = "  conclave tasks add videos *.mov\n"
+                "  conclave tasks add videos --skip-done < list.txt",
      .flags = kTasksAddFlags,
      .recipe = &kTaskQueueRecipe,
      .run = run_tasks_add},
