@@ -480,7 +480,8 @@ void TaskMachine::leave(Error error) {
   if (step_ == Step::start && (pending_ || is_start_in_doubt_)) terms_->owes_give_back = true;
   lock_.cancel();
   stop_lock();
-  if (lock_removal_) actions_.emplace_back(*std::exchange(lock_removal_, std::nullopt));
+  if (auto removal = std::exchange(lock_removal_, std::nullopt))
+    actions_.emplace_back(*std::move(removal));
   stop_watches();
   phase_ = lock_.phase() == Phase::abandoned ? Phase::abandoned : Phase::ended;
   actions_.emplace_back(session::Ended{std::move(error)});

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/os/stop.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_source.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -34,17 +35,6 @@ tasks::WorkerConfig config_of(std::string name, TaskWorkerOptions options) {
   HolderInfo owner = HolderInfo::of_this_process(options.label);
   return {.name = std::move(name), .options = std::move(options), .owner = std::move(owner)};
 }
-
-// A stop that follows two others.
-struct EitherStop {
-  EitherStop(const std::stop_token& one, const std::stop_token& other)
-      : on_one(one, [this] { source.request_stop(); }),
-        on_other(other, [this] { source.request_stop(); }) {}
-
-  std::stop_source source;
-  std::stop_callback<std::function<void()>> on_one;
-  std::stop_callback<std::function<void()>> on_other;
-};
 
 }  // namespace
 
@@ -83,12 +73,12 @@ void TaskWorker::take_attempt(TakeOptions options, Taken done) {
                            const tasks::Worker::Core& session, Taken taken) {
     executor.post([&executor, worker, config, stop, session, taken = std::move(taken)] {
       machine::mark_own_thread(executor);
-      worker->take(session, config, stop->source.get_token(), taken);
+      worker->take(session, config, stop->token(), taken);
     });
   };
   session_->async_acquire<std::shared_ptr<tasks::Attempt>>(
-      {stop->source.get_token(), options.deadline, session::in_pause_for(config.only_if_free)},
-      attempt, [stop, done = std::move(done)](auto taken) { done(std::move(taken)); });
+      {stop->token(), options.deadline, session::in_pause_for(config.only_if_free)}, attempt,
+      [stop, done = std::move(done)](auto taken) { done(std::move(taken)); });
 }
 
 Result<Task> TaskWorker::take(const TakeOptions& options) {

@@ -24,7 +24,7 @@ class GiveBackMachine final : public Exchange<void> {
   // The transaction that starts the task can arrive for as long as the lock's key exists.
   Txn next(Clocks) override {
     is_reading_ = !write_;
-    if (write_) return *std::exchange(write_, std::nullopt);
+    if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);
     return {.success = {Get{terms_->keys.task(terms_->record.id)}, Delete{terms_->lock_key}}};
   }
   void on_answer(Clocks clocks, const TxnResult& answer) override {

@@ -28,4 +28,21 @@ class StopEvent {
   std::stop_callback<Raise> callback_;
 };
 
+// A stop token that fires as soon as one of two others does.
+class EitherStop {
+ public:
+  EitherStop(const std::stop_token& one, const std::stop_token& other)
+      : one_(one, Forward{&source_}), other_(other, Forward{&source_}) {}
+  std::stop_token token() const { return source_.get_token(); }
+
+ private:
+  struct Forward {
+    std::stop_source* source;
+    void operator()() const noexcept { source->request_stop(); }
+  };
+  std::stop_source source_;
+  std::stop_callback<Forward> one_;
+  std::stop_callback<Forward> other_;
+};
+
 }  // namespace conclave

@@ -8,6 +8,10 @@
 namespace conclave::sim {
 namespace {
 
+std::string overtaking(const std::string& id, const std::string& other_id, const char* which) {
+  return id + " has overtaken " + other_id + ", " + which;
+}
+
 using namespace std::chrono_literals;
 using EndKind = tasks::End::Kind;
 
@@ -243,12 +247,12 @@ void TasksChecker::check_turn(const std::string& id) {
     const History& other = ledger_.histories.at(payload);
     if (other_id == id) continue;
     if (other.first_since != 0 && other.first_since < searched_after)
-      return fail(id + " has overtaken " + other_id + ", whose worker has died or stopped");
+      return fail(overtaking(id, other_id, "whose worker has died or stopped"));
     if (!own.runs.empty() || !other.runs.empty()) continue;
     const Offer& others = offers_.at(payload);
     if (others.call == offer.call ? others.index < offer.index
                                   : others.acknowledged_at < calls_[offer.call].began)
-      return fail(id + " has overtaken " + other_id + ", which has arrived earlier");
+      return fail(overtaking(id, other_id, "which has arrived earlier"));
   }
 }
 
@@ -415,7 +419,7 @@ void TasksChecker::ended(const tasks::Attempt& attempt, const Result<TxnResult>&
   const std::string& payload = attempt.terms().payload;
   if (!result && result.error().code == Errc::unknown_outcome)
     return simulation_.count("end in doubt");
-  if (use.end->kind != EndKind::finish) return;
+  if (use.end.value().kind != EndKind::finish) return;
   if (result) {
     if (!use.has_finished) fail("the finish of " + payload + " was acknowledged, and never stored");
     return;

@@ -25,6 +25,7 @@ using test::wait_until;
 std::vector<NewTask> numbered(int count, const std::string& payload = {},
                               const std::string& prefix = "t") {
   std::vector<NewTask> tasks;
+  tasks.reserve(static_cast<std::size_t>(count));
   for (int i = 0; i < count; ++i) tasks.push_back({prefix + std::to_string(i), payload});
   return tasks;
 }
@@ -39,10 +40,10 @@ class TasksOnStore : public ::testing::Test {
     flags_ = std::move(flags);
     start();
     test::prepare_test_namespace({url_});
-    client_.emplace(connect());
+    client_ = std::make_unique<Client>(connect());
     ASSERT_TRUE(wait_until([&] { return client_->get("ready").has_value(); }));
-    queue_.emplace(*client_, "q");
-    session_.emplace(Session::open(*client_, {.lasting = true}).value());
+    queue_ = std::make_unique<TaskQueue>(*client_, "q");
+    session_ = std::make_unique<Session>(Session::open(*client_, {.lasting = true}).value());
   }
   void start() {
     std::vector<std::string> words{binary_,
@@ -61,7 +62,7 @@ class TasksOnStore : public ::testing::Test {
                                    "--initial-cluster",
                                    "m=" + peer_url_};
     words.insert(words.end(), flags_.begin(), flags_.end());
-    server_.emplace(std::move(words), directory_.path() / "log");
+    server_ = std::make_unique<test::Process>(std::move(words), directory_.path() / "log");
   }
   Client connect() const { return Client::connect(test::client_options({url_})).value(); }
 
@@ -71,19 +72,19 @@ class TasksOnStore : public ::testing::Test {
   test::TempDir directory_;
   const std::filesystem::path data_ = directory_.path() / "data";
   std::vector<std::string> flags_;
-  std::optional<test::Process> server_;
-  std::optional<Client> client_;
-  std::optional<TaskQueue> queue_;
-  std::optional<Session> session_;
+  std::unique_ptr<test::Process> server_;
+  std::unique_ptr<Client> client_;
+  std::unique_ptr<TaskQueue> queue_;
+  std::unique_ptr<Session> session_;
 };
 
 TEST_F(TasksOnStore, WorkersKeepTheLimitAndFinishEachTaskOnce) {
   open();
   ASSERT_FALSE(queue_->add(numbered(100)).error);
   {
-    std::vector<std::jthread> threads;
-    for (int i = 0; i < 6; ++i) {
-      threads.emplace_back([this] {
+    std::vector<std::jthread> threads(6);
+    for (std::jthread& thread : threads) {
+      thread = std::jthread([this] {
         Client client = connect();
         Session session = Session::open(client, {.lasting = true}).value();
         TaskWorker worker(session, "q", {.initial_limit = 3, .retry_pause = 10ms});
@@ -165,8 +166,8 @@ TEST_F(TasksOnStore, AFullStoreSaysWhatWasAddedAndCanBeEmptied) {
   ASSERT_FALSE(queue_->add({NewTask{"first"}}).error);
   Task task = TaskWorker(*session_, "q").take().value();
   const AddReport report = queue_->add(numbered(2000, std::string(Task::kLargestPayload / 2, 'p')));
-  ASSERT_TRUE(report.error);
-  EXPECT_EQ(report.error->reason, ErrorReason::store_full) << *report.error;
+  const Error error = report.error.value_or(Error{Errc::refused, "none"});
+  EXPECT_EQ(error.reason, ErrorReason::store_full) << error;
   EXPECT_TRUE(task.finish());
   EXPECT_EQ(queue_->remove_all(TaskState::waiting).value(), report.count(AddOutcome::added));
   EXPECT_EQ(queue_->status().value().unfinished(), 0);

@@ -66,9 +66,9 @@ TEST_F(Queue, BadInputAddsNothing) {
 
 TEST_F(Queue, TheBacklogHasItsLimitWithManyProducers) {
   {
-    std::vector<std::jthread> producers;
-    for (int i = 0; i < 8; ++i) {
-      producers.emplace_back([this, i] {
+    std::vector<std::jthread> producers(8);
+    for (std::size_t i = 0; i < producers.size(); ++i) {
+      producers[i] = std::jthread([this, i] {
         std::vector<NewTask> tasks = numbered(100);
         for (NewTask& task : tasks) task.id += "-" + std::to_string(i);
         static_cast<void>(queue_.add(tasks, {.max_backlog = 333}));
@@ -78,7 +78,8 @@ TEST_F(Queue, TheBacklogHasItsLimitWithManyProducers) {
   EXPECT_EQ(status().waiting, 333);
   const AddReport report = queue_.add(numbered(3), {.max_backlog = 335});
   EXPECT_EQ(report.error.value().code, Errc::resource_exhausted);
-  EXPECT_THAT(report.error->message, HasSubstr("limit of 335 tasks; 2 of 3 tasks were added"));
+  EXPECT_THAT(report.error.value().message,
+              HasSubstr("limit of 335 tasks; 2 of 3 tasks were added"));
   EXPECT_EQ(drain().size(), 335);
 }
 

@@ -34,6 +34,7 @@ class TasksFixture : public ::testing::Test {
  protected:
   static std::vector<NewTask> numbered(int count) {
     std::vector<NewTask> tasks;
+    tasks.reserve(static_cast<std::size_t>(count));
     for (int i = 0; i < count; ++i) tasks.push_back({"t" + std::to_string(i)});
     return tasks;
   }

@@ -21,7 +21,7 @@ using ::testing::ElementsAre;
 class Work : public test::TasksFixture {
  protected:
   // Returns once the worker is in the lock's queue.
-  std::future<Result<Task>> take_later(TaskHost& host, TakeOptions options = {}) {
+  std::future<Result<Task>> take_later(TaskHost& host, const TakeOptions& options = {}) {
     const std::int64_t before = read("+tasks/q/lock/").count;
     auto task =
         std::async(std::launch::async, [&host, options] { return host.worker.take(options); });

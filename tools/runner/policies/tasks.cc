@@ -39,14 +39,14 @@ class TaskLoop {
     TaskWorker worker(*session, request_.name, request_.worker);
     compare_limit(/*is_stored=*/false);
     while (signal_ == 0 && !exit_) {
-      std::optional<Result<Task>> task;
+      Result<Task> task = Error{Errc::cancelled, "the worker was stopped"};
       interruptible([&](const std::stop_token& stop) {
-        task.emplace(worker.take({.stop = stop, .until_empty = request_.until_empty}));
+        task = worker.take({.stop = stop, .until_empty = request_.until_empty});
       });
-      if (!*task && (signal_ != 0 || task->error().code == Errc::not_found)) break;
-      if (!*task) return task->error();
+      if (!task && (signal_ != 0 || task.error().code == Errc::not_found)) break;
+      if (!task) return task.error();
       compare_limit(/*is_stored=*/true);
-      if (const Result<void> ended = end(**task, attempt(**task)); !ended) return ended.error();
+      if (const Result<void> ended = end(*task, attempt(*task)); !ended) return ended.error();
     }
     return signal_ != 0 ? Outcome{.signal = signal_} : exit_.value_or(Outcome{});
   }
@@ -115,7 +115,6 @@ class TaskLoop {
   }
 
   RunResult attempt(const Task& task) {
-    const RunResult put_back{.frees = false};
     if (task.payload().find('\0') != std::string::npos) {
       return {.failure = "its payload has a zero byte, which no environment variable can hold"};
     }
@@ -124,7 +123,7 @@ class TaskLoop {
     interruptible([&](const std::stop_token& stop) {
       can_start = signal_ == 0 && can_start_command(turn, supervisor_.options().ttl, stop);
     });
-    if (!can_start || signal_ != 0) return put_back;
+    if (!can_start || signal_ != 0) return {.frees = false};  // That puts the task back.
     CommandEnd end = supervisor_.run_command(turn);
     if (end.signal == 0 && !is_cut_off(end) && end.wait_status != 0 &&
         result_of({.end = end, .durable = true}).is_pause()) {

@@ -75,23 +75,6 @@ class StopOnSignal {
   std::thread thread_;
 };
 
-// A stop token that fires as soon as one of two others does.
-class EitherStop {
- public:
-  EitherStop(const std::stop_token& one, const std::stop_token& other)
-      : one_(one, Forward{&source_}), other_(other, Forward{&source_}) {}
-  std::stop_token token() const { return source_.get_token(); }
-
- private:
-  struct Forward {
-    std::stop_source* source;
-    void operator()() const noexcept { source->request_stop(); }
-  };
-  std::stop_source source_;
-  std::stop_callback<Forward> one_;
-  std::stop_callback<Forward> other_;
-};
-
 // Stops this process as that blocked signal would have. Returns when the process is continued.
 void stop_by(int signal);
 
