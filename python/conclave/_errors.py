@@ -73,9 +73,9 @@ def error_of(op: str, code: str, message: str) -> Error:
     if op in ("take", "add_tasks") and message.startswith("op must name"):
         return ProgramError("a task queue needs release 0.9 or later of the program conclave")
     if (op, code) == ("counters", "invalid_argument"):
-        return ProgramError("counters need a newer release of the program conclave")
+        return ProgramError("counters need release 0.6 or later of the program conclave")
     if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
-        return ProgramError("a cache needs a newer release of the program conclave")
+        return ProgramError("a cache needs release 0.7 or later of the program conclave")
     if op == "commit_and_release" and message.startswith("op must name"):
         return ProgramError("commit_and_release needs release 0.8 or later of the program conclave")
     if op in ("publish", "leader_view") and message.startswith("op must name"):

@@ -330,5 +330,5 @@ class Cost(Caching):
         script = self.folder / "old"
         script.write_text(f"#!/bin/sh\nsed -u 's/\"op\": \"cache\"/\"op\": \"unknown\"/' | {BIN}/conclave \"$@\"\n")
         script.chmod(0o755)
-        with self.assertRaisesRegex(conclave.ProgramError, "a newer release"):
+        with self.assertRaisesRegex(conclave.ProgramError, "release 0.7"):
             self.connect(program=script).cache("k").view()

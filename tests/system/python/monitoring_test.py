@@ -128,5 +128,5 @@ for request in map(json.loads, sys.stdin):
         self.assertLessEqual(said.count("an event"), 2)
 
     def test_counters_name_an_old_program_or_a_wrong_setting(self) -> None:
-        self.assertRaisesRegex(conclave.ProgramError, "a newer release", self.connect(program=self.script).counters)
+        self.assertRaisesRegex(conclave.ProgramError, "0.6 or later", self.connect(program=self.script).counters)
         self.assertRaisesRegex(conclave.InvalidArgument, "ttl", self.connect(ttl=0).counters)
