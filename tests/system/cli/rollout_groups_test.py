@@ -270,8 +270,9 @@ class LargeRegistry(Groups):
         before = self.settled_calls()
         self.order("hold", "h99")
         self.assertLess(self.settled_calls() - before, 15, "the command and the first host make about nine")
+        leases = len(self.output("lease", "list").splitlines())
         self.order("hold", "h7")
-        self.until("the end of its wait", lambda: "held" in self.output("get", "+rollout/up/p/h7"))
+        self.until("h7 to leave the queue", lambda: len(self.output("lease", "list").splitlines()) == leases - 1)
 
     def test_a_refused_host_does_not_read_the_registry_again(self) -> None:
         def sent_bytes() -> float:
