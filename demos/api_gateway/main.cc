@@ -40,11 +40,7 @@ int main(int argc, char** argv) {
 
   const auto server = play::take_option(words, "--server");
   const auto nginx = play::take_option(words, "--nginx");
-  if (!words.empty()) {
-    const bool asked = words[0] == "--help" || words[0] == "-h";
-    (asked ? std::cout : std::cerr) << kUsage;
-    return asked ? 0 : 2;
-  }
+  if (!words.empty()) return play::print_usage(kUsage, words[0]);
   const std::string program = nginx.value_or(api_gateway::default_nginx());
   if (::access(program.c_str(), X_OK) != 0) {
     std::cerr << "api_gateway: there is no " << program << "; --nginx names another\n";

@@ -89,11 +89,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> words(argv + 1, argv + argc);
   const std::string server =
       play::take_option(words, "--server").value_or(play::own_directory() + "/conclaved");
-  if (!words.empty()) {
-    const bool asked = words[0] == "--help" || words[0] == "-h";
-    (asked ? std::cout : std::cerr) << kUsage;
-    return asked ? 0 : 2;
-  }
+  if (!words.empty()) return play::print_usage(kUsage, words[0]);
   auto directory = play::TemporaryDirectory::make();
   if (!directory) {
     std::cerr << "batch_of_tasks: " << directory.error().message << "\n";

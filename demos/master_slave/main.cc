@@ -53,7 +53,5 @@ int main(int argc, char** argv) {
   if (verb == "slave" && words.size() == 2) return master_slave::run_slave(words[1]);
   if (verb == "resource" && words.size() == 1) return master_slave::run_resource();
   if (verb == "relay" && words.size() == 2) return master_slave::run_relay(words[1]);
-  const bool asked = verb == "--help" || verb == "-h";
-  (asked ? std::cout : std::cerr) << kUsage;
-  return asked ? 0 : 2;
+  return play::print_usage(kUsage, verb);
 }

@@ -48,11 +48,7 @@ int main(int argc, char** argv) {
                               .nginx = nginx.value_or(api_gateway::default_nginx()),
                               .rogue = std::erase(words, "--rogue") > 0,
                               .drains = std::erase(words, "--no-drain") == 0};
-  if (!words.empty()) {
-    const bool asked = words[0] == "--help" || words[0] == "-h";
-    (asked ? std::cout : std::cerr) << kUsage;
-    return asked ? 0 : 2;
-  }
+  if (!words.empty()) return play::print_usage(kUsage, words[0]);
   if (::access(options.nginx.c_str(), X_OK) != 0) {
     if (nginx) {
       std::cerr << "os_upgrade: there is no " << options.nginx << "; --nginx names another\n";

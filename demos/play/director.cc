@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdio>
 #include <filesystem>
+#include <iostream>
 #include <memory>
 #include <system_error>
 
@@ -206,6 +207,12 @@ std::optional<std::string> take_option(std::vector<std::string>& words, const st
     return value;
   }
   return std::nullopt;
+}
+
+int print_usage(std::string_view usage, const std::string& word) {
+  const bool asked = word == "--help" || word == "-h";
+  (asked ? std::cout : std::cerr) << usage;
+  return asked ? 0 : 2;
 }
 
 bool output_is_open() {

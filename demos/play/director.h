@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "conclave/base/clock.h"
@@ -79,6 +80,10 @@ std::string own_directory();
 
 // Takes "NAME VALUE" out of a command line's words, and returns the value.
 std::optional<std::string> take_option(std::vector<std::string>& words, const std::string& name);
+
+// Answers a word of the command line that no option has taken, and returns the exit status: 0 if
+// the word asks for help, and otherwise 2, with the text on stderr.
+int print_usage(std::string_view usage, const std::string& word);
 
 // Returns false, with a message on stderr, if standard output is closed. The next file to be opened
 // would then get descriptor 1 and receive the output.
