@@ -1,7 +1,7 @@
 conclave_room(runner
   SOURCES run_end.cc guardian/connection.cc guardian/deadline.cc guardian/guarded_command.cc
           guardian/guardian.cc guardian/message.cc guardian/notice.cc guardian/process_tree.cc
-          guardian/terminal.cc
+          guardian/output_pipes.cc guardian/terminal.cc
           health/check_options.cc health/grpc_probe.cc health/hook_report.cc health/monitor.cc
           health/http_probe.cc health/probe.cc health/probe_connection.cc health/shell_line.cc
           hooks/candidacy.cc hooks/demotion_socket.cc hooks/guarded_hooks.cc

@@ -35,6 +35,16 @@ SCRIPTS = {
     # Like sudo, it catches the signal for a use of the terminal from the background, and later stops itself.
     "catch": "trap 'caught=1' TTOU; stty -echo < /dev/tty; trap - TTOU\n"
              'if [ -n "$caught" ]; then sleep 0.2; kill -TTOU $$; fi; exec password',
+    # Rolls back when it is asked to end, and runs $1 meanwhile.
+    "deploy": "trap 'trap \"\" INT TERM; sleep 0.3; eval \"$1\" && echo undone >> notes; exit 1' INT QUIT TERM\n"
+              "echo holding > /dev/tty; while :; do sleep 0.05; done",
+    # Survives Ctrl-C, and writes until its reader has gone.
+    "chatter": "trap '' INT; echo holding > /dev/tty; while echo line; do sleep 0.05; done",
+    # Survives Ctrl-C, and runs $1 when it has come.
+    "survive": "trap 'key=1' INT; echo reading > /dev/tty; until [ -n \"$key\" ]; do sleep 0.05; done; eval \"$1\"",
+    # Asks when the test lets it, and notes whether it could use the terminal.
+    "late": "echo holding > /dev/tty; until [ -e go ]; do sleep 0.05; done\n"
+            'if "$@" < /dev/tty; then echo used; else echo failed; fi >> notes',
     "steps": 'eval "$1"; echo next >> notes',
     "loop": 'for turn in 1 2; do eval "$1"; echo next >> notes; done',
 }
@@ -55,8 +65,9 @@ class Terminal:
         self.environment = {"PATH": f"{self.folder}:{BIN}:{os.environ['PATH']}", "PS1": "<$?> ", "TERM": "xterm",
                             "HOME": str(self.folder), "HISTFILE": "/dev/null", "LOCK": self.lock,
                             "CONCLAVE_ENDPOINTS": endpoints, "CONCLAVE_SETTINGS_FILE": "/dev/null"}
-        # A second lock, and the start of a line for ssh.
-        self.environment["INNER"] = lock.replace("NAME", "inner").replace("file", "inner")
+        # Two more locks, and the start of a line for ssh.
+        for name in "inner", "other":
+            self.environment[name.upper()] = lock.replace("NAME", name).replace("file", name)
         self.environment["THERE"] = f"exec env -C {self.folder} PATH={self.environment['PATH']} CONCLAVE_ENDPOINTS={endpoints}"
         self.keyboard, device = pty.openpty()
         self.resize(24, 80)

@@ -1,4 +1,4 @@
-"""The same situations at a terminal, under flock and under `conclave lock`. tools/runner/README.md lists the differences."""
+"""The same situations at a terminal, under flock and under `conclave lock`. docs/lock.md lists the differences."""
 import dataclasses
 import os
 import pathlib
@@ -12,6 +12,8 @@ from rig import BIN, PEERS, Rig
 from terminal_rig import Step, Terminal as T
 
 FLOCK, CONCLAVE = "flock file", "conclave lock NAME --"
+VERBS = ("semaphore NAME --limit 1", "once NAME --every 1d", "elect NAME a", "elect NAME a --stay",
+         "elect NAME a --on-leader true --on-demote true", "register NAME 127.0.0.1:80 --drain 0")
 REFUSED = "?cannot be suspended"
 
 
@@ -35,6 +37,7 @@ def differs(start: Sequence[Step], flock: Sequence[Step], result: str, ours: Seq
 ANSWER: list[Step] = ["?Name? ", "ann", "$"]
 PASSWORD: list[Step] = ["?Password: ", "sesame", "$", "!sesame"]
 CTRL_C: list[Step] = ["?holding", "^C", "$"]
+LEFT_BEHIND: list[Step] = ["$", "?holding", T.go]
 IGNORING_SIGTTIN = "env --ignore-signal=TTIN,TTOU"
 
 TABLE = {
@@ -107,6 +110,16 @@ TABLE = {
                                             ["?type fg", T.foreground, *ANSWER], "0 0 ann"),
     "Ctrl-C after fg": Row(["steps '$LOCK hold' &", "$", "?holding", T.foreground, "^C", "$"], "0 130"),
 
+    "a question of a job that is left behind": Row(["steps 'nohup $LOCK late head -1 > log 2>&1 &'", *LEFT_BEHIND], "0 next failed"),
+    "a setting of a job that is left behind": Row(["steps '$LOCK late stty -echo &'", *LEFT_BEHIND], "0 next failed"),
+    "two locks that are left behind": Row(["steps '$LOCK $INNER late head -1 &'", *LEFT_BEHIND], "0 next failed"),
+    "a script that is left behind": Row(["(steps '$LOCK late head -1' &)", *LEFT_BEHIND], "0 failed next"),
+    "a question in a background script": Row(
+        ["steps '$LOCK ask' &", "$", T.command_stops, "sleep 2", ".", T.foreground, *ANSWER], "0 0 ann next"),
+    "two locks in a pipeline without a shell's job": Row(
+        ["exec steps '$LOCK $INNER sh -c \"ask; echo; sleep 2\" | { read -r _; $OTHER password; }'",
+         "?Name? ", "ann", "?Password: ", "sesame"], "ann sesame next"),
+
     "an editor": Row(["$LOCK vim -u NONE -n notes", "?~", "itext\x1b:wq", "$"], "0 text"),
     "an editor with redirected input": Row(
         ["steps 'echo notes | $LOCK xargs -o vim -u NONE -n'", "?~", "itext\x1b:wq", "$"], "0 text next"),
@@ -121,6 +134,32 @@ TABLE = {
     "timeout as COMMAND": Row(["$LOCK timeout -s KILL 0.1 sleep 600", "$"], "137"),
 }
 
+MUCH = "seq 500000"
+
+# Ctrl-C kills the reader of COMMAND's output. Under flock, COMMAND then dies of SIGPIPE.
+ROLLBACKS = {name: Row([f"steps '{line}'", "?holding", "^C", "$"], "130 undone") for name, line in {
+    "a pipe": "$LOCK deploy echo | tee log",
+    "standard error": '$LOCK deploy "echo >&2" < input 2>&1 > /dev/null | tee log',
+    "two pipes": '{ $LOCK deploy "echo && echo >&2" | cat; } 2>&1 | cat',
+    "another descriptor": '$LOCK deploy "echo >&3" < input 3>&1 > /dev/null | tee log',
+    "a named pipe": "mkfifo fifo; cat fifo | $LOCK deploy echo > fifo",
+    "a substitution": "x=$($LOCK deploy echo)",
+    "a pipe in a substitution": "x=$($LOCK deploy echo | tee log)",
+    "much output": f'$LOCK deploy "{MUCH}" | tee log',
+    "late output": '$LOCK deploy "sleep 3; echo" | tee log',
+    "a reader that ends slowly": f'$LOCK deploy "{MUCH}" | sh -c "trap \\"sleep 0.6\\" INT; sleep 600"',
+    "two locks": f'$LOCK $INNER deploy "sleep 3; {MUCH}" | tee log',
+}.items()}
+
+# The reader does not die of a key.
+READERS = {
+    "a reader that leaves": Row(["steps '$LOCK chatter | head -1'", "$"], "0 next"),
+    "a reader that leaves long after Ctrl-C": Row(
+        ["steps '$LOCK chatter | survive \"sleep 4\"; exit'", "?holding", "?reading", "^C", "."], ""),
+    "a slow reader that survives Ctrl-C": Row(
+        [f"steps '$LOCK deploy \"{MUCH}\" | survive \"sleep 3; wc -l >> notes\"; exit'", "?holding", "?reading", "^C", "."], "undone 500000"),
+}
+
 SSH = "ssh -t -q -F /etc/test/ssh_config server"
 AS_ANN = "setpriv --reuid=4242 --regid=4242 --clear-groups"
 WITH_SERVICES = {
@@ -133,6 +172,8 @@ WITH_SERVICES = {
     "redirected input under sudo": Row(["sudo -E $LOCK password < input", *PASSWORD], "0 sesame dump"),
     "a pipeline under sudo": Row(["cat input | sudo -E $LOCK password | cat", *PASSWORD], "0 sesame dump"),
     "Ctrl-C under sudo": Row(["sudo -E steps '$LOCK hold'", *CTRL_C], "130"),
+    "sudo's password in a job that is left behind": Row(
+        [f"umask 0; steps '{AS_ANN} $LOCK ./late sudo -k true &'", *LEFT_BEHIND], "0 next failed"),
     "sudo's password": Row([f"steps '$LOCK {AS_ANN} sudo -k -p Password:\\  tee notes < input'", *PASSWORD], "0 dump next"),
 }
 
@@ -166,13 +207,41 @@ class BesideFlock(TableRig):
     def test_under_dash(self) -> None:
         self.check_table(TABLE, "dash")
 
+    def test_a_job_that_is_left_behind_while_it_waits_for_the_terminal(self) -> None:
+        start = "env --ignore-signal=HUP steps 'echo $$ > script; $LOCK late head -1' &"
+        self.check(Row([start, ".", "?holding", T.go, "?type fg", "kill -KILL $(cat script)", "."], "failed"), "bash", CONCLAVE)
+
     def test_the_other_verbs(self) -> None:
-        for verb in ("semaphore NAME --limit 1", "once NAME --every 1d", "elect NAME a", "elect NAME a --stay",
-                     "elect NAME a --on-leader true --on-demote true", "register NAME 127.0.0.1:80 --drain 0"):
+        for verb in VERBS:
             names = ["Ctrl-C in a script", "Ctrl-C with redirected input", "Ctrl-C at a question"]
+            names += ["a question of a job that is left behind"] * ("--stay" not in verb)
             for name in names + ["redirected input in a script"] * ("--stay" not in verb):
                 with self.subTest(name, verb=verb):
                     self.check(TABLE[name], "bash", f"conclave {verb} --")
+
+
+class WithAReader(TableRig):
+    def test_a_rollback_outlasts_the_reader(self) -> None:
+        for shell in "bash", "dash":
+            for name, row in ROLLBACKS.items():
+                with self.subTest(name, shell=shell):
+                    self.check(row, shell, CONCLAVE)
+
+    def test_a_rollback_outlasts_the_log_of_a_whole_script(self) -> None:
+        self.check(Row(["steps 'exec > >(tee log) 2>&1; $LOCK deploy echo'", *CTRL_C], "130 undone"), "bash", CONCLAVE)
+
+    def test_a_rollback_after_ctrl_backslash(self) -> None:
+        self.check(Row(["steps '$LOCK deploy echo | tee log'", "?holding", "^\\", "$"], "131 undone"), "dash", CONCLAVE)
+
+    def test_a_rollback_under_the_other_verbs(self) -> None:
+        self.do("tasks", "add", "jobs", "one")
+        self.do("rollout", "start", "plan")
+        for verb in *VERBS, "register NAME 127.0.0.1:80 --drain 3s", "tasks work jobs", "rollout run plan":
+            with self.subTest(verb):
+                self.check(ROLLBACKS["much output"], "bash", f"conclave {verb} --")
+
+    def test_other_readers_fare_as_under_flock(self) -> None:
+        self.check_table(READERS, "bash")
 
 
 class WithSshAndSudo(TableRig):

@@ -28,7 +28,7 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
   std::vector<pid_t> strangers = has_children ? descendants() : std::vector<pid_t>();
   const pid_t keeper = ::getpid();
   UniqueFd ours;
-  const auto guardian = fork_connected(ours, "lock-guardian", command_line, [&](UniqueFd theirs) {
+  const auto guardian = fork_connected(ours, kGuardianName, command_line, [&](UniqueFd theirs) {
     run_guardian(std::move(theirs), keeper, std::move(command), options);
   });
   if (!guardian) return guardian.error();

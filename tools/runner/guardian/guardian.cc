@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -24,6 +25,7 @@
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/message.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/output_pipes.h"
 #include "conclave/runner/guardian/process_tree.h"
 #include "conclave/runner/guardian/terminal.h"
 
@@ -52,8 +54,10 @@ class Guardian {
         shared_group_(options.repeated && !options.own_group && is_terminal_job(job) ? job : 0),
         command_(std::move(command)),
         options_(options),
+        is_beside_hooks_(options.supervisor != 0 && options.supervisor != keeper),
         terminal_(shared_group_ == 0 ? options.supervisor : 0,
-                  options.supervisor == keeper && !options.repeated) {}
+                  !is_beside_hooks_ && !options.repeated),
+        output_(terminal_.job()) {}
 
   [[noreturn]] void run() {
     take_signals();
@@ -239,12 +243,14 @@ class Guardian {
   }
 
   void wait_for_something() {
-    pollfd sources[4] = {{connection_.get(), POLLIN, 0},
-                         {signals_.get(), POLLIN, 0},
-                         {timer_.get(), POLLIN, 0},
-                         {terminal_.fd(), POLLIN, 0}};
-    const bool is_busy = schedule_ && (terminal_.attend() || !held_.empty());
-    if (::poll(sources, 4, is_busy ? 100 : -1) < 0) return;
+    std::vector<pollfd> sources{{connection_.get(), POLLIN, 0},
+                                {signals_.get(), POLLIN, 0},
+                                {timer_.get(), POLLIN, 0},
+                                {terminal_.fd(), POLLIN, 0}};
+    const bool watches_readers = output_.attend();
+    output_.add_sources(sources);
+    const bool is_busy = schedule_ && (terminal_.attend() || !held_.empty() || watches_readers);
+    if (::poll(sources.data(), sources.size(), is_busy ? 100 : -1) < 0) return;
     if (sources[3].revents != 0) terminal_.hear_listener();
     if (sources[2].revents != 0) {
       std::uint64_t expirations = 0;
@@ -272,6 +278,14 @@ class Guardian {
         pass_on(signal);
       }
     }
+  }
+
+  // The sender does not matter: sudo and a guardian further out pass a key on with kill(). `elect`
+  // with hooks does not report its signal, and turns a key into SIGTERM.
+  void keep_output_open_after(int signal) {
+    const bool may_be_key =
+        signal == SIGINT || signal == SIGQUIT || (signal == SIGTERM && is_beside_hooks_);
+    if (may_be_key && terminal_.exists()) output_.on_key();
   }
 
   void on_keepers_signal(int signal) {
@@ -336,6 +350,7 @@ class Guardian {
         schedule_->extend(message.valid_until);
         break;
       case ToGuardian::Kind::signal:
+        keep_output_open_after(message.signal);
         if (held_.erase(message.signal) > 0) sent_to_all_.insert(message.signal);
         pass_on(message.signal);
         break;
@@ -343,6 +358,7 @@ class Guardian {
         schedule_->end(EndCause::lost, BootClock::now());
         break;
       case ToGuardian::Kind::heard:
+        keep_output_open_after(message.signal);
         on_keepers_signal(message.signal);
         break;
       case ToGuardian::Kind::orphan:
@@ -438,7 +454,9 @@ class Guardian {
   pid_t shared_group_;
   std::vector<std::string> command_;
   GuardOptions options_;
+  bool is_beside_hooks_;  // the keeper is the hook guardian of `elect`
   SharedTerminal terminal_;
+  OutputPipes output_;
   // systemd signals each process of a unit, and the command must not get a second signal from here.
   // So one that systemd sends to the guardian is held back until the given time. If the keeper
   // reports it too, it counts as sent to all, and is left out once.

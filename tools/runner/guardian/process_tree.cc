@@ -7,16 +7,19 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <system_error>
 #include <unordered_set>
 #include <utility>
 
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -63,6 +66,28 @@ bool has_own_proc() {
          std::string(self, static_cast<std::size_t>(size)) == std::to_string(::getpid());
 }
 
+// The processes or descriptors that a folder of /proc lists. nullopt if it cannot be read.
+std::optional<std::vector<int>> numbers_in(const std::string& path) {
+  const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir(path.c_str()), ::closedir);
+  if (!folder) return std::nullopt;
+  std::vector<int> numbers;
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): each DIR is used by one thread
+  while (const dirent* entry = ::readdir(folder.get())) {
+    if (entry->d_name[0] < '0' || entry->d_name[0] > '9') continue;
+    numbers.push_back(static_cast<int>(std::strtol(entry->d_name, nullptr, 10)));
+  }
+  return numbers;
+}
+
+std::vector<ProcessLine> all_processes() {
+  if (!has_own_proc()) return {};
+  std::vector<ProcessLine> processes;
+  for (const pid_t pid : numbers_in("/proc").value_or(std::vector<int>())) {
+    if (const auto line = read_process(std::to_string(pid).c_str())) processes.push_back(*line);
+  }
+  return processes;
+}
+
 // Returns "" if the process has ended.
 std::string first_line(pid_t pid, const char* file_name) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/" + file_name);
@@ -106,16 +131,9 @@ void continue_if_stopped(pid_t child) {
 }
 
 std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
-  if (!has_own_proc()) return {};
-  std::vector<ProcessLine> processes;
-  const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir("/proc"), ::closedir);
-  if (!folder) return {};
-  // NOLINTNEXTLINE(concurrency-mt-unsafe): each DIR is used by one thread
-  while (const dirent* entry = ::readdir(folder.get())) {
-    if (entry->d_name[0] < '1' || entry->d_name[0] > '9') continue;
-    const auto line = read_process(entry->d_name);
-    if (line && std::ranges::find(spared, line->pid) == spared.end()) processes.push_back(*line);
-  }
+  std::vector<ProcessLine> processes = all_processes();
+  std::erase_if(processes,
+                [&](const ProcessLine& line) { return std::ranges::count(spared, line.pid) > 0; });
   // Parents may come after their children in the list: sweep until nothing is added.
   std::unordered_set<pid_t> family{::getpid()};
   std::vector<pid_t> found;
@@ -133,6 +151,58 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
 bool is_stopped(pid_t process) {
   const auto line = read_process(std::to_string(process).c_str());
   return line && line->stopped;
+}
+
+bool is_orphaned(pid_t group) {
+  const std::vector<ProcessLine> processes = all_processes();
+  bool has_member = false;
+  for (const ProcessLine& member : processes) {
+    if (member.zombie || ::getpgid(member.pid) != group) continue;
+    has_member = true;
+    // The parent is 0 if it lives outside the container.
+    if (member.parent == 0 || ::getsid(member.parent) != ::getsid(member.pid)) continue;
+    const bool is_hidden = std::ranges::count(processes, member.parent, &ProcessLine::pid) == 0;
+    if (is_hidden || ::getpgid(member.parent) != group) return false;
+  }
+  return has_member;
+}
+
+bool runs_under_guardian(pid_t process) {
+  while (const auto line = read_process(std::to_string(process).c_str())) {
+    process = line->parent;
+    if (name_of_process(process) == kGuardianName) return true;
+  }
+  return false;
+}
+
+std::vector<int> own_descriptors() {
+  return numbers_in("/proc/self/fd").value_or(std::vector<int>());
+}
+
+// The links are compared and not followed, because a file on a dead server would block.
+bool may_have_reader(int pipe, pid_t job) {
+  const auto target_of = [](const std::string& link) {
+    std::error_code ignored;
+    return std::filesystem::read_symlink(link, ignored);
+  };
+  const std::filesystem::path name = target_of("/proc/self/fd/" + std::to_string(pipe));
+  const std::vector<ProcessLine> processes = all_processes();
+  for (const ProcessLine& process : processes) {
+    if (process.zombie) continue;
+    const std::string folder = "/proc/" + std::to_string(process.pid) + "/fd/";
+    const auto descriptors = numbers_in(folder);
+    if (!descriptors && process.pid != job && ::getpgid(process.pid) == job) return true;
+    for (const int descriptor : descriptors.value_or(std::vector<int>())) {
+      const std::string link = folder + std::to_string(descriptor);
+      // The link's own mode tells how the file was opened.
+      struct stat status {};
+      if (target_of(link) == name && ::lstat(link.c_str(), &status) == 0 &&
+          (status.st_mode & S_IRUSR) != 0 && name_of_process(process.pid) != kGuardianName) {
+        return true;
+      }
+    }
+  }
+  return processes.empty();
 }
 
 std::string name_of_process(pid_t process) {

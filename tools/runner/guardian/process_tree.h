@@ -8,6 +8,9 @@
 
 namespace conclave {
 
+// The name under which `ps` shows a guardian.
+inline constexpr const char* kGuardianName = "lock-guardian";
+
 // Makes every orphan among this process's descendants its child, so that none escapes by forking
 // twice and starting a session of its own. Works on Linux only. False: the kernel refuses.
 bool adopt_orphans();
@@ -23,6 +26,20 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
 
 // Whether a signal has stopped that process.
 bool is_stopped(pid_t process);
+
+// Whether a process group is orphaned: no member has its parent in another group of the session, so
+// no shell can bring the group to the foreground. False if /proc does not show enough to tell.
+bool is_orphaned(pid_t group);
+
+// Whether a guardian is among the ancestors of that process.
+bool runs_under_guardian(pid_t process);
+
+// The open file descriptors of this process. Empty if /proc is missing.
+std::vector<int> own_descriptors();
+
+// Whether a process other than a guardian has the pipe of that descriptor open for reading. Also
+// true if /proc hides the descriptors of a process that may be a later part of the pipeline `job`.
+bool may_have_reader(int pipe, pid_t job);
 
 // As `ps` shows it. Empty if there is no such process.
 std::string name_of_process(pid_t process);

@@ -20,6 +20,24 @@
 namespace conclave {
 namespace {
 
+// The time that another `conclave` of the job gets to give the terminal up, before the job is
+// stopped.
+constexpr std::chrono::milliseconds kTimeToYield{300};
+// How long the supervisor stays stopped with its job, so that its parent can notice.
+constexpr std::chrono::milliseconds kSupervisorStop{200};
+// How long SIGCONT is repeated after that, because the supervisor may stop late.
+constexpr std::chrono::seconds kRepeatContinue{1};
+// The time from the job's stop to the message that COMMAND waits for the terminal.
+constexpr std::chrono::seconds kTellWaitAfter{1};
+// How often a job whose COMMAND waits is checked for having been left behind.
+constexpr std::chrono::seconds kCheckJobEvery{1};
+// How long a COMMAND that was continued is watched for processes that stop themselves.
+constexpr std::chrono::seconds kKeepRunning{2};
+// Reports of Ctrl-Z within this time count as one key.
+constexpr std::chrono::milliseconds kSameSuspension{500};
+// A COMMAND that fails within this time after a key has been ended by that key.
+constexpr std::chrono::seconds kTimeToTidy{10};
+
 bool has_file_type(int descriptor, mode_t type) {
   struct stat status {};
   return ::fstat(descriptor, &status) == 0 && (status.st_mode & S_IFMT) == type;
@@ -35,6 +53,7 @@ bool is_only_user(pid_t supervisor, pid_t job) {
 }
 
 // Reports signals until the connection is shut down, and also those that have come by then.
+// A byte on the connection asks it to continue its group.
 [[noreturn]] void run_listener(int connection) {
   ::prctl(PR_SET_NAME, "lock-terminal");
   sigset_t heard;
@@ -49,7 +68,9 @@ bool is_only_user(pid_t supervisor, pid_t job) {
     ::poll(sources, 2, -1);
     signalfd_siginfo info{};
     while (::read(signals, &info, sizeof(info)) > 0) ::send(connection, &info, sizeof(info), 0);
-    if (sources[0].revents != 0) ::_exit(0);
+    if (sources[0].revents == 0) continue;
+    if (char order = 0; ::recv(connection, &order, 1, 0) <= 0) ::_exit(0);
+    ::kill(0, SIGCONT);
   }
 }
 
@@ -140,7 +161,6 @@ void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
 
 // A command may use a key for itself: psql cancels a query, and Java prints its threads.
 int SharedTerminal::key_that_ended(int wait_status) const {
-  constexpr std::chrono::seconds kTimeToTidy{10};
   const int signal =
       WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : WEXITSTATUS(wait_status) - 128;
   const bool has_failed_soon =
@@ -155,8 +175,9 @@ void SharedTerminal::on_command_stop(int signal) {
   } else if (exists() && (signal == SIGTTIN || signal == SIGTTOU)) {
     command_waits_ = true;
     if (std::exchange(command_is_stopped_, true)) return;
-    stop_job_at_ = BootClock::now() + std::chrono::milliseconds(300);
-    tell_wait_at_ = stop_job_at_ + std::chrono::seconds(1);
+    stop_job_at_ = BootClock::now() + kTimeToYield;
+    check_job_at_ = stop_job_at_;
+    tell_wait_at_ = stop_job_at_ + kTellWaitAfter;
     const pid_t owner = ::tcgetpgrp(terminal_.get());
     if (owner != job_ && owner != command_) signal_job(kTerminalRequest);
   }
@@ -175,6 +196,10 @@ void SharedTerminal::on_job_stop(int signal) {
 
 bool SharedTerminal::attend() {
   const Instant now = BootClock::now();
+  if (command_waits_ && command_is_stopped_ && now >= check_job_at_) {
+    check_job_at_ = now + kCheckJobEvery;
+    if (is_job_left_behind()) leave_session();
+  }
   if (job_waits_ && hand_to(job_)) {
     job_waits_ = false;
     signal_job(SIGCONT);
@@ -186,8 +211,7 @@ bool SharedTerminal::attend() {
   const bool has_stopped_job = continue_supervisor_at_ != Instant::max();
   if (now >= continue_supervisor_at_) {
     ::kill(supervisor_, SIGCONT);
-    if (now > continue_supervisor_at_ + std::chrono::seconds(1))
-      continue_supervisor_at_ = Instant::max();
+    if (now > continue_supervisor_at_ + kRepeatContinue) continue_supervisor_at_ = Instant::max();
   }
   const bool keeps_running = !command_waits_ && now < keep_running_until_;
   if (keeps_running && std::ranges::any_of(descendants(), is_stopped)) ::kill(-command_, SIGCONT);
@@ -200,7 +224,7 @@ bool SharedTerminal::attend() {
 void SharedTerminal::ask_job_for_terminal(Instant now) {
   if (now >= stop_job_at_) {
     stop_job_at_ = Instant::max();
-    continue_supervisor_at_ = now + std::chrono::milliseconds(200);
+    continue_supervisor_at_ = now + kSupervisorStop;
     ::sigqueue(supervisor_, SIGTTIN, {.sival_int = kFromGuardian});
     signal_job(SIGTTIN);
   }
@@ -208,6 +232,25 @@ void SharedTerminal::ask_job_for_terminal(Instant now) {
   tell_wait_at_ = Instant::max();
   tell_in_passing(
       "conclave: the command waits for the terminal; if it is in the background, type fg");
+}
+
+// Whether the job is in the background, and no shell can bring it back.
+bool SharedTerminal::is_job_left_behind() const {
+  const pid_t owner = ::tcgetpgrp(terminal_.get());
+  if (owner < 0 || owner == job_ || owner == command_) return false;
+  // Under `ssh -t`, the job leads the session, and is orphaned from its start. It gets the terminal
+  // back if another `conclave` has only lent it out.
+  if (job_ == ::getsid(0) && runs_under_guardian(owner)) return false;
+  return is_orphaned(job_) && ::tcgetpgrp(terminal_.get()) == owner;
+}
+
+// The kernel does not stop an orphaned group that uses the terminal, but lets the call fail.
+// COMMAND's group becomes orphaned like the job when its parent, this process, leaves the session.
+// To this process the terminal then looks closed, so attend() continues COMMAND.
+void SharedTerminal::leave_session() {
+  ::setpgid(0, command_);  // setsid() refuses the leader of a group
+  has_left_session_ = ::setsid() > 0;
+  if (!has_left_session_) ::setpgid(0, 0);
 }
 
 // In a container the group can be 0 or 1, which kill() would take for this group or for all.
@@ -226,15 +269,17 @@ bool SharedTerminal::hand_to(pid_t group) const {
 // Programs such as sudo and less catch the signal, tidy up, and only then stop themselves.
 void SharedTerminal::continue_command() {
   ::kill(-command_, SIGCONT);
-  if (exists()) keep_running_until_ = BootClock::now() + std::chrono::seconds(2);
+  // Only a process of the same session may continue one of another user, such as sudo.
+  if (has_left_session_) ::send(fd(), "c", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+  if (exists()) keep_running_until_ = BootClock::now() + kKeepRunning;
 }
 
 // A suspended command would do nothing while it keeps others from the lock.
 void SharedTerminal::refuse_suspension() {
   const Instant now = BootClock::now();
   // One key may be reported both by the listener and by COMMAND's status.
-  if (now < std::exchange(refused_at_, now) + std::chrono::milliseconds(500)) return;
-  tell_in_passing("conclave: the command cannot be suspended while it holds the lock");
+  if (now < std::exchange(refused_at_, now) + kSameSuspension) return;
+  tell_in_passing("conclave: the command cannot be suspended, because others may depend on it");
 }
 
 }  // namespace conclave

@@ -32,6 +32,26 @@ void pass_key_to_own_group(int signal);
 // background. So the keeper reports what the job hears, and a small process, the *listener*, what
 // COMMAND's group hears. Without a terminal there is no listener, and only SIGTSTP has an effect.
 //
+// The states follow; several can hold at once. "Ours" means that one of the two groups has the
+// terminal. The delays are in terminal.cc.
+//
+//   State          Member               Begins when              Ends when
+//   -------------  -------------------  -----------------------  --------------------------------
+//   job waits      job_waits_           the job needs the        the terminal is ours: the job
+//                                       terminal                 gets it, and is continued
+//   COMMAND waits  command_waits_       COMMAND needs it, or is  the terminal is ours and the job
+//                                       to have it at its start  does not wait: COMMAND gets it
+//   COMMAND is     command_is_stopped_  its group gets SIGTTIN   it gets the terminal, or the job
+//   stopped                             or SIGTTOU               is found to be left behind
+//   job is         continue_            COMMAND has been         kSupervisorStop and
+//   stopped        supervisor_at_       stopped for kTimeToYield kRepeatContinue have passed
+//   COMMAND is     keep_running_until_  COMMAND is continued     kKeepRunning has passed
+//   kept running
+//   key heard      key_, key_at_        COMMAND's group gets     never; see key_that_ended()
+//                                       a key
+//   left behind    has_left_session_    COMMAND is stopped, and  never; see leave_session()
+//                                       no shell has the job
+//
 // For the guardian, which has one thread and blocks all signals.
 class SharedTerminal {
  public:
@@ -40,6 +60,7 @@ class SharedTerminal {
   SharedTerminal(pid_t supervisor, bool may_lend_at_start);
 
   bool exists() const { return terminal_.valid(); }
+  pid_t job() const { return job_; }
   // In COMMAND's process, before exec.
   void prepare_command() const;
   // COMMAND's group exists, and does not yet run the program. Forks the listener.
@@ -69,6 +90,8 @@ class SharedTerminal {
   bool hand_to(pid_t group) const;
   void signal_job(int signal) const;
   void ask_job_for_terminal(Instant now);
+  bool is_job_left_behind() const;
+  void leave_session();
   void continue_command();
   void refuse_suspension();
 
@@ -81,6 +104,8 @@ class SharedTerminal {
   bool job_waits_ = false;
   bool command_waits_ = false;
   bool command_is_stopped_ = false;
+  bool has_left_session_ = false;
+  Instant check_job_at_ = Instant::max();
   Instant stop_job_at_ = Instant::max();
   Instant continue_supervisor_at_ = Instant::max();
   Instant tell_wait_at_ = Instant::max();
