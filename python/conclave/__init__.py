@@ -31,7 +31,7 @@ from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
 from ._tasks import AddOutcome, Task, TaskQueue, Work
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 __all__ = [
     "AddOutcome",
