@@ -83,9 +83,13 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
       {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
   if (bundle.key_namespace) settings[kNamespaceSetting] = *bundle.key_namespace;
   const auto with_ours = [&](const std::string& text) {
-    // The operator's own interval stays.
+    // The operator's own interval stays. So does the lack of one at a renewal: the operator may
+    // have removed the line, or the workstation may no longer have had the former bundle.
+    Settings present = settings_in(text);
+    const bool is_renewal = !machine.client_certificate.empty() &&
+                            present["CONCLAVE_CERT"] == settings.at("CONCLAVE_CERT");
     const bool adds_interval =
-        bundle.learns_members && !settings_in(text).contains(kAutoSyncSetting);
+        bundle.learns_members && !is_renewal && !present.contains(kAutoSyncSetting);
     return with_settings(adds_interval ? with_settings(text, {{kAutoSyncSetting, "30s"}}) : text,
                          settings);
   };

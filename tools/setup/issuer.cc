@@ -289,8 +289,8 @@ Result<void> Issuer::write_bundle(Bundle::Kind kind, const std::string& name,
       keeps_key ? former->own : certify(name, bundle.common_name(), hosts_of(bundle));
   if (!pair) return pair.error();
   bundle.own = *pair;
-  // A bundle that needs no renewal must not change merely because this program has.
-  bundle.learns_members = kind == Bundle::Kind::client && (!keeps_key || former->learns_members);
+  // Only a new client gets today's default. A machine that is in use may rely on its proxy.
+  bundle.learns_members = former ? former->learns_members : kind == Bundle::Kind::client;
   return write({WriteFile{bundle_path(kind, name), bundle.encode(), kPrivate}});
 }
 

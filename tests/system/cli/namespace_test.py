@@ -323,12 +323,28 @@ class Bundles(SetupRig):
             path.write_text(path.read_text().replace("INTERVAL=30s", "INTERVAL=0"))
         self.assertIn("Nothing to do", self.install("app"))
 
-    def test_a_bundle_that_does_not_ask_for_learning_stays_as_it_is(self) -> None:
+    def learns_members(self, machine: str) -> list[bool]:
+        """Installs the bundle of app there, and tells the choice in each of the two files."""
+        self.install("app", machine, flags="--force")
+        return ["AUTO_SYNC" in path.read_text() for path in self.settings(machine)]
+
+    def test_a_renewed_bundle_asks_for_learning_only_if_the_former_one_did(self) -> None:
         self.make_site()
+        self.run_line("conclave setup client app")
+        self.assertEqual(self.learns_members("first"), [True, True])
+
         bundle = self.folder / "conclave-ca/app.bundle"
         fields = bundle.read_text().split("\n", 1)[1].replace("auto_sync=1\n", "")
         bundle.write_text(f"conclave bundle 1 {crc32c(fields.encode()):x}\n{fields}")
         self.assertIn("nothing to do", self.run_line("conclave setup client app --if-needed"))
-        self.install("app", "other", flags="--force")
-        for path in self.settings("other"):
-            self.assertNotIn("AUTO_SYNC", path.read_text())
+        for number, flags in enumerate(("--if-needed", "", "--for 'lock other'")):
+            self.run_line(f"conclave setup client app {flags}")
+            self.assertEqual(self.learns_members(f"other-{number}"), [False, False], flags)
+
+    def test_a_renewal_leaves_learning_as_the_machine_has_it(self) -> None:
+        self.make_site()
+        for_units = self.settings("app")[1]
+        for_units.write_text(for_units.read_text().replace("CONCLAVE_AUTO_SYNC_INTERVAL=30s\n", ""))
+        (self.folder / "conclave-ca/app.bundle").unlink()
+        self.run_line("conclave setup client app")
+        self.assertEqual(self.learns_members("app"), [True, False])
