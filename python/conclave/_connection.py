@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 
 from . import _programs
 from ._cache import Cache
+from ._child import Message
 from ._election import Election
 from ._errors import InvalidArgument
 from ._holds import Lock, Semaphore, put_request, value_of
@@ -216,15 +217,24 @@ class Connection:
         version: str = "",
         tags: Iterable[str] = (),
         metadata: Mapping[str, str] | None = None,
+        keep_missing: float | None = None,
     ) -> Service:
-        """The available instances of a service that meet all of the given conditions."""
-        selector = {
+        """The available instances of a service that meet all of the given conditions.
+
+        keep_missing: if many instances or the last ones vanish without draining, the cluster may
+            be at fault, so they still count for this long. None means 60 s, and 0 not at all.
+        """
+        selector: Message = {
             "service": name,
             "zone": zone,
             "version": version,
             "tags": _tags_of(tags),
             "metadata": dict(metadata or {}),
         }
+        # An earlier `conclave` refuses the field.
+        if keep_missing is not None:
+            # min() turns math.inf into a number. Without a number, the default would apply.
+            selector["keep_missing_ms"] = milliseconds("keep_missing", min(keep_missing, 2**62))
         return Service(self._link, selector)
 
     def cache(self, key: str, *, prefix: bool = False) -> Cache:

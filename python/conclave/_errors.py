@@ -82,6 +82,8 @@ def error_of(op: str, code: str, message: str) -> Error:
         return ProgramError(
             "publish() and view() need release 0.9 or later of the program conclave"
         )
+    if message.endswith('has no field "keep_missing_ms"'):
+        return ProgramError("keep_missing needs release 0.10 or later of the program conclave")
     is_write = op in ("put", "delete", "commit_and_release", "publish", "add_tasks")
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)

@@ -1,5 +1,6 @@
 #include "conclave/pipe/services.h"
 
+#include <chrono>
 #include <utility>
 
 #include "conclave/machine/actions.h"
@@ -7,11 +8,15 @@
 namespace conclave::pipe_bridge {
 namespace {
 
-InstanceSelector selector_of(Request& request) {
-  return {.tags = request.texts("tags"),
-          .metadata = request.named_texts("metadata"),
-          .zone = request.text("zone").value_or(""),
-          .version = request.text("version").value_or("")};
+DirectoryOptions directory_options_of(const Call& call, Request& request) {
+  DirectoryOptions options{.service = call.name};
+  options.selector = {.tags = request.texts("tags"),
+                      .metadata = request.named_texts("metadata"),
+                      .zone = request.text("zone").value_or(""),
+                      .version = request.text("version").value_or("")};
+  if (const std::optional<Duration> keep_for = request.duration("keep_missing_ms"))
+    options.keep_for = std::chrono::ceil<std::chrono::milliseconds>(*keep_for);
+  return options;
 }
 
 Json json_of_instance(const Instance& instance) {
@@ -24,10 +29,10 @@ Json json_of_instance(const Instance& instance) {
 
 Result<void> Services::instances(Call& call, Request& request) {
   call.name = request.needed_text("service");
-  const InstanceSelector selector = selector_of(request);
+  const DirectoryOptions options = directory_options_of(call, request);
   const std::optional<std::string> seen = request.text("seen");
   if (Result<void> good = request.check(); !good) return good;
-  with_directory(call, selector, seen.has_value(),
+  with_directory(call, options, seen.has_value(),
                  [this, call, seen](Followed& followed) { send_instances(call, followed, seen); });
   return {};
 }
@@ -57,11 +62,11 @@ void Services::send_instances(const Call& call, Followed& followed,
 
 Result<void> Services::pick(Call& call, Request& request) {
   call.name = request.needed_text("service");
-  const InstanceSelector selector = selector_of(request);
+  const DirectoryOptions options = directory_options_of(call, request);
   const std::optional<std::string> key = request.text("key");
   const std::vector<std::string> tried_ids = request.texts("tried");
   if (Result<void> good = request.check(); !good) return good;
-  with_directory(call, selector, false, [this, call, key, tried_ids](Followed& followed) {
+  with_directory(call, options, false, [this, call, key, tried_ids](Followed& followed) {
     const auto service = followed.directory.value().view()->service(call.name);
     std::vector<InstancePointer> tried;
     for (const std::string& id : tried_ids) {
@@ -77,28 +82,28 @@ Result<void> Services::pick(Call& call, Request& request) {
   return {};
 }
 
-void Services::with_directory(const Call& call, const InstanceSelector& selector, bool waits,
+void Services::with_directory(const Call& call, const DirectoryOptions& options, bool waits,
                               Use use) {
-  const Json identity{call.name, selector.tags, selector.metadata, selector.zone, selector.version};
+  const InstanceSelector& selector = options.selector;
+  const Json identity{call.name,     selector.tags,    selector.metadata,
+                      selector.zone, selector.version, options.keep_for.count()};
   Followed& followed = followed_[identity.dump()];
   if (followed.directory) return use(followed);
   const bool is_opening = !followed.waiting.empty();
   followed.waiting.emplace_back(
-      [this, call, selector, waits, use = std::move(use)](const Result<void>& opened) {
+      [this, call, options, waits, use = std::move(use)](const Result<void>& opened) {
         const bool goes_on = opened || (waits && !call.stop.stop_requested() &&
                                         machine::is_transient(opened.error().code));
-        if (goes_on) return with_directory(call, selector, waits, use);
+        if (goes_on) return with_directory(call, options, waits, use);
         Error error = opened.error();
         if (error.code == Errc::timed_out) error.code = Errc::unavailable;
         calls_.answer(call, error);
       });
-  if (is_opening) return;
-  open(followed, {.service = call.name,
-                  .open_timeout = calls_.options().client.request_timeout,
-                  .selector = selector});
+  if (!is_opening) open(followed, options);
 }
 
-void Services::open(Followed& followed, const DirectoryOptions& options) {
+void Services::open(Followed& followed, DirectoryOptions options) {
+  options.open_timeout = calls_.options().client.request_timeout;
   calls_.run_blocking([&client = calls_.client(), &followed, options]() -> Executor::Task {
     auto opened = std::make_shared<Result<Directory>>(Directory::open(client, options));
     return [&followed, opened] {

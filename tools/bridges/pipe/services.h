@@ -35,12 +35,12 @@ class Services {
   using Use = std::function<void(Followed&)>;
 
   // `waits`: an unreachable cluster does not end the call.
-  void with_directory(const Call& call, const InstanceSelector& selector, bool waits, Use use);
-  void open(Followed& followed, const DirectoryOptions& options);
+  void with_directory(const Call& call, const DirectoryOptions& options, bool waits, Use use);
+  void open(Followed& followed, DirectoryOptions options);
   void send_instances(const Call& call, Followed& followed, const std::optional<std::string>& seen);
 
   Calls& calls_;
-  std::map<std::string, Followed> followed_;  // by service and selector
+  std::map<std::string, Followed> followed_;  // by service, selector and `keep_for`
 };
 
 }  // namespace conclave::pipe_bridge
