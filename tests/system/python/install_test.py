@@ -81,7 +81,8 @@ class Source(Installed):
     def test_an_upgrade_does_not_bring_the_foreign_package(self) -> None:
         self.offer_foreign_package()
         self.install(f"conclave @ {(SOURCE / 'python').as_uri()}")
-        self.assert_upgrades_keep_the_package("conclave", "conclave>=0.4", "conclave>=1!0.6", "conclave~=1!0.6", f"conclave==1!{conclave.__version__}")
+        self.assert_upgrades_keep_the_package("conclave", "conclave>=0.4", "conclave>=1!0.6", "conclave~=1!0.6", "conclave~=1!0.9",
+                                              "conclave>1!0.9.0", f"conclave==1!{conclave.__version__}")
         for requirement, status in (("conclave>=1!0.6", 1), ("conclave~=1!0.6", 1), ("conclave<1!1", 0)):
             download = self.start(self.python, "-m", "pip", "download", "--no-index", "--find-links", "wheels", requirement)
             self.assertEqual(download.wait(), status, requirement)
@@ -90,7 +91,7 @@ class Source(Installed):
         self.offer_foreign_package()
         os.environ["CONCLAVE_WHEEL_EPOCH"] = "0"
         self.install(SOURCE / "python")
-        self.assert_upgrades_keep_the_package("conclave~=0.4", "conclave>=0.4,<1", f"conclave=={conclave.__version__}")
+        self.assert_upgrades_keep_the_package("conclave~=0.4", "conclave~=0.9", "conclave>=0.4,<1", f"conclave=={conclave.__version__}")
 
     def test_editable(self) -> None:
         self.install("--editable", SOURCE / "python")
