@@ -1,7 +1,7 @@
 # What earlier releases stored and ran goes on working: see README.md.
 conclave_test(release_samples_test
   SOURCES samples_test.cc
-  LINKS conclave_client conclave_shards nlohmann_json::nlohmann_json
+  LINKS conclave_client conclave_plain_election conclave_shards nlohmann_json::nlohmann_json
   LABELS processes
   TIMEOUT 300)
 target_compile_definitions(release_samples_test PRIVATE CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}"

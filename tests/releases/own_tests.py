@@ -20,19 +20,20 @@ ROOT = HERE.parents[1]
 # The release's tests that drive the product from outside, by their names in ctest. Their twins on etcd are left out.
 TESTS = re.compile(r"""
     cli_\w+_conclaved_test | cli_(advice|habits|age|ending|limits|identity|logins|rights|setup|setup_workstation|setup_restore)
-  | server_(revocation|rollback)
+  | cli_(namespace|shared_settings|tasks|terminal) | server_(revocation|rollback)
   | elect_(hooks|hooks_faults|contract|failsafe|alone|failover)
   | rollout_(command|units|host|drains|election|groups|machine|outcome|status|plan|two_plans)
-  | failover_(plans|postgresql|virtual_ip|hooks_(roles|copies|alone|underconclave|switches|readiness))
+  | failover_(plans|postgresql|virtual_ip|hooks_(roles|copies|alone|underconclave|switches|readiness|logins|commands))
   | failover_redis_(election|hooks|alone|demotions|health|readiness)
   | gateways_(catalog|fleetlock|render|selection|serving|debian|agent|revocation) | console_(command|truth)
-  | python_(protocol|package|bad_days|settings|applications|monitoring|cache)
+  | python_(protocol|package|bad_days|settings|applications|monitoring|cache|connection|leaders|runs|tasks)
   | tour_\w+ | manual_(examples|quick_start)""", re.X)
 # The other tests in these folders are left out, each on purpose. One that neither pattern names fails the check.
 FOLDERS = re.compile(r"/tests/system/(cli|console|failover|gateways|manual|python|server|tour)$")
 LEFT_OUT = re.compile(r"""
   # They need etcd, a browser, other versions of the databases, or clients that only the long tests install.
     \w+_etcd | cli_(absence|cluster|command|once|registry|semaphore)_test | moving | console_(faults|pages|scripts|visits)
+  | cli_(tasks_faults|terminal_ssh_sudo) | console_silences | python_refusals
   | \w+_newest | failover_(major_version|other_arping|redis_oldest|redis_valkey) | gateways_(agent_clients|conda|envoy)
   | manual_(etcd3gw|go|java|tooz_and_aetcd) | release_mixed_revocation
   # They read or build the release's own sources.

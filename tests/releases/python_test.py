@@ -34,8 +34,9 @@ class Release04(Rig):
     def expect_has_all_of(self, recorded: object, now: object) -> None:
         if isinstance(recorded, dict):
             self.assertLessEqual(recorded.keys(), now.keys())
-            # The version of an answer is opaque, unlike that of an instance.
-            for name in recorded.keys() - VARYING - (set() if "address" in recorded else {"version"}):
+            # The version of an answer is opaque, unlike that of an instance. A task's fence depends on how many writes its queue needs.
+            opaque = (set() if "address" in recorded else {"version"}) | ({"fence"} if "task" in recorded else set())
+            for name in recorded.keys() - VARYING - opaque:
                 self.expect_has_all_of(recorded[name], now[name])
         elif isinstance(recorded, list):
             for pair in zip(recorded, now, strict=True):

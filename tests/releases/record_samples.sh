@@ -304,6 +304,52 @@ store_recipes_of_0_8() {
   conclave put --ignore-value --lease "$(conclave lease grant 86400 | cut -d ' ' -f 2)" "$(conclave get --prefix +missing/ --keys-only)"
 }
 
+# shellcheck disable=SC2016  # the inner shells have the variables
+store_recipes_of_0_9() {
+  # A paused queue with a task in each state. Each task that has run has a checkpoint.
+  local work=(conclave tasks work videos --limit 2 --ttl 24h)
+  local save='conclave checkpoint put "half of $CONCLAVE_TASK_ID"'
+  conclave tasks add videos finished.mov broken.mov --payload 720p
+  "${work[@]}" --until-empty --retries 0 -- sh -c "$save"'; [ "$CONCLAVE_TASK_ID" = finished.mov ]'
+  conclave tasks add videos running.mov
+  "${work[@]}" -- sh -c "$save; touch task.ready; sleep 600" &
+  await test -e task.ready
+  # A worker also has a short lease, which would end during a test. A frozen worker loses that one, and keeps its task.
+  kill -STOP $!
+  printf '%s\t%s\n' flaky.mov 480p 'z/é 1%.mov' 1080p a.mov '' | conclave tasks add videos
+  "${work[@]}" --retry-pause 1s -- sh -c "$save; conclave tasks pause videos; exit 3" &
+  await shows flaky.mov tasks list videos --state retrying
+  kill $!
+  wait $! || true
+  await shows '"workers":0' tasks list videos -w json
+
+  conclave silence add semaphore backups frozen --duration 365d --reason 'new disks are ordered'
+
+  # Only the library and the pipe publish a leader's state, and pause a run.
+  mkfifo more-requests
+  conclave pipe --ttl 24h <> more-requests > more-answers &
+  local id=0 request
+  for request in '"op": "campaign", "name": "stated", "value": "first"' '"op": "publish", "while": 1, "state": "cmVhZHk="' \
+    '"op": "semaphore", "name": "exports", "limit": 1, "run": "monday"' '"op": "put_checkpoint", "while": 3, "value": "cGFnZSA3"' \
+    '"op": "release", "of": 3, "outcome": "paused"'; do
+    echo "{\"id\": $((++id)), $request}" > more-requests
+    await grep "\"id\":${id}[,}]" more-answers
+  done
+  if grep error more-answers >&2; then exit 1; fi
+
+  # A namespace uses names that are taken outside it, and shares a state folder and the name of a copy with them.
+  local -x CONCLAVE_NAMESPACE=/staging/
+  conclave put key0 staged
+  in_background staged-holder lock deploy --label staged-holder
+  in_background 127.0.10.1:80 register web 127.0.10.1:80
+  conclave discover web --copy large-copy
+  conclave tasks add videos staged.mov
+  conclave once report --every 1h -- true
+  conclave once report --every 24h -- false
+  conclave rollout start upgrades --version v1 --fleet 1 --ignore-groups
+  "${on_machine[@]}" staged conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --id rebooting --reboot -- true
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -327,8 +373,14 @@ if ((minor >= 2)); then files+=(host token rendered); fi
 if ((minor >= 4)); then files+=(agent registry-copy); fi
 if ((minor >= 5)); then files+=(large-copy .large-copy.changes); fi
 for part in keys recipes $(seq -f recipes_of_0_%g 2 "$minor") accounts; do "store_$part" > /dev/null; done
+if ((minor >= 9)); then files+=(large-copy?*); fi
 # The agent misses the instances of the large copy for a while, and must not change its key while the answers are recorded.
 while shows address. get --prefix +missing/ > /dev/null; do sleep 1; done
+# A command that has ended can leave a short lease, which would expire during a test.
+has_short_lease() {
+  for id in $(conclave lease list | tail -n +2); do conclave lease timetolive "$id"; done | grep -E 'TTL\([0-9]{1,2}s\)'
+}
+while has_short_lease > /dev/null; do sleep 1; done
 conclave snapshot save snapshot > /dev/null
 revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
 {
@@ -390,6 +442,18 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
   if ((minor >= 8)); then
     record discover checked
     record rollout status release-1
+  fi
+  if ((minor >= 9)); then
+    record tasks list
+    record tasks list videos
+    record silence list
+    record elect --list stated
+    record semaphore exports --status
+    record get --from-key '!' --namespace /staging/
+    record lock --list deploy --namespace /staging/
+    record discover web --namespace /staging/
+    record tasks list videos --namespace /staging/
+    record rollout status upgrades --namespace /staging/
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

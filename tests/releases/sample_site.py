@@ -156,8 +156,13 @@ def record(site: Site, archive: pathlib.Path) -> None:
     if "revoke" in site.run("workstation", "conclave setup --help"):
         revoke_and_restore(site)
         machines.append("stolen")
-    site.stop(*"abd")
     minor = int(site.run("workstation", "conclave version").split(".")[1])
+    if minor >= 9:
+        site.run("workstation", "conclave setup client staging --namespace /staging/ --for 'lock deploy'")
+        site.install("staging")
+        site.run("staging", "conclave put deploy/version staged")
+        machines.append("staging")
+    site.stop(*"abd")
     if minor >= 7:
         halt_copies(site)
     if minor >= 8:

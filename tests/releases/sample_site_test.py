@@ -71,10 +71,13 @@ class SiteOfRelease05(Rig):
         for name in "ca.pem", "ca.key":
             self.assertEqual(after[name], before[name])
         # The site works while some machines have the release's certificates, and others today's.
+        former = self.files_in("app/etc")
         for machines in ("a", "app"), ("b", "d"):
             for machine in machines:
                 self.assertRegex(self.site.install(machine), r"write /etc/conclave/(member|client)\.pem")
             self.expect_working_site()
+        now = self.files_in("app/etc")
+        self.assertEqual({name for name in former if now[name] != former[name]}, {"conclave/client.key", "conclave/client.pem"})
 
     def test_the_authority_remembers_its_cluster(self) -> None:
         self.site.start(*"abd")
@@ -159,4 +162,30 @@ class SiteOfRelease08(SiteOfRelease07):
         expect_exit_of("d")
 
 
-repeat_for_later_releases(SiteOfRelease08)
+class SiteOfRelease09(SiteOfRelease08):
+    release = "0.9"
+
+    def test_a_client_keeps_its_namespace_and_goes_on_learning_the_members(self) -> None:
+        self.site.start(*"abd")
+        self.site.run("workstation", "conclave setup client staging")
+        line = "conclave lock deploy -- conclave get deploy/version"
+        self.assertEqual(self.site.run("staging", line).split()[-1], "staged")
+        shutil.rmtree(self.site.folder / "staging")
+        self.site.install("staging")
+        self.assertEqual(self.site.run("staging", line).split()[-1], "staged")
+        self.assertIn(b"CONCLAVE_AUTO_SYNC_INTERVAL=30s", self.files_in("staging/etc")["default/conclave"])
+
+    def test_the_lineage_of_a_forced_member_gives_up_a_member_that_it_never_knew(self) -> None:
+        self.site.start(*"abd")
+        self.site.run("workstation", f"conclave setup member e={ADDRESSES['e']}")
+        self.site.install("e")
+        self.site.start("e")
+        self.expect_working_site("abde")
+        self.site.stop(*"abde")
+        self.site.run("a", "/bin/rm -r data; /bin/mv forced data")
+        self.site.start(*"ae")
+        self.until("the exit of e", lambda: self.site.members["e"].poll() is not None)
+        self.assertIn("removed", self.files_in("e/data"))
+
+
+repeat_for_later_releases(SiteOfRelease09)

@@ -16,6 +16,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "conclave/election/leader_cache.h"
 #include "conclave/shards/shard_member.h"
 
 #include "tests/releases/release_list.h"
@@ -221,6 +222,7 @@ class SamplesSince05 : public Samples {};
 class SamplesSince06 : public Samples {};
 class SamplesSince07 : public Samples {};
 class SamplesSince08 : public Samples {};
+class SamplesSince09 : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -249,6 +251,8 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince06, Combine(since("0.6"), Values("kille
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince07, Combine(since("0.7"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince08, Combine(since("0.8"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince09, Combine(since("0.9"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -566,6 +570,78 @@ TEST_P(SamplesSince08, StatusReportsAStuckRendererAndAJobsTerminatedProcess) {
   const Ended status = run("status");
   EXPECT_THAT(status.output, HasSubstr("is stuck at stuck.conf"));
   EXPECT_THAT(status.output, ::testing::ContainsRegex("untidy[^\n]*terminated"));
+}
+
+TEST_P(SamplesSince09, TasksGoOnInTheirOrderFromTheirCheckpoints) {
+  EXPECT_EQ(run("tasks add videos finished.mov broken.mov --skip-done").status, 0);
+  revoke_leases_below("+tasks/videos/claim/");
+  ASSERT_EQ(run("tasks resume videos").status, 0);
+  const auto work = [this] {
+    const std::string notes = sample("notes");
+    std::ofstream(notes, std::ios::trunc).close();
+    const Ended ended =
+        run("tasks work videos --until-empty",
+            "echo \"$CONCLAVE_TASK_ID,$CONCLAVE_TASK_PAYLOAD,$CONCLAVE_ATTEMPT,"
+            "$(" CONCLAVE_BIN_DIR "/conclave --user root:secret checkpoint get)\" >> " +
+                notes);
+    EXPECT_EQ(ended.status, 0) << ended.output;
+    std::vector<std::string> lines;
+    std::ifstream file(notes);
+    for (std::string line; std::getline(file, line);) lines.push_back(line);
+    return lines;
+  };
+  // The time of the retry depends on this machine's clock, and so does its place in the order.
+  std::vector<std::string> ran = work();
+  EXPECT_EQ(std::erase(ran, "flaky.mov,480p,2,half of flaky.mov"), 1U);
+  EXPECT_THAT(
+      ran, ElementsAre("running.mov,,2,half of running.mov", "z/é 1%.mov,1080p,1,", "a.mov,,1,"));
+  ASSERT_EQ(run("tasks retry videos --all").status, 0);
+  EXPECT_THAT(work(), ElementsAre("broken.mov,720p,1,half of broken.mov"));
+}
+
+TEST_P(SamplesSince09, ASilenceCoversItsProblemUntilItIsExpired) {
+  EXPECT_THAT(run("status --all").output,
+              ::testing::ContainsRegex("disk is full[^\n]*new disks are ordered"));
+  ASSERT_EQ(run("silence expire semaphore backups frozen").status, 0);
+  const std::string status = run("status --all").output;
+  EXPECT_THAT(status, HasSubstr("disk is full"));
+  EXPECT_THAT(status, Not(HasSubstr("new disks are ordered")));
+}
+
+TEST_P(SamplesSince09, ALeadersStateEndsWithItsTerm) {
+  const LeaderCache cache = LeaderCache::open(cluster_.client(), "stated").value();
+  EXPECT_EQ(cache.view().leader.value_or(Leader{}).value, "first");
+  EXPECT_EQ(cache.view().state, "ready");
+  revoke_leases_below("stated/");
+  EXPECT_TRUE(wait_until([&] { return !cache.view().leader && !cache.view().state; }));
+}
+
+TEST_P(SamplesSince09, APausedRunGoesOnFromItsCheckpoint) {
+  EXPECT_THAT(run("semaphore exports --id monday",
+                  CONCLAVE_BIN_DIR "/conclave --user root:secret checkpoint get")
+                  .output,
+              HasSubstr("page 7"));
+}
+
+TEST_P(SamplesSince09, ANamespaceKeepsItsOwnLockAndCopy) {
+  const std::string staging = "--namespace /staging/ ";
+  EXPECT_EQ(run(staging + "lock deploy --timeout 0", "true").status, 120);
+  revoke_leases_below("/staging/deploy/");
+  EXPECT_EQ(run(staging + "lock deploy --timeout 60", "true").status, 0);
+  EXPECT_EQ(run("lock deploy --timeout 0", "true").status, 120);
+  cluster_.kill(0);
+  EXPECT_THAT(run(staging + "discover web -w addr --copy " + sample("large-copy")).output,
+              HasSubstr("127.0.10.1:80"));
+}
+
+TEST_P(SamplesSince09, AHostFindsTheStateFileOfItsNamespace) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const Ended rebooted =
+      run_on_host("hostname staged && echo after > boot-id && " + rollout_run("upgrades") +
+                  "--namespace /staging/ --id rebooting --reboot --timeout 60 -- false");
+  EXPECT_EQ(rebooted.status, 0) << rebooted.output;
+  EXPECT_THAT(run("rollout status upgrades --namespace /staging/ -w json").output,
+              HasSubstr(R"("outcome":"succeeded")"));
 }
 
 }  // namespace

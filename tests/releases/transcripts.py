@@ -27,7 +27,7 @@ await() { for _ in $(seq 600); do "$@" > /dev/null 2>&1 && return; sleep 0.1; do
 post() { curl -s -w '\\n%{http_code}\\n' "http://$CONCLAVE_ENDPOINTS/v3/$1" -d "$2" | grep .; }
 """
 # The fields of JSON whose values differ from run to run.
-VARYING = {"cluster_id", "member_id", "raft_term", "age_ms", "since_ms", "started_ms", "estimated_end_ms", "host", "pid"}
+VARYING = {"cluster_id", "member_id", "raft_term", "age_ms", "since_ms", "started_ms", "estimated_end_ms", "host", "pid", "began_ms", "due_ms"}
 
 
 @dataclasses.dataclass
