@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <cstdio>
 
-#include "conclave/base/text/utf8.h"
+#include "conclave/base/text/terminal_text.h"
 
 namespace conclave {
 
 std::string printable(std::string text) {
-  std::ranges::replace_if(text, is_ascii_control, '?');
+  text = without_steering(text);
   return text;
 }
 

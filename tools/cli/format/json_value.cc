@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::cli {
@@ -10,7 +11,6 @@ namespace conclave::cli {
 Json::Json(std::string_view text) : text_("\"") {
   constexpr std::string_view kEscaped = "\"\\\n\r\t";
   constexpr std::string_view kEscapeLetters = "\"\\nrt";
-  constexpr std::string_view kDigits = "0123456789abcdef";
   while (!text.empty()) {
     const std::size_t length = utf8_character_bytes(text);
     const auto byte = static_cast<unsigned char>(text.front());
@@ -18,8 +18,10 @@ Json::Json(std::string_view text) : text_("\"") {
       text_ += "\\ufffd";
     } else if (const std::size_t at = kEscaped.find(text.front()); at != kEscaped.npos) {
       text_ += {'\\', kEscapeLetters[at]};
-    } else if (byte < ' ' || byte == '<' || byte == '>' || byte == '&') {
-      text_ += {'\\', 'u', '0', '0', kDigits[byte / 16], kDigits[byte % 16]};
+    } else if (byte == '<' || byte == '>' || byte == '&') {
+      text_ += unicode_escape(byte);
+    } else if (const auto code = steering_character(text)) {
+      text_ += unicode_escape(*code);
     } else {
       text_ += text.substr(0, length);
     }

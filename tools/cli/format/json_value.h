@@ -48,7 +48,7 @@ class Json {
   void push(const Json& value) { append(value.text_, ']'); }
 
   // Without blanks, and escaped as by Go, so that it equals what etcdctl prints: also & < >, and
-  // each byte that is no UTF-8 as \ufffd.
+  // each byte that is no UTF-8 as \ufffd. Characters that could steer a terminal are escaped too.
   std::string text() const { return text_; }
   std::string line() const { return text_ + '\n'; }
 

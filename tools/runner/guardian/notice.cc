@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/key_namespace.h"
+#include "conclave/base/text/terminal_text.h"
 
 namespace conclave {
 namespace {
@@ -22,7 +23,7 @@ void explain_remarks_with(std::string (*explain)(const std::string& remark)) {
 }
 
 void remark(const std::string& text) {
-  try_to_tell("conclave: " + with_namespace(text));
+  try_to_tell("conclave: " + without_steering(with_namespace(text), "\t\n"));
   const std::string more = explain_remark != nullptr ? explain_remark(text) : "";
   if (!more.empty()) remark(more);
 }

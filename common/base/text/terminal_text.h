@@ -1,0 +1,73 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "conclave/base/text/utf8.h"
+
+// Keeps text from outside from steering the terminal that shows it.
+namespace conclave {
+
+// If `bytes` begin with a control character, or with one that changes the direction of writing or
+// breaks the line, returns its number in Unicode.
+inline std::optional<char32_t> steering_character(std::string_view bytes) {
+  if (bytes.empty()) return std::nullopt;
+  // A terminal that expects Latin-1 obeys single bytes too.
+  const std::size_t size = std::max<std::size_t>(utf8_character_bytes(bytes), 1);
+  char32_t code = static_cast<unsigned char>(bytes.front());
+  if (size > 1) code &= 0x7fU >> size;
+  for (const char byte : bytes.substr(1, size - 1))
+    code = code << 6U | (static_cast<unsigned char>(byte) & 0x3fU);
+  const auto is_within = [code](char32_t low, char32_t high) {
+    return code >= low && code <= high;
+  };
+  const bool steers = code < ' ' || is_within(0x7f, 0x9f) || code == 0x61c ||
+                      is_within(0x200e, 0x200f) || is_within(0x2028, 0x202e) ||
+                      is_within(0x2066, 0x2069);
+  return steers ? std::optional(code) : std::nullopt;
+}
+
+// "\u202e", as in JSON.
+inline std::string unicode_escape(char32_t code) {
+  std::string escape = "\\u";
+  for (const unsigned shift : {12U, 8U, 4U, 0U}) escape += "0123456789abcdef"[code >> shift & 15U];
+  return escape;
+}
+
+// The text with "?" for each steering character, except for those in `kept`.
+inline std::string without_steering(std::string_view bytes, std::string_view kept = {}) {
+  std::string text;
+  while (!bytes.empty()) {
+    const std::size_t size = std::max<std::size_t>(utf8_character_bytes(bytes), 1);
+    const bool stays = !steering_character(bytes) || kept.find(bytes.front()) != kept.npos;
+    text += stays ? bytes.substr(0, size) : "?";
+    bytes.remove_prefix(size);
+  }
+  return text;
+}
+
+// For an error that shows bad input: its beginning in double quotes. Steering characters and bytes
+// that are not UTF-8 become escapes, so that the reader can see them.
+inline std::string quoted_excerpt(std::string_view bytes) {
+  constexpr std::size_t kLongest = 100;
+  std::string text;
+  while (!bytes.empty() && text.size() < kLongest) {
+    const std::size_t size = utf8_character_bytes(bytes);
+    if (const std::size_t at = std::string_view("\t\n\r").find(bytes.front()); at < 3) {
+      text += {'\\', "tnr"[at]};
+    } else if (size == 0) {
+      text += "\\x" + unicode_escape(static_cast<unsigned char>(bytes.front())).substr(4);
+    } else if (const std::optional<char32_t> code = steering_character(bytes)) {
+      text += unicode_escape(*code);
+    } else {
+      text += bytes.substr(0, size);
+    }
+    bytes.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return '"' + text + (bytes.empty() ? "\"" : "…\"");
+}
+
+}  // namespace conclave
