@@ -12,6 +12,7 @@
 #include <set>
 #include <utility>
 
+#include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
 
@@ -38,21 +39,23 @@ bool has_nonce(std::string_view receipt, std::string_view nonce) {
 
 }  // namespace
 
+Result<void> check_task(const NewTask& task) {
+  if (Result<void> valid = session::check_part("the id", task.id); !valid) return valid;
+  // JSON and Python would change such an id.
+  if (!is_utf8(task.id)) return Error{Errc::invalid_argument, "the id is not UTF-8"};
+  if (task.payload.size() <= Task::kLargestPayload) return {};
+  return Error{Errc::invalid_argument, "the payload has " + std::to_string(task.payload.size()) +
+                                           " bytes, and the limit is " +
+                                           std::to_string(Task::kLargestPayload)};
+}
+
 Result<void> check_tasks(const std::vector<NewTask>& tasks) {
   for (std::size_t i = 0; i < tasks.size(); ++i) {
-    const NewTask& task = tasks[i];
-    Result<void> valid = session::check_part("the id", task.id);
-    // JSON and Python would change such an id.
-    if (valid && !is_utf8(task.id)) valid = Error{Errc::invalid_argument, "the id is not UTF-8"};
-    if (!valid) {
-      return Error{Errc::invalid_argument, "task " + std::to_string(i + 1) + ": " +
+    if (const Result<void> valid = check_task(tasks[i]); !valid) {
+      return Error{Errc::invalid_argument, "task " + std::to_string(i + 1) + ", " +
+                                               quoted_excerpt(tasks[i].id) + ": " +
                                                valid.error().message + "; nothing was added"};
     }
-    if (task.payload.size() <= Task::kLargestPayload) continue;
-    return Error{Errc::invalid_argument,
-                 "the payload of " + task.id + " has " + std::to_string(task.payload.size()) +
-                     " bytes, and the limit is " + std::to_string(Task::kLargestPayload) +
-                     "; nothing was added"};
   }
   return {};
 }
@@ -85,6 +88,7 @@ Txn AddMachine::read_batch() {
     if (!options_.skip_done) continue;
     for (const int folder : {0, 1}) txn.success.emplace_back(Get{keys_.done(folder, task.id)});
   }
+  batch_start_.add_reads(keys_, txn.success);
   return txn;
 }
 
@@ -95,7 +99,7 @@ void AddMachine::on_answer(Clocks clocks, const TxnResult& answer) {
   }
   if (!settle_doubts(clocks.now, key_at(answer, kReceipt))) return;
   if (refusal_) return fail(*refusal_);
-  plan_write(clocks.now, answer);
+  if (batch_start_.read(keys_, answer, key_at(answer, kTail))) plan_write(clocks.now, answer);
 }
 
 // Returns whether the batch has still to be written.
@@ -176,12 +180,11 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   std::string nonces = receipt_.value + write.nonce;
   nonces.erase(0, nonces.size() - std::min(nonces.size(), kNonceSize * kNoncesPerReceipt));
   txn.success.emplace_back(Put{receipt_key_, std::move(nonces)});
+  counted.set(BatchStart::kLastNumber, tail.version);
   txn.success.emplace_back(Put{keys_.tail(), counted.encode()});
-  txn.success.emplace_back(Txn{.compares = {{.key = keys_.head(),
-                                             .target = Compare::Target::value,
-                                             .relation = Compare::Relation::greater,
-                                             .value = number}},
-                               .success = {Put{keys_.head(), number}}});
+  txn.success.emplace_back(lower_head(keys_, number));
+  if (counts_added_) txn.success.emplace_back(count_added(keys_, std::ssize(added)));
+  if (const std::optional<Put>& mark = batch_start_.mark()) txn.success.emplace_back(*mark);
   planned_ = std::move(txn);
   writes_.push_back(std::move(write));
 }
@@ -197,6 +200,7 @@ void AddMachine::add_task(Txn& txn, const NewTask& task, const std::string& orde
 
 void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcomes) {
   for (const AddOutcome outcome : outcomes) report_.outcomes[first_++] = outcome;
+  if (!writes_.empty()) batch_start_.end();
   writes_.clear();
   refusal_.reset();
   is_in_doubt_ = false;
@@ -208,6 +212,12 @@ void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcom
 bool AddMachine::goes_on_when_full(const Error& refusal) {
   refusal_ = refusal;
   return true;
+}
+
+// The store's --max-txn-ops may be just enough for the tasks, which matter more than their count.
+bool AddMachine::goes_on_with_less() {
+  batch_start_.end();
+  return std::exchange(counts_added_, false);
 }
 
 Result<AddReport> AddMachine::result_of(Error error) {

@@ -7,12 +7,15 @@
 #include <vector>
 
 #include "conclave/base/random.h"
+#include "conclave/tasks/batch.h"
 #include "conclave/tasks/entries.h"
 #include "conclave/tasks/exchange.h"
 
 namespace conclave::tasks {
 
-// Returns invalid_argument for the first id or payload that is not allowed.
+// Returns invalid_argument if the id or the payload is not allowed.
+Result<void> check_task(const NewTask& task);
+// The same for the first such task of a call, which the error names.
 Result<void> check_tasks(const std::vector<NewTask>& tasks);
 
 // The state machine of TaskQueue::add(). Its result is always a report. add_machine.cc explains it.
@@ -32,6 +35,7 @@ class AddMachine final : public Exchange<AddReport> {
   Txn next(Clocks clocks) override;
   void on_answer(Clocks clocks, const TxnResult& answer) override;
   bool goes_on_when_full(const Error& refusal) override;
+  bool goes_on_with_less() override;
   Result<AddReport> result_of(Error error) override;
 
   Txn read_batch();
@@ -55,6 +59,8 @@ class AddMachine final : public Exchange<AddReport> {
   std::optional<Txn> planned_;
   bool awaits_write_ = false;
   std::optional<Error> refusal_;  // of a full store
+  BatchStart batch_start_;
+  bool counts_added_ = true;  // see batch.h
 };
 
 }  // namespace conclave::tasks

@@ -55,6 +55,16 @@ void shorten(std::string& text) {
   text.resize(size);
 }
 
+// The end of `bytes`, as UTF-8 that begins with a whole character.
+std::string last_of_output(std::string_view bytes) {
+  // What is cut in the middle of a character here is removed by the second cut.
+  bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * Task::kLargestOutput));
+  const std::string text = as_utf8(bytes);
+  std::string_view end = text;
+  while (end.size() > Task::kLargestOutput) end.remove_prefix(utf8_character_bytes(end));
+  return std::string(end);
+}
+
 }  // namespace
 
 void save_checkpoint(Store& store, const Guard& claim, std::string key, std::string bytes,
@@ -93,6 +103,9 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
   if (!valid() && !is_end_in_doubt_) return done(not_held(*terms_));
   if (options.stop.stop_requested() && !is_end_in_doubt_) return done(stopped());
   shorten(end.reason);
+  end.output = last_of_output(end.output);
+  end.is_quick = end.kind == End::Kind::put_back &&
+                 claim_->executor().now() < terms_->granted_at + kQuickPutBack;
   terms_->is_ending = has_end_under_way_ = true;
   const auto machine = std::make_shared<EndMachine>(
       terms_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);

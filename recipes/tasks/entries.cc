@@ -9,6 +9,7 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/tasks/batch.h"
 
 namespace conclave::tasks {
 namespace {
@@ -20,6 +21,19 @@ constexpr std::string_view kRetryFolder = "retry/";
 constexpr std::string_view kDeathReason = "its worker has died";
 // With many retries, a record would otherwise grow without a bound.
 constexpr std::size_t kMostDeadSlots = 32;
+
+// The order of the reads in status_txn().
+enum StatusRead : std::uint8_t {
+  kWaitingCount,
+  kStartedCount,
+  kClaimCount,
+  kRetryCount,
+  kFailedCount,
+  kDoneCount,
+  kWorkerCount,
+  kStateKeys,
+  kBatchKeys,
+};
 
 bool has_attempt_left(const Record& record) {
   return record.attempts <= record.retries;
@@ -51,6 +65,9 @@ std::string Keys::payload(std::string_view id) const {
 std::string Keys::checkpoint(std::string_view id) const {
   return root_ + "checkpoint/" + encode_part(id);
 }
+std::string Keys::output(std::string_view id) const {
+  return root_ + "output/" + encode_part(id);
+}
 std::string Keys::done(int generation, std::string_view id) const {
   return root_ + "done/" + std::to_string(generation) + "/" + encode_part(id);
 }
@@ -78,6 +95,8 @@ void Record::describe(session::FieldCodec& codec) {
   codec.if_set("deaths", deaths);
   codec.if_set("dead_slots", dead_slots);
   codec.if_set("reason", reason);
+  codec.if_set("has_output", has_output);
+  codec.if_set("quick_put_backs", quick_put_backs);
   codec.if_set("slot", slot);
   if (slot.empty()) return;
   codec.always("host", worker.host);
@@ -123,18 +142,28 @@ std::vector<Op> erase(const Keys& keys, const Record& record) {
   std::vector<Op> ops{Delete{keys.task(record.id)}, Delete{keys.root() + record.place},
                       Delete{keys.payload(record.id)}, Delete{keys.checkpoint(record.id)}};
   if (record.state() == TaskState::running) ops.emplace_back(Delete{keys.claim(record.slot)});
+  if (record.has_output || !record.reason.empty()) ops.emplace_back(Delete{keys.output(record.id)});
   return ops;
 }
 
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
-                              std::int64_t wall_ms) {
+                              std::string output, std::int64_t wall_ms) {
   record.reason = std::move(reason);
-  const std::string place = place_after_attempt(keys, record, wall_ms);
-  return move_to(keys, std::move(record), place);
+  record.quick_put_backs = 0;
+  const bool had_output = std::exchange(record.has_output, !output.empty());
+  std::vector<Op> ops = move_to(keys, record, place_after_attempt(keys, record, wall_ms));
+  if (record.has_output) {
+    ops.emplace_back(Put{keys.output(record.id), std::move(output)});
+  } else if (had_output) {
+    ops.emplace_back(Delete{keys.output(record.id)});
+  }
+  return ops;
 }
 
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms) {
   record.reason = kDeathReason;
+  record.has_output = false;
+  record.quick_put_backs = 0;
   if (record.dead_slots.size() >= kMostDeadSlots) {
     record.dead_slots.erase(record.dead_slots.begin());
   }
@@ -162,9 +191,27 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
   return move_to(keys, std::move(record), place);
 }
 
+// Fences rise, so tasks that yield under the same number take turns.
+std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence) {
+  --record.attempts;
+  const std::string prefix = hex16(static_cast<std::uint64_t>(number));
+  record.order = prefix + "-" + hex16(static_cast<std::uint64_t>(fence.revision)) + "-00";
+  std::vector<Op> ops = move_to(keys, record, keys.waiting(record.order));
+  ops.emplace_back(lower_head(keys, prefix));
+  return ops;
+}
+
+Txn lower_head(const Keys& keys, const std::string& number) {
+  return {.compares = {{.key = keys.head(),
+                        .target = Compare::Target::value,
+                        .relation = Compare::Relation::greater,
+                        .value = number}},
+          .success = {Put{keys.head(), number}}};
+}
+
 Txn retry_txn(const Keys& keys, const KeyValue& kv) {
   Record record = Record::of(kv);
-  record.attempts = record.deaths = 0;
+  record.attempts = record.deaths = record.quick_put_backs = 0;
   record.dead_slots.clear();
   return {.compares = {modified_at(kv.key, kv.mod_revision)},
           .success = move_to(keys, record, keys.retry(kDueAtOnce, record.order))};
@@ -179,24 +226,28 @@ Txn status_txn(const Keys& keys) {
   return {.success = {count_prefix(keys.waiting()), count_prefix(keys.started()),
                       count_prefix(keys.claim()), count_prefix(keys.retry()),
                       count_prefix(keys.failed()), count_prefix(keys.root() + "done/"),
-                      count_prefix(keys.worker()), read_prefix(keys.state())}};
+                      count_prefix(keys.worker()), read_prefix(keys.state()),
+                      read_prefix(keys.batch())}};
 }
 
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer) {
-  const auto count = [&answer](std::size_t index) { return read_at(answer, index).count; };
-  const GetResult& state = read_at(answer, 7);
-  const std::int64_t running = std::min(count(1), count(2));
-  return {.waiting = count(0),
-          .running = running,
-          .abandoned = count(1) - running,
-          .retrying = count(3),
-          .failed = count(4),
-          .done = count(5),
-          .workers = count(6),
-          .limit = number_in(key_in(state, keys.limit())),
-          .paused = number_in(key_in(state, keys.paused())) != 0,
-          .exists = !state.kvs.empty() || count(6) > 0,
-          .revision = answer.revision};
+  const auto count = [&answer](StatusRead index) { return read_at(answer, index).count; };
+  const GetResult& state = read_at(answer, kStateKeys);
+  const std::int64_t running = std::min(count(kStartedCount), count(kClaimCount));
+  TaskQueueStatus status{.waiting = count(kWaitingCount),
+                         .running = running,
+                         .abandoned = count(kStartedCount) - running,
+                         .retrying = count(kRetryCount),
+                         .failed = count(kFailedCount),
+                         .done = count(kDoneCount),
+                         .workers = count(kWorkerCount),
+                         .limit = number_in(key_in(state, keys.limit())),
+                         .paused = number_in(key_in(state, keys.paused())) != 0,
+                         .exists = !state.kvs.empty() || count(kWorkerCount) > 0,
+                         .revision = answer.revision};
+  status.finished = finished_in_batch(keys, read_at(answer, kBatchKeys), key_in(state, keys.tail()),
+                                      status.unfinished() + status.failed);
+  return status;
 }
 
 TaskInfo info_of(const Record& record) {

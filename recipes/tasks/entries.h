@@ -21,6 +21,10 @@ namespace conclave::tasks {
 constexpr std::int64_t kDueAfterDeath = 0;
 constexpr std::int64_t kDueAtOnce = 1;
 constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
+// A task goes to the end of the queue when it is put back this many times in a row, each time this
+// soon after its start. Otherwise it would keep all other tasks from starting.
+constexpr std::int64_t kQuickPutBacksToYield = 5;
+constexpr std::chrono::milliseconds kQuickPutBack = std::chrono::seconds(1);
 
 // With an empty argument, a function returns the prefix of its keys.
 class Keys {
@@ -32,6 +36,7 @@ class Keys {
   std::string task(std::string_view id = {}) const;
   std::string payload(std::string_view id) const;
   std::string checkpoint(std::string_view id) const;
+  std::string output(std::string_view id = {}) const;
   std::string done(int generation, std::string_view id = {}) const;
 
   std::string waiting(const std::string& order = {}) const { return root_ + "waiting/" + order; }
@@ -45,6 +50,7 @@ class Keys {
   std::string worker(const std::string& lease = {}) const { return root_ + "worker/" + lease; }
   std::string lock_name() const { return root_ + "lock"; }
   std::string receipt(std::uint8_t stripe) const;
+  std::string batch() const { return root_ + "batch/"; }
 
   std::string state() const { return root_ + "state/"; }
   std::string limit() const { return state() + "limit"; }
@@ -68,6 +74,9 @@ struct Record {
   std::int64_t deaths = 0;
   std::vector<std::string> dead_slots{};  // of the attempts that a survivor may give back
   std::string reason{};
+  // Whether `output/ID` belongs to `reason`. Release 0.9 drops this field and leaves that key.
+  bool has_output = false;
+  std::int64_t quick_put_backs = 0;  // in a row; see kQuickPutBack
   // Of the latest attempt.
   std::string slot{};
   HolderInfo worker{};
@@ -88,12 +97,18 @@ std::vector<Op> erase(const Keys& keys, const Record& record);
 
 // The moves that end an attempt. They leave its claim to the caller.
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
-                              std::int64_t wall_ms);
+                              std::string output, std::int64_t wall_ms);
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms);
 // Takes back the attempt in `slot`, whether it still runs or was counted as a death. Returns no
 // operations if the record has no such attempt.
 std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::string& slot,
                                   std::int64_t wall_ms);
+// Takes back the attempt that runs, and puts the task behind all waiting ones. `number` is a version
+// that `state/tail` has had during the attempt.
+std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
+
+// The operation that lets workers find a waiting task whose order begins with `number`.
+Txn lower_head(const Keys& keys, const std::string& number);
 
 // An operator's changes. `kv` is `task/ID` or the task's place, and must be unchanged.
 Txn retry_txn(const Keys& keys, const KeyValue& kv);

@@ -45,6 +45,8 @@ class Exchange {
     // etcd carries out the write that fills its database, although it refuses it.
     const bool is_full = machine::is_store_full(error);
     if (was_write && is_transient && error.code != Errc::unavailable) is_in_doubt_ = true;
+    if (error.reason == ErrorReason::too_many_operations && goes_on_with_less())
+      return send(clocks);
     if (!is_transient && !(is_full && was_write && goes_on_when_full(error))) return fail(error);
     last_error_ = is_full ? error : Error{Errc::unavailable, error.message, error.reason};
     retry_at_ = clocks.now + backoff_.next();
@@ -68,6 +70,8 @@ class Exchange {
   virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
   // Called when a full store refuses a write, which it may have carried out all the same.
   virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
+  // Called when the store refuses a transaction for the number of its operations.
+  virtual bool goes_on_with_less() { return false; }
   virtual Result<T> result_of(Error error) { return error; }
 
   void end(Result<T> result) {

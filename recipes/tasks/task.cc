@@ -65,9 +65,11 @@ auto finishing(std::shared_ptr<Attempt> attempt, Txn writes) {
   };
 }
 
-auto ending(std::shared_ptr<Attempt> attempt, End::Kind kind, std::string reason = {}) {
-  return [attempt = std::move(attempt), end = End{.kind = kind, .reason = std::move(reason)}](
-             const AsyncOptions& options, Handler<void> done) {
+auto ending(std::shared_ptr<Attempt> attempt, End::Kind kind, std::string reason = {},
+            std::string output = {}) {
+  End end{.kind = kind, .reason = std::move(reason), .output = std::move(output)};
+  return [attempt = std::move(attempt), end = std::move(end)](const AsyncOptions& options,
+                                                              Handler<void> done) {
     attempt->end(end, options, [done = std::move(done)](const Result<TxnResult>& ended) {
       done(ended ? Result<void>() : ended.error());
     });
@@ -129,6 +131,9 @@ std::int64_t Task::attempt() const {
 }
 bool Task::is_last_attempt() const {
   return attempt() > attempt_->terms().record.retries;
+}
+const std::string& Task::last_failure() const {
+  return checked(attempt_).terms().record.reason;
 }
 const std::optional<std::string>& Task::checkpoint() const {
   return checked(attempt_).terms().checkpoint;
@@ -204,8 +209,12 @@ Result<TxnResult> Task::finish(Txn writes, Timeout timeout) {
                                   finishing(attempt_, std::move(writes)));
 }
 Result<void> Task::fail(std::string reason, Timeout timeout) {
-  return call_and_wait<void>(executor_of(attempt_), timeout,
-                             ending(attempt_, End::Kind::fail, std::move(reason)));
+  return fail_with_output(std::move(reason), {}, timeout);
+}
+Result<void> Task::fail_with_output(std::string reason, std::string output, Timeout timeout) {
+  return call_and_wait<void>(
+      executor_of(attempt_), timeout,
+      ending(attempt_, End::Kind::fail, std::move(reason), std::move(output)));
 }
 Result<void> Task::put_back(Timeout timeout) {
   return call_and_wait<void>(executor_of(attempt_), timeout, ending(attempt_, End::Kind::put_back));

@@ -42,6 +42,7 @@ class [[nodiscard]] Task {
  public:
   static constexpr std::size_t kLargestPayload = std::size_t{64} * 1024;
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
+  static constexpr std::size_t kLargestOutput = 2048;
   // How long a call that writes tries again by default while the cluster is unreachable.
   static constexpr std::chrono::seconds kTimeout{30};
 
@@ -55,6 +56,8 @@ class [[nodiscard]] Task {
   std::int64_t attempt() const;
   // Whether a failure of this attempt sets the task aside.
   bool is_last_attempt() const;
+  // Why the task has last failed, also if an operator has retried it since. Empty if it never has.
+  const std::string& last_failure() const CONCLAVE_LIFETIME_BOUND;
   // What earlier attempts had saved when this one began; nullopt: nothing.
   const std::optional<std::string>& checkpoint() const CONCLAVE_LIFETIME_BOUND;
 
@@ -107,7 +110,12 @@ class [[nodiscard]] Task {
   // Uses the attempt. The task keeps its checkpoint, and is tried again after a pause. After the
   // last attempt it is set aside with `reason`, of which the first 1,000 bytes are kept.
   Result<void> fail(std::string reason, Timeout timeout = kTimeout);
-  // For an orderly stop: the task keeps its checkpoint and its attempt, and starts next.
+  // The same, and the last kLargestOutput bytes of `output` are kept as UTF-8 text, such as the end
+  // of a log. TaskQueue::details() has them until the task fails again or leaves the queue.
+  Result<void> fail_with_output(std::string reason, std::string output, Timeout timeout = kTimeout);
+  // For an orderly stop: the task keeps its checkpoint and its attempt, and starts next. A task that
+  // is put back five times in a row, each within a second of its start, goes behind the waiting
+  // tasks instead.
   Result<void> put_back(Timeout timeout = kTimeout);
 
   // The same with a handler; see session/handler.h. Without a deadline they try for kTimeout. The

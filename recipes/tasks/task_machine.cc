@@ -256,6 +256,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   terms_->payload = key_at(answer, first + 3).value;
   if (checkpoint.version != 0) terms_->checkpoint = checkpoint.value;
   terms_->fence = {claim.create_revision};
+  terms_->granted_at = moment.now;
   phase_ = Phase::holding;
   step_ = Step::hold;
   // A short task is spared the watch of its claim.
@@ -270,13 +271,15 @@ Txn EndMachine::next(Clocks clocks) {
   Txn txn{.compares = {created_at(claim, terms_->fence.revision)},
           .failure = {Get{claim}, Get{keys_.task(record_.id)}, Get{keys_.done(0, record_.id)},
                       Get{keys_.done(1, record_.id)}}};
-  if (refusal_) return {.success = std::move(txn.failure)};
+  if (yields()) txn.failure.emplace_back(Get{keys_.tail()});
+  is_reading_ = refusal_ || (yields() && !tail_version_);
+  if (is_reading_) return {.success = std::move(txn.failure)};
   if (end_.kind != End::Kind::finish) {
     // A worker that has outlived an earlier attempt may have changed the record.
     txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
     txn.success = end_.kind == End::Kind::fail
-                      ? after_failure(keys_, record_, end_.reason, clocks.wall_ms)
-                      : after_giving_back(keys_, record_, terms_->slot, clocks.wall_ms);
+                      ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)
+                      : put_back(clocks.wall_ms);
     txn.success.emplace_back(Delete{claim});
     return txn;
   }
@@ -296,8 +299,19 @@ Txn EndMachine::next(Clocks clocks) {
   return txn;
 }
 
+bool EndMachine::yields() const {
+  return end_.is_quick && record_.quick_put_backs + 1 >= kQuickPutBacksToYield;
+}
+
+std::vector<Op> EndMachine::put_back(std::int64_t wall_ms) const {
+  Record record = record_;
+  record.quick_put_backs = end_.is_quick ? record.quick_put_backs + 1 : 0;
+  if (yields()) return after_yielding(keys_, record, tail_version_.value_or(0), terms_->fence);
+  return after_giving_back(keys_, record, terms_->slot, wall_ms);
+}
+
 void EndMachine::on_answer(Clocks, const TxnResult& answer) {
-  if (answer.succeeded && !refusal_) {
+  if (answer.succeeded && !is_reading_) {
     TxnResult result = answer;
     result.results.resize(end_.writes.success.size());
     return end(std::move(result));
@@ -309,6 +323,7 @@ void EndMachine::on_answer(Clocks, const TxnResult& answer) {
   }
   const KeyValue& task = key_at(answer, 1);
   if (task.version == 0) return settle(answer);
+  if (yields()) tail_version_ = key_at(answer, 4).version;
   record_ = Record::of(task);
   record_revision_ = task.mod_revision;
 }

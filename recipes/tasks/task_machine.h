@@ -45,6 +45,7 @@ struct Terms {
   std::int64_t added_revision = 0;  // tells the task from an earlier or later one with its id
   std::int64_t record_revision = 0;
   Fence fence{};
+  Instant granted_at{};
 
   std::atomic<bool> is_ending = false;  // step 4 may have been carried out
   std::atomic<bool> has_ended = false;  // it has
@@ -126,8 +127,10 @@ class TaskMachine final : public session::ClaimMachine {
 struct End {
   enum class Kind : std::uint8_t { finish, fail, put_back };
   Kind kind = Kind::finish;
-  Txn writes{};          // of a finish
-  std::string reason{};  // of a failure
+  Txn writes{};           // of a finish
+  std::string reason{};   // of a failure
+  std::string output{};   // likewise
+  bool is_quick = false;  // of a put-back; see kQuickPutBack
 };
 
 // Step 4 of a worker. Its result is that of the user's writes.
@@ -143,6 +146,8 @@ class EndMachine final : public Exchange<TxnResult> {
   Txn next(Clocks clocks) override;
   void on_answer(Clocks clocks, const TxnResult& answer) override;
   bool goes_on_when_full(const Error& refusal) override;
+  bool yields() const;
+  std::vector<Op> put_back(std::int64_t wall_ms) const;
   void settle(const TxnResult& answer);
 
   std::shared_ptr<Terms> terms_;
@@ -150,6 +155,8 @@ class EndMachine final : public Exchange<TxnResult> {
   End end_;
   Record record_;
   std::int64_t record_revision_;
+  std::optional<std::int64_t> tail_version_;  // read only if the task yields
+  bool is_reading_ = false;                   // the latest transaction has no writes
   bool is_store_full_ = false;
   std::optional<Error> refusal_;  // of the latest write; a read finds out what has become of it
   bool has_lost_claim_ = false;

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <condition_variable>
+#include <iterator>
+#include <limits>
 #include <mutex>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -13,7 +16,9 @@
 #include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/tasks/add_machine.h"
+#include "conclave/tasks/batch.h"
 #include "conclave/tasks/entries.h"
+#include "conclave/tasks/pages.h"
 
 namespace conclave {
 namespace {
@@ -24,6 +29,7 @@ using tasks::Record;
 using Change = Txn (*)(const Keys&, const KeyValue&);
 
 constexpr std::int64_t kChangesPerTxn = 100;
+constexpr std::int64_t kKeysPerRead = 1000;
 constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
 
 Result<TxnResult> commit(Store& store, const std::string& name, Txn txn) {
@@ -40,6 +46,10 @@ Result<TxnResult> read_task(Store& store, const std::string& name, const std::st
   return Error{Errc::not_found, "the queue " + name + " has no task " + id};
 }
 
+std::string id_in(const KeyValue& kv, const std::string& prefix) {
+  return session::decode_part(std::string_view(kv.key).substr(prefix.size()));
+}
+
 Get read_page(const Keys& keys, TaskState state, std::int64_t limit, const std::string& after_key) {
   Get get = tasks::read_prefix(keys.prefix_of(state));
   get.key = std::max(get.key, after_key + '\0');
@@ -47,28 +57,81 @@ Get read_page(const Keys& keys, TaskState state, std::int64_t limit, const std::
   return get;
 }
 
-// It passes through the tasks once, so it ends even if workers put tasks into that state meanwhile.
-Result<std::int64_t> change_all(Store& store, const std::string& name, TaskState state,
-                                Change change) {
-  const Keys keys(name);
-  std::int64_t changed = 0;
-  for (std::string after;;) {
-    const Result<TxnResult> read =
-        commit(store, name, {.success = {read_page(keys, state, kChangesPerTxn, after)}});
-    if (!read) return read.error();
-    const GetResult& page = tasks::read_at(*read, 0);
-    if (page.kvs.empty()) return changed;
-    Txn txn;
-    for (const KeyValue& kv : page.kvs) txn.success.emplace_back(change(keys, kv));
-    const Result<TxnResult> answer = session::commit(store, std::move(txn));
-    if (!answer) return answer.error();
-    changed += std::ranges::count_if(answer->results, [](const OpResult& result) {
-      const auto* one = std::get_if<TxnResult>(&result);
-      return one != nullptr && one->succeeded;
-    });
-    if (!page.more) return changed;
-    after = page.kvs.back().key;
+std::vector<TaskInfo> infos_of(const Keys& keys, const std::vector<KeyValue>& records,
+                               const GetResult& claims) {
+  std::vector<TaskInfo> infos;
+  for (const KeyValue& kv : records) {
+    const Record record = Record::of(kv);
+    TaskInfo& info = infos.emplace_back(tasks::info_of(record));
+    info.is_abandoned = info.state == TaskState::running &&
+                        tasks::key_in(claims, keys.claim(record.slot)).version == 0;
   }
+  return infos;
+}
+
+// One nested transaction for each task, so that a task that has changed does not stop the others.
+Txn change_each(const Keys& keys, const std::vector<KeyValue>& records, Change change) {
+  Txn txn;
+  for (const KeyValue& kv : records) txn.success.emplace_back(change(keys, kv));
+  return txn;
+}
+
+Result<std::int64_t> count_changed(const Result<TxnResult>& answer) {
+  if (!answer) return answer.error();
+  return std::ranges::count_if(answer->results, [](const OpResult& result) {
+    const auto* one = std::get_if<TxnResult>(&result);
+    return one != nullptr && one->succeeded;
+  });
+}
+
+Result<std::int64_t> retry_tasks(Store& store, const Keys& keys,
+                                 const std::vector<KeyValue>& records) {
+  return count_changed(session::commit(store, change_each(keys, records, tasks::retry_txn)));
+}
+
+// The same transaction counts the tasks as removed, so that they never look finished (batch.h).
+Result<std::int64_t> remove_tasks(Store& store, const Keys& keys,
+                                  const std::vector<KeyValue>& records) {
+  Txn txn = change_each(keys, records, tasks::remove_txn);
+  txn.success.emplace_back(tasks::count_removed(keys, std::ssize(records)));
+  Result<std::int64_t> removed = count_changed(session::commit(store, txn));
+  if (!removed && machine::is_store_full(removed.error())) {
+    txn.success.back() = tasks::forget_counts(keys);
+    return count_changed(session::commit(store, std::move(txn)));
+  }
+  if (removed && *removed < std::ssize(records)) {
+    const Put correction = tasks::count_removed(keys, *removed - std::ssize(records));
+    if (!session::commit(store, {.success = {correction}}))
+      static_cast<void>(session::commit(store, {.success = {tasks::forget_counts(keys)}}));
+  }
+  return removed;
+}
+
+struct Changed {
+  std::int64_t tasks = 0;
+  std::int64_t missed = 0;  // these have changed between the read and the write
+};
+
+// It passes through the tasks once, so it ends even if workers put tasks below `prefix` meanwhile.
+Result<Changed> change_all(Store& store, const std::string& name, const std::string& prefix,
+                           decltype(&remove_tasks) change) {
+  if (const Result<void> valid = tasks::check_name(name); !valid) return valid.error();
+  Changed changed;
+  const Result<void> visited = tasks::for_each_page(
+      store, prefix, kChangesPerTxn, [&](const std::vector<KeyValue>& page) -> Result<void> {
+        const Result<std::int64_t> count = change(store, Keys(name), page);
+        if (!count) return count.error();
+        changed.tasks += *count;
+        changed.missed += std::ssize(page) - *count;
+        return {};
+      });
+  if (!visited) return visited.error();
+  return changed;
+}
+
+Result<std::int64_t> tasks_of(const Result<Changed>& changed) {
+  if (!changed) return changed.error();
+  return changed->tasks;
 }
 
 Result<void> set(Store& store, const std::string& name, std::string key, std::int64_t number) {
@@ -170,15 +233,21 @@ Result<std::vector<TaskInfo>> TaskQueue::list(TaskState state, std::int64_t limi
   if (state == TaskState::running) txn.success.emplace_back(tasks::read_prefix(keys.claim()));
   const Result<TxnResult> answer = commit(*store_, name_, std::move(txn));
   if (!answer) return answer.error();
-  const GetResult& claims = tasks::read_at(*answer, 1);
+  return infos_of(keys, tasks::read_at(*answer, 0).kvs, tasks::read_at(*answer, 1));
+}
+
+Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
+  // These have to be read together with their claims, and there are only as many as workers.
+  if (state == TaskState::running) return list(state, std::numeric_limits<std::int32_t>::max());
+  if (const Result<void> valid = tasks::check_name(name_); !valid) return valid.error();
+  const Keys keys(name_);
   std::vector<TaskInfo> infos;
-  for (const KeyValue& kv : tasks::read_at(*answer, 0).kvs) {
-    const Record record = Record::of(kv);
-    const std::string claim = keys.claim(record.slot);
-    infos.push_back(tasks::info_of(record));
-    infos.back().is_abandoned =
-        state == TaskState::running && tasks::key_in(claims, claim).version == 0;
-  }
+  const Result<void> visited = tasks::for_each_page(
+      *store_, keys.prefix_of(state), kKeysPerRead, [&](const std::vector<KeyValue>& page) {
+        std::ranges::move(infos_of(keys, page, {}), std::back_inserter(infos));
+        return Result<void>();
+      });
+  if (!visited) return visited.error();
   return infos;
 }
 
@@ -187,12 +256,47 @@ Result<TaskInfo> TaskQueue::find(const std::string& id) const {
   const Result<TxnResult> answer =
       read_task(*store_, name_, id, {tasks::read_prefix(keys.claim())});
   if (!answer) return answer.error();
-  const Record record = Record::of(tasks::key_at(*answer, 0));
-  TaskInfo info = tasks::info_of(record);
-  info.is_abandoned =
-      info.state == TaskState::running &&
-      tasks::key_in(tasks::read_at(*answer, 1), keys.claim(record.slot)).version == 0;
-  return info;
+  return infos_of(keys, tasks::read_at(*answer, 0).kvs, tasks::read_at(*answer, 1)).front();
+}
+
+Result<TaskDetails> TaskQueue::details(const std::string& id) const {
+  enum Read : std::uint8_t { kRecord, kClaims, kPayload, kCheckpoint, kOutput };
+  const Keys keys(name_);
+  const Result<TxnResult> answer =
+      read_task(*store_, name_, id,
+                {tasks::read_prefix(keys.claim()), Get{keys.payload(id)}, Get{keys.checkpoint(id)},
+                 Get{keys.output(id)}});
+  if (!answer) return answer.error();
+  const KeyValue& record = tasks::key_at(*answer, kRecord);
+  TaskDetails details{.info = infos_of(keys, {record}, tasks::read_at(*answer, kClaims)).front(),
+                      .payload = tasks::key_at(*answer, kPayload).value};
+  if (const KeyValue& saved = tasks::key_at(*answer, kCheckpoint); saved.version != 0)
+    details.checkpoint = saved.value;
+  if (Record::of(record).has_output) details.output = tasks::key_at(*answer, kOutput).value;
+  return details;
+}
+
+Result<std::vector<std::string>> TaskQueue::done_ids() const {
+  if (const Result<void> valid = tasks::check_name(name_); !valid) return valid.error();
+  std::set<std::string> ids;
+  for (const int generation : {0, 1}) {
+    const std::string prefix = Keys(name_).done(generation);
+    const Result<void> visited =
+        tasks::for_each_page(*store_, prefix, kKeysPerRead, [&](const std::vector<KeyValue>& page) {
+          for (const KeyValue& kv : page) ids.insert(id_in(kv, prefix));
+          return Result<void>();
+        });
+    if (!visited) return visited.error();
+  }
+  return std::vector(ids.begin(), ids.end());
+}
+
+Result<bool> TaskQueue::is_done(const std::string& id) const {
+  const Keys keys(name_);
+  const Result<TxnResult> answer =
+      commit(*store_, name_, {.success = {Get{keys.done(0, id)}, Get{keys.done(1, id)}}});
+  if (!answer) return answer.error();
+  return tasks::key_at(*answer, 0).version != 0 || tasks::key_at(*answer, 1).version != 0;
 }
 
 Result<std::string> TaskQueue::payload(const std::string& id) const {
@@ -219,21 +323,60 @@ Result<void> TaskQueue::retry(const std::string& id) const {
 }
 
 Result<std::int64_t> TaskQueue::retry_failed() const {
-  return change_all(*store_, name_, TaskState::failed, tasks::retry_txn);
+  return tasks_of(change_all(*store_, name_, Keys(name_).failed(), retry_tasks));
 }
 
 Result<void> TaskQueue::remove(const std::string& id) const {
   for (;;) {
-    Result<TxnResult> answer = read_task(*store_, name_, id);
+    const Result<TxnResult> answer = read_task(*store_, name_, id);
     if (!answer) return answer.error();
-    answer = session::commit(*store_, tasks::remove_txn(Keys(name_), tasks::key_at(*answer, 0)));
-    if (!answer) return answer.error();
-    if (answer->succeeded) return {};
+    const Result<std::int64_t> removed =
+        remove_tasks(*store_, Keys(name_), tasks::read_at(*answer, 0).kvs);
+    if (!removed) return removed.error();
+    if (*removed == 1) return {};
   }
 }
 
 Result<std::int64_t> TaskQueue::remove_all(TaskState state) const {
-  return change_all(*store_, name_, state, tasks::remove_txn);
+  return tasks_of(change_all(*store_, name_, Keys(name_).prefix_of(state), remove_tasks));
+}
+
+Result<std::int64_t> TaskQueue::clear() const {
+  const Keys keys(name_);
+  // The running tasks come last, or else their workers would start one waiting task after another.
+  const std::string prefixes[] = {keys.waiting(), keys.retry(), keys.task()};
+  for (std::int64_t removed = 0;;) {
+    std::int64_t missed = 0;
+    for (const std::string& prefix : prefixes) {
+      const Result<Changed> changed = change_all(*store_, name_, prefix, remove_tasks);
+      if (!changed) return changed.error();
+      removed += changed->tasks;
+      missed = changed->missed;
+    }
+    if (missed == 0) return removed;
+  }
+}
+
+Result<void> TaskQueue::remove_stale_output() const {
+  if (Result<void> valid = tasks::check_name(name_); !valid) return valid;
+  const Keys keys(name_);
+  const auto sweep = [&](const std::vector<KeyValue>& page) -> Result<void> {
+    Txn reads;
+    for (const KeyValue& kv : page)
+      reads.success.emplace_back(Get{keys.task(id_in(kv, keys.output()))});
+    const Result<TxnResult> records = session::commit(*store_, std::move(reads));
+    if (!records) return records.error();
+    Txn deletes;
+    for (std::size_t i = 0; i < page.size(); ++i) {
+      if (Record::of(tasks::key_at(*records, i)).has_output) continue;
+      deletes.success.emplace_back(Txn{.compares = {modified_at(page[i].key, page[i].mod_revision)},
+                                       .success = {Delete{page[i].key}}});
+    }
+    if (deletes.success.empty()) return {};
+    const Result<TxnResult> deleted = session::commit(*store_, std::move(deletes));
+    return deleted ? Result<void>() : deleted.error();
+  };
+  return tasks::for_each_page(*store_, keys.output(), kChangesPerTxn, sweep);
 }
 
 Result<void> TaskQueue::remove_queue() const {

@@ -25,9 +25,9 @@ struct NewTask {
 };
 
 struct AddOptions {
-  // Leave out ids that have finished recently, so that you can repeat an interrupted batch. A queue
-  // remembers an id for at least a day or 100,000 further tasks, whichever ends first. While it has
-  // workers, it forgets the id after twice that.
+  // Leave out ids that have finished recently, also in an earlier batch or with another payload. A
+  // queue remembers an id for a day, unless 100,000 more tasks finish sooner. While it has workers,
+  // it forgets the id after twice that.
   bool skip_done = false;
   // Add nothing beyond this many tasks in the queue, including running and failed ones.
   std::int64_t max_backlog = 1'000'000;
@@ -51,7 +51,7 @@ struct [[nodiscard]] AddReport {
 };
 
 enum class TaskState : std::uint8_t {
-  waiting,   // for its first attempt
+  waiting,   // for its first attempt, or behind the others; see Task::put_back()
   running,   // or its worker has died, and no other worker has noticed that yet
   retrying,  // it waits for a further attempt, or was put back
   failed,    // it was set aside
@@ -69,6 +69,14 @@ struct TaskInfo {
   std::string position{};     // for TaskQueue::list()
 };
 
+// All that a queue knows about one task, at one revision.
+struct TaskDetails {
+  TaskInfo info{};
+  std::string payload{};
+  std::optional<std::string> checkpoint{};
+  std::string output{};  // of the failure in `info.reason`; see Task::fail_with_output()
+};
+
 // The counts of a queue at one revision. Each task is in exactly one of the first five.
 struct TaskQueueStatus {
   std::int64_t waiting = 0;
@@ -84,6 +92,10 @@ struct TaskQueueStatus {
   bool paused = false;
   bool exists = false;  // somebody has added a task, set something, or worked on it
   std::int64_t revision = 0;
+  // How many tasks of the present batch have finished. A batch begins when tasks are added to a
+  // queue in which none waits or runs. nullopt: unknown until the next batch, because release 0.9
+  // has added tasks, or tasks were removed from a full store.
+  std::optional<std::int64_t> finished{};
 
   std::int64_t unfinished() const { return waiting + running + abandoned + retrying; }
   bool has_worker() const { return workers > 0 || running > 0; }
@@ -121,7 +133,8 @@ class TaskQueue {
   // id that has finished runs again. After an error the report says which tasks were added, and the
   // message says how many. Errors: invalid_argument: an id or a payload is not allowed, and nothing
   // was added. resource_exhausted: `max_backlog` is reached, or the store is full. cancelled.
-  // unavailable. unknown_outcome: repeat the call with `skip_done`. permission_denied.
+  // unavailable. permission_denied. unknown_outcome: add the tasks again that the report calls
+  // unknown or not_added; those that have finished meanwhile then run a second time.
   AddReport add(std::vector<NewTask> tasks, const AddOptions& options = {}) const;
   // The same for one task. The outcome is added, already_queued or recently_done.
   Result<AddOutcome> add(std::string id, std::string payload, const AddOptions& options = {}) const;
@@ -139,9 +152,15 @@ class TaskQueue {
   // will start. For the next page, pass the `position` of the last task as `after`.
   Result<std::vector<TaskInfo>> list(TaskState state, std::int64_t limit = 1000,
                                      const std::string& after = {}) const;
-  // Errors of these two: not_found: the queue has no such task.
+  // All tasks in that state. On etcd this is much faster than list() for one page after another.
+  Result<std::vector<TaskInfo>> list_all(TaskState state) const;
+  // Errors of these three: not_found: the queue has no such task.
   Result<TaskInfo> find(const std::string& id) const;
   Result<std::string> payload(const std::string& id) const;
+  Result<TaskDetails> details(const std::string& id) const;
+  // The finished ids that the queue remembers, sorted; see AddOptions::skip_done.
+  Result<std::vector<std::string>> done_ids() const;
+  Result<bool> is_done(const std::string& id) const;
 
   // Lets a failed task, or one that pauses before a retry, start next. It keeps its checkpoint, and
   // gets all its attempts anew. Errors: not_found; refused: the task is waiting or running.
@@ -153,6 +172,10 @@ class TaskQueue {
   Result<void> remove(const std::string& id) const;
   // The same for all tasks in that state. Returns their number.
   Result<std::int64_t> remove_all(TaskState state) const;
+  // The same for the tasks in all states. The queue keeps its settings and its finished ids.
+  Result<std::int64_t> clear() const;
+  // Deletes stored output that belongs to no task's last failure. Release 0.9 leaves that behind.
+  Result<void> remove_stale_output() const;
   // Removes the queue with its settings and its memory of finished ids. Errors: refused: it has
   // tasks or workers.
   Result<void> remove_queue() const;
