@@ -23,7 +23,7 @@ cli_folder(sources lock lock.cc)
 cli_folder(sources election elect.cc election_text.cc election_verbs.cc)
 cli_folder(sources once once.cc once_text.cc)
 cli_folder(sources semaphore queue_pace.cc checkpoint.cc semaphore.cc semaphore_flags.cc semaphore_text.cc)
-cli_folder(sources tasks task_orders.cc task_work.cc tasks_text.cc)
+cli_folder(sources tasks batch_progress.cc task_orders.cc task_work.cc tasks_text.cc)
 cli_folder(sources rollout hosts_file.cc listed_zones.cc plan_flags.cc rollout_orders.cc rollout_run.cc
   rollout_status.cc rollout_text.cc)
 cli_folder(sources registry discover.cc register.cc registry_text.cc override.cc)

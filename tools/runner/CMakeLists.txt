@@ -14,7 +14,7 @@ conclave_room(runner
           rollout/rollout_policy.cc rollout/rollout_run.cc
           policies/election.cc policies/election_checks.cc policies/election_setup.cc
           policies/lock.cc policies/once.cc policies/once_text.cc policies/registration.cc policies/rollout_watch.cc
-          policies/tasks.cc
+          tasks/error_pipe.cc tasks/jobs.cc tasks/placeholder.cc tasks/task_policy.cc
           supervisor/queue_text.cc supervisor/retry.cc supervisor/signals.cc supervisor/supervisor.cc
           supervisor/unreachable_notice.cc supervisor/wait_machine.cc
   DEPENDS base api store client machine session lock failover once semaphore rollout registry tasks tls inspect

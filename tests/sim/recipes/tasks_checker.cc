@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/tasks/batch.h"
+
 namespace conclave::sim {
 namespace {
 
@@ -96,6 +98,7 @@ void TasksChecker::changed(const std::vector<Event>& events) {
   each(put, keys_.task(), [&](Text id, const KeyValue& kv) { on_record(id, kv); });
   if (simulation_.failed()) return;
   check_keys();
+  check_batch();
   last_empty_ = unfinished_task() ? std::min(last_empty_, now()) : Instant::max();
 }
 
@@ -129,6 +132,8 @@ void TasksChecker::on_record(const std::string& id, const KeyValue& kv) {
     return simulation_.count("retried by an operator");
   }
   if (kv.version == 1) return;
+  if (before.state() == TaskState::running && record.state() == TaskState::waiting)
+    on_yield(history);
   if (record.attempts < before.attempts && history.runs.back().fate != Fate::put_back)
     simulation_.count(before.state() == TaskState::failed ? "revived" : "given back");
   if (record.state() != TaskState::failed || before.state() == TaskState::failed) return;
@@ -142,6 +147,15 @@ void TasksChecker::on_record(const std::string& id, const KeyValue& kv) {
   if (record.reason.empty() || (has_failed && end && record.reason != end->reason))
     fail(id + " was set aside without its reason");
   simulation_.count(has_failed ? "set aside after a failure" : "set aside after a death");
+}
+
+void TasksChecker::on_yield(History& history) {
+  const auto put_backs = std::ranges::distance(
+      history.runs | std::views::reverse |
+      std::views::take_while([](const Run& run) { return run.fate == Fate::put_back; }));
+  if (put_backs < 5) fail(history.id + " has lost its turn too early");
+  history.first_since = 0;
+  simulation_.count("yielded");
 }
 
 void TasksChecker::on_checkpoint(const std::string& id, const std::string& checkpoint) {
@@ -190,6 +204,7 @@ void TasksChecker::on_claim_gone(const std::string& claim, const std::vector<Eve
 void TasksChecker::on_departure(const std::string& id, const std::vector<Event>& events) {
   const std::string payload = ledger_.payloads.extract(id).mapped();
   ledger_.records.erase(id);
+  ++ledger_.departures;
   last_queued_[id] = now();
   if (is_operating_) return simulation_.count("removed");
   const std::vector<Run>& runs = ledger_.histories.at(payload).runs;
@@ -286,7 +301,26 @@ void TasksChecker::check_keys() {
       count_in("waiting") + count_in("started") + count_in("retry") + count_in("failed");
   if (places != std::ssize(ledger_.records) || count_in("payload") != places)
     fail("a place or a payload was left behind");
+  for (const auto& [id, record] : ledger_.records) {
+    const KeyValue* output = find(keys_.output(id));
+    if (record.has_output && (output == nullptr || output->value != "log of " + record.reason))
+      fail(id + " has the output of another failure");
+  }
   if (count_in("checkpoint") != checkpoints) fail("a checkpoint is lost, or was left behind");
+}
+
+// The simulation's operator does not count its removals, so those pass for finished tasks.
+void TasksChecker::check_batch() {
+  const GetResult counts = *simulation_.server.store().get(tasks::read_prefix(keys_.batch()));
+  const KeyValue* tail = find(keys_.tail());
+  const KeyValue* start = find(keys_.batch() + "start");
+  const std::int64_t earlier =
+      start != nullptr ? session::Fields::of(start->value).number("finished").value_or(0) : 0;
+  if (earlier > 0) simulation_.count("new batch");
+  if (tail != nullptr &&
+      tasks::finished_in_batch(keys_, counts, *tail, std::ssize(ledger_.records)) !=
+          ledger_.departures - earlier)
+    fail("the count of finished tasks is wrong");
 }
 
 void TasksChecker::restored(bool same_id) {

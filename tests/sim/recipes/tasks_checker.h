@@ -113,6 +113,7 @@ class TasksChecker {
     std::map<std::string, std::string> claims;   // the payload, by key
     std::map<std::string, Instant> finished_at;  // by id, if the queue has to remember that
     std::int64_t last_start = 0;
+    std::int64_t departures = 0;  // tasks that have finished or were removed
   };
 
   // An attempt, as its worker has seen it.
@@ -166,6 +167,8 @@ class TasksChecker {
   void check_turn(const std::string& id);
   void check_pause(const History& history, std::int64_t used);
   void check_keys();
+  void check_batch();
+  void on_yield(History& history);
 
   Simulation& simulation_;
   const QueueRules rules_;

@@ -182,10 +182,13 @@ void TasksProcess::step(Thread& thread) {
 }
 
 tasks::End TasksProcess::draw_end(const tasks::Attempt& attempt) {
-  if (world_.chance(1, 10)) return {.kind = tasks::End::Kind::put_back};
+  if (world_.chance(attempt.terms().payload.ends_with("bounces") ? 8 : 1, 10))
+    return {.kind = tasks::End::Kind::put_back};
   if (attempt.terms().payload.ends_with("fails") || world_.chance(1, 8)) {
+    const std::string reason = "fence " + std::to_string(attempt.claim()->fence().revision);
     return {.kind = tasks::End::Kind::fail,
-            .reason = "fence " + std::to_string(attempt.claim()->fence().revision)};
+            .reason = reason,
+            .output = world_.chance(1, 2) ? "log of " + reason : ""};
   }
   tasks::End finish;
   if (world_.chance(3, 4)) finish.writes.success.emplace_back(TasksChecker::result_of(attempt));

@@ -63,8 +63,9 @@ class QueueSimulation : public Simulation {
     for (NewTask& task : tasks) {
       const std::uint64_t kind = below(setting_.is_calm ? 29 : 30);
       const std::uint64_t id = world.chance(1, 2) ? below(8) : 8 + below(1000);
+      const char* harmless = kind == 4 ? "bounces" : "good";
       task = producer.make_task("t" + std::to_string(id),
-                                kind == 29 ? "kills" : (kind < 4 ? "fails" : "good"));
+                                kind == 29 ? "kills" : (kind < 4 ? "fails" : harmless));
     }
     producer.add(std::move(tasks));
   }
@@ -275,6 +276,8 @@ TEST(TasksSimulation, HoldsUnderFaults) {
                        "finish refused",
                        "given back",
                        "revived",
+                       "yielded",
+                       "new batch",
                        "paused after a failure",
                        "paused after a death",
                        "set aside after a failure",
@@ -314,6 +317,9 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(tasks, set_aside_early), "attempts left"},
                      {PLANTED_BUG(tasks, forget_reason), "without its reason"},
                      {PLANTED_BUG(tasks, stop_uses_attempt), "back has used"},
+                     {PLANTED_BUG(tasks, yield_at_once), "too early"},
+                     {PLANTED_BUG(tasks, count_skipped_tasks), "count of finished"},
+                     {PLANTED_BUG(tasks, keep_output_after_death), "another failure"},
                      {PLANTED_BUG(tasks, outage_uses_attempt), "survived an outage"},
                      {PLANTED_BUG(tasks, overlook_restore), "never finishes"}});
   expect_bugs_found(50, run_calm,

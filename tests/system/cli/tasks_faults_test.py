@@ -34,7 +34,8 @@ class OnConclaved(TasksRig):
         ids = [f"task-{number}" for number in range(TASKS)]
         self.run_conclave("tasks", "add", "q", *ids)
         flags = ("--limit", LIMIT, "--ttl", 3, "--retries", 20, "--retry-pause", "100ms")
-        workers = [self.work(SCRIPT, *flags) for _ in range(LIMIT + 1)]
+        kinds = [(), (), (), ("-j", 4), ("-j", 4, "--keep-errors")]
+        workers = [self.work(SCRIPT, *flags, *kind) for kind in kinds]
         waiting = self.conclave("tasks", "wait", "q", "--timeout", "20m")
         faults: list[str] = []
         while waiting.poll() is None:
@@ -49,7 +50,7 @@ class OnConclaved(TasksRig):
                 self.assertIsNone(workers[index].poll(), self.recent())
                 workers[index].send_signal(signal.SIGKILL if faults[-1] == "kill" else signal.SIGTERM)
                 workers[index].wait()
-                workers[index] = self.work(SCRIPT, *flags)
+                workers[index] = self.work(SCRIPT, *flags, *kinds[index])
             else:
                 for each in range(3) if faults[-1] == "cluster" else [index % 3]:
                     members[each] = self.restart(members[each])
@@ -73,7 +74,7 @@ class OnConclaved(TasksRig):
         self.until("a store", lambda: self.conclave("get", "x").wait() == 0)
         done = json.loads(self.output("get", "--prefix", "+tasks/q/done/", "-w", "json"))["kvs"]
         self.assertEqual([kv["version"] for kv in done], [1] * TASKS)
-        self.assertEqual(self.queue()["tasks"], [])
+        self.assertEqual((self.queue()["tasks"], self.queue()["finished"]), ([], TASKS))
 
 
 class OnEtcd(OnConclaved):

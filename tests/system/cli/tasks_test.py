@@ -73,7 +73,7 @@ class OnConclaved(TasksRig):
                                   ("add q", b"ab\x1bc", "control"), ("add q", b".\0./a\0", "control"), ("add q", b"caf\xe9", "UTF-8"),
                                   ("work q", b"", "COMMAND"), ("work q --limit 0 -- true", b"", "--limit"),
                                   ("work q --retries=-1 -- true", b"", "--retries"), ("limit q 0", b"", "none"),
-                                  ("list q --state done", b"", "--state"), ("retry q", b"", "--all"), ("remove q", b"", "--state"),
+                                  ("list q --state over", b"", "--state"), ("retry q", b"", "--all"), ("remove q", b"", "--state"),
                                   ("remove q a --state failed", b"", "either")):
             self.assertIn(cause, self.run_conclave("tasks", *line.split(), data=data, status=123), line)
         for line in ("wait q", "list q", "resume q", "retry q --all", "remove q a", "work q --until-empty -- true"):
@@ -275,7 +275,7 @@ class Store(TasksRig):
         self.run_conclave("tasks", "add", "q", "a", "b")
         self.hold()
         lines = "".join(f"{number}\t{'x' * 10000}\n" for number in range(1000))
-        self.assertIn("--skip-done", self.run_conclave("tasks", "add", "q", data=lines.encode(), status=1))
+        self.assertIn("repeat this command unchanged", self.run_conclave("tasks", "add", "q", data=lines.encode(), status=1))
         # Small writes still pass until the alarm is committed.
         self.until("the alarm", lambda: "NOSPACE is raised" in self.recent())
         (self.folder / "go").touch()

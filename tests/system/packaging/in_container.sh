@@ -48,6 +48,30 @@ eventually test -e reloaded -a -e copy/ing -a -e promote
 systemctl kill --kill-who=main -s KILL db-master
 eventually test -e demote
 
+# A restart lets a short task finish, and puts a long one back. A broken worker stays stopped.
+install /dev/stdin /opt/encode << 'END'
+#!/bin/sh
+until [ -e "/opt/go-$1" ]; do sleep 0.1; done
+END
+printf 'ARGUMENTS=-j 2 -I {} -- /opt/encode {}\nFINISH_TIMEOUT=5s\n' > /etc/conclave/tasks-videos
+conclave tasks add videos short long
+systemctl enable --now conclave-tasks@videos
+eventually says '2 running' conclave tasks list videos
+conclave tasks pause videos
+systemctl --no-block restart conclave-tasks@videos
+eventually says 'finishing the running tasks' journalctl -u conclave-tasks@videos
+touch go-short
+eventually says '"state":"retrying","attempts":0' conclave tasks show videos long -w json
+says '1 finished' conclave tasks list videos
+systemctl stop conclave-tasks@videos
+test "$(systemctl show -P Result conclave-tasks@videos)" = success
+printf 'ARGUMENTS=-- cat /missing\nEXIT_AFTER_FAILURES=1\n' > /etc/conclave/tasks-videos
+conclave tasks resume videos
+systemctl start conclave-tasks@videos
+eventually systemctl is-failed conclave-tasks@videos
+says 'No such file' conclave tasks show videos long
+systemctl reset-failed conclave-tasks@videos
+
 # The manual's one line, on Debian's own cluster.
 apt_get install postgresql
 # The container has no /sbin/init, so the package does not start its cluster.

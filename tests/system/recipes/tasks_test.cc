@@ -139,6 +139,9 @@ TEST_F(TasksOnStore, TheLargestValuesFit) {
       queue_->add(numbered(50, payload, std::string(250, '/')), {.skip_done = true}).error);
   TaskWorker worker(*session_, "q");
   ASSERT_TRUE(worker.take().value().save_checkpoint(checkpoint));
+  // A task that has failed before needs one more operation to finish.
+  ASSERT_TRUE(worker.take().value().fail_with_output("bad", "log"));
+  ASSERT_TRUE(queue_->retry(queue_->list(TaskState::retrying).value().at(0).id));
   Task task = worker.take().value();
   EXPECT_TRUE(task.payload() == payload && task.checkpoint() == checkpoint);
   Txn writes;

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/policies/tasks.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/runner/tasks/task_policy.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/write_order.h"

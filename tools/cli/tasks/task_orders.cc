@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "conclave/cli/format/table.h"
 #include "conclave/cli/tasks/tasks_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/session/wall_clock.h"
@@ -16,16 +17,20 @@ namespace conclave::cli {
 namespace {
 
 constexpr TextFlag kTaskStateFlag{"state", ValueKind::word};
-constexpr BooleanFlag kAllFailedFlag{"all"};
+constexpr BooleanFlag kAllTasksFlag{"all"};
 constexpr BooleanFlag kWholeQueueFlag{"queue"};
 
-// Errors: invalid_argument.
-Result<std::optional<TaskState>> chosen_task_state(const Arguments& arguments) {
+// Finished tasks have left the queue, so this word is no TaskState.
+constexpr const char* kDoneState = "done";
+
+// `choices` are the words that the verb takes. Errors: invalid_argument.
+Result<std::optional<TaskState>> chosen_task_state(const Arguments& arguments,
+                                                   const std::string& choices) {
   if (!arguments.has(kTaskStateFlag)) return std::optional<TaskState>();
   const std::string word = arguments.get(kTaskStateFlag);
   const auto* const state = std::ranges::find(kTaskStates, word, task_state_name);
   if (state != std::end(kTaskStates)) return std::optional(*state);
-  return usage_error("--state is waiting, running, retrying or failed, not " + printable(word));
+  return usage_error("--state is " + choices + ", not " + printable(word));
 }
 
 Result<std::string> list_task_queues(Client& client, bool as_json) {
@@ -37,19 +42,36 @@ Result<std::string> list_task_queues(Client& client, bool as_json) {
     const Result<TaskQueueStatus> status = TaskQueue(client, name).status();
     if (!status) return status.error();
     if (!status->exists) continue;
-    text += printable(name) + ": " + task_counts_text(*status) + "\n";
+    text += task_queue_line(name, *status);
     all.push(task_queue_json(name, *status));
   }
   return as_json ? all.line() : text;
 }
 
+Json done_task_json(const std::string& id) {
+  return Json::object().add("id", id).add("state", kDoneState);
+}
+
+Result<std::string> list_done_tasks(const TaskQueue& queue, const TaskQueueStatus& status,
+                                    bool as_json) {
+  const Result<std::vector<std::string>> ids = queue.done_ids();
+  if (!ids) return ids.error();
+  if (as_json)
+    return task_queue_json(queue.name(), status)
+        .add("tasks", Json::array(*ids, done_task_json))
+        .line();
+  Rows rows;
+  for (const std::string& id : *ids) rows.push_back({printable(id), kDoneState});
+  return task_queue_line(queue.name(), status) + aligned(rows, "  ");
+}
+
 Result<std::string> list_tasks(const Arguments& arguments) {
-  constexpr std::int64_t kPageSize = 1000;
   const Result<bool> json = wants_json(arguments, "tasks list");
   if (!json) return json.error();
-  const auto chosen = chosen_task_state(arguments);
-  if (!chosen) return chosen.error();
-  if (*chosen && arguments.operands.empty())
+  const bool lists_done = arguments.get(kTaskStateFlag) == kDoneState;
+  const auto chosen = chosen_task_state(arguments, "waiting, running, retrying, failed or done");
+  if (!chosen && !lists_done) return chosen.error();
+  if (arguments.has(kTaskStateFlag) && arguments.operands.empty())
     return usage_error("--state needs the NAME of a queue");
   auto client = connect(arguments);
   if (!client) return client.error();
@@ -57,22 +79,38 @@ Result<std::string> list_tasks(const Arguments& arguments) {
   const TaskQueue queue(*client, arguments.operands.front());
   const Result<TaskQueueStatus> status = existing_queue_status(queue);
   if (!status) return status.error();
+  if (lists_done) return list_done_tasks(queue, *status, *json);
   std::vector<TaskInfo> tasks;
   for (const TaskState state : kTaskStates) {
     if (chosen->value_or(state) != state) continue;
-    for (std::string after;; after = tasks.back().position) {
-      const Result<std::vector<TaskInfo>> page = queue.list(state, kPageSize, after);
-      if (!page) return page.error();
-      tasks.insert(tasks.end(), page->begin(), page->end());
-      if (std::ssize(*page) < kPageSize) break;
-    }
+    const Result<std::vector<TaskInfo>> found = queue.list_all(state);
+    if (!found) return found.error();
+    tasks.insert(tasks.end(), found->begin(), found->end());
   }
   if (*json)
     return task_queue_json(queue.name(), *status)
         .add("tasks", Json::array(tasks, task_json))
         .line();
-  return printable(queue.name()) + ": " + task_counts_text(*status) + "\n" +
-         task_table(tasks, session::wall_clock_ms());
+  return task_queue_line(queue.name(), *status) + task_table(tasks, session::wall_clock_ms());
+}
+
+Result<std::string> show_task(const Arguments& arguments) {
+  const Result<bool> json = wants_json(arguments, "tasks show");
+  if (!json) return json.error();
+  auto client = connect(arguments);
+  if (!client) return client.error();
+  const TaskQueue queue(*client, arguments.operands.front());
+  const std::string& id = arguments.operands.at(1);
+  const Result<TaskDetails> task = queue.details(id);
+  if (task)
+    return *json ? details_json(*task).line() : details_text(*task, session::wall_clock_ms());
+  if (task.error().code != Errc::not_found) return task.error();
+  if (const Result<TaskQueueStatus> status = existing_queue_status(queue); !status)
+    return status.error();
+  const Result<bool> is_done = queue.is_done(id);
+  if (!is_done || !*is_done) return is_done ? task.error() : is_done.error();
+  return *json ? done_task_json(id).line()
+               : detail_field("id:", id) + detail_field("state:", kDoneState);
 }
 
 // Runs `order` on the queue that the first operand names. A mistyped name must not pass unnoticed,
@@ -116,7 +154,7 @@ int order_each_task(const Arguments& arguments, const char* verb,
 }
 
 int run_tasks_retry(const Arguments& arguments) {
-  const bool all = arguments.get(kAllFailedFlag);
+  const bool all = arguments.get(kAllTasksFlag);
   if (all == (arguments.operands.size() > 1))
     return fail(usage_error("tasks retry needs either ids or --all"));
   return order_task_queue(arguments, /*may_create=*/false, [&](const TaskQueue& queue) {
@@ -126,13 +164,15 @@ int run_tasks_retry(const Arguments& arguments) {
 }
 
 int run_tasks_remove(const Arguments& arguments) {
-  const auto state = chosen_task_state(arguments);
+  const auto state = chosen_task_state(arguments, "waiting, running, retrying or failed");
   if (!state) return fail(state.error());
   const bool whole = arguments.get(kWholeQueueFlag);
-  if ((whole || *state) == (arguments.operands.size() > 1))
-    return fail(usage_error("tasks remove needs either ids, --state or --queue"));
+  const bool all = arguments.get(kAllTasksFlag);
+  if ((whole || all || *state) == (arguments.operands.size() > 1))
+    return fail(usage_error("tasks remove needs either ids, --state, --all or --queue"));
   return order_task_queue(arguments, /*may_create=*/false, [&](const TaskQueue& queue) {
     if (whole) return finish_task_order(queue.remove_queue());
+    if (all) return print_task_count("removed ", queue.clear());
     if (*state) return print_task_count("removed ", queue.remove_all(**state));
     return order_each_task(arguments, "removed ", std::bind_front(&TaskQueue::remove, &queue));
   });
@@ -160,11 +200,16 @@ int run_tasks_limit(const Arguments& arguments) {
 }
 
 constexpr Flag kTasksListFlags[] = {
-    {kTaskStateFlag, {.help = "only the tasks that are waiting, running, retrying or failed"}},
+    {kTaskStateFlag,
+     {.help = "only the tasks that are waiting, running, retrying or failed; done lists the "
+              "finished ids that the queue remembers"}},
 };
-constexpr Flag kTasksRetryFlags[] = {{kAllFailedFlag, {.help = "retry all failed tasks"}}};
+constexpr Flag kTasksRetryFlags[] = {{kAllTasksFlag, {.help = "retry all failed tasks"}}};
 constexpr Flag kTasksRemoveFlags[] = {
     {kTaskStateFlag, {.help = "remove all tasks that are waiting, running, retrying or failed"}},
+    {kAllTasksFlag,
+     {.help = "remove all tasks in these four states; the queue keeps its settings",
+      .excludes = "state queue"}},
     {kWholeQueueFlag,
      {.help = "remove a queue that has no tasks and no workers, with its limit and its memory of "
               "finished ids",
@@ -177,12 +222,23 @@ constexpr Verb kTaskOrderVerbs[] = {
      .operand_kinds = {ValueKind::name},
      .checks_format = true,
      .summary = "list the queues, or the tasks of one queue",
-     .details = "In the counts, tasks that wait for a further attempt are among the waiting ones.",
+     .details = "In the counts, tasks that wait for a further attempt are among the waiting ones. "
+                "A batch begins when tasks are added to a queue in which none waits or runs.",
      .example = "  conclave tasks list\n"
                 "  conclave tasks list videos --state failed -w json",
      .flags = kTasksListFlags,
      .recipe = &kTaskQueueRecipe,
      .run = [](const Arguments& arguments) { return print(list_tasks(arguments)); }},
+    {.name = "tasks show",
+     .operands = "NAME ID",
+     .operand_kinds = {ValueKind::name, ValueKind::name},
+     .checks_format = true,
+     .summary = "show a task with its payload, checkpoint, worker and last error",
+     .details = "The error includes the end of COMMAND's standard error if the worker has "
+                "--keep-errors. In JSON, the payload and the checkpoint are in base64.",
+     .example = "  conclave tasks show videos intro.mov",
+     .recipe = &kTaskQueueRecipe,
+     .run = [](const Arguments& arguments) { return print(show_task(arguments)); }},
     {.name = "tasks retry",
      .operands = "NAME [ID…]",
      .operand_kinds = {ValueKind::name, ValueKind::name},
@@ -200,7 +256,8 @@ constexpr Verb kTaskOrderVerbs[] = {
      .summary = "remove tasks with their checkpoints, or an empty queue",
      .details = "If a task is running, its worker terminates COMMAND and takes the next task.",
      .example = "  conclave tasks remove videos intro.mov\n"
-                "  conclave tasks remove videos --state failed",
+                "  conclave tasks remove videos --state failed\n"
+                "  conclave tasks remove videos --all",
      .flags = kTasksRemoveFlags,
      .recipe = &kTaskQueueRecipe,
      .run = run_tasks_remove},

@@ -8,13 +8,14 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/cli/format/progress_bar.h"
 #include "conclave/cli/format/terminal_line.h"
+#include "conclave/cli/tasks/batch_progress.h"
 #include "conclave/cli/tasks/tasks_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
-#include "conclave/runner/policies/tasks.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/runner/tasks/placeholder.h"
+#include "conclave/runner/tasks/task_policy.h"
 #include "conclave/session/key_part.h"
 #include "conclave/tasks/summary.h"
 
@@ -28,6 +29,15 @@ constexpr NumberFlag kTaskLimitFlag{"limit"};
 constexpr NumberFlag kRetriesFlag{"retries"};
 constexpr DurationFlag kRetryPauseFlag{"retry-pause"};
 constexpr BooleanFlag kUntilEmptyFlag{"until-empty"};
+constexpr BooleanFlag kNullFlag{"null"};
+constexpr NumberFlag kJobsFlag{"jobs"};
+constexpr TextFlag kPlaceholderFlag{"placeholder"};
+constexpr BooleanFlag kFinishOnStopFlag{"finish-on-stop"};
+constexpr BooleanFlag kKeepErrorsFlag{"keep-errors"};
+constexpr NumberFlag kExitAfterFailuresFlag{"exit-after-failures"};
+
+// Each job has a thread and a guardian.
+constexpr std::int64_t kMostJobs = 1000;
 
 int run_tasks_add(const Arguments& arguments) {
   const Result<bool> json = wants_json(arguments, "tasks add");
@@ -40,9 +50,11 @@ int run_tasks_add(const Arguments& arguments) {
   for (const std::string& id : std::span(arguments.operands).subspan(1))
     tasks.push_back({id, payload});
   if (tasks.empty()) {
-    const Result<std::string> lines = all_of_standard_input();
-    if (!lines) return fail(lines.error());
-    tasks = tasks_in_lines(*lines, payload);
+    const Result<std::string> list = all_of_standard_input();
+    if (!list) return fail(list.error());
+    auto listed = (arguments.get(kNullFlag) ? tasks_between_zeros : tasks_in_lines)(*list, payload);
+    if (!listed) return fail(listed.error());
+    tasks = *std::move(listed);
   }
   auto client = Client::connect(*std::move(options));
   if (!client) return fail(client.error());
@@ -59,9 +71,29 @@ int run_tasks_add(const Arguments& arguments) {
     return print(*json ? added_json(report).line() : added_text(queue.name(), report));
   }
   const int status = fail(*report.error);
-  if (report.count(AddOutcome::added) + report.count(AddOutcome::unknown) > 0)
-    say("to add the rest, repeat this command with --skip-done");
+  if (report.count(AddOutcome::added) + report.count(AddOutcome::unknown) == 0) return status;
+  say("to add the rest, repeat this command unchanged");
+  if (!arguments.get(kSkipDoneFlag))
+    say("tasks that have finished meanwhile then run again; --skip-done would also skip those of "
+        "earlier batches");
   return status;
+}
+
+// Reads the flags that say how COMMAND is run. Errors: invalid_argument.
+Result<void> take_job_flags(const Arguments& arguments, runner::WorkRequest& request) {
+  if (arguments.has(kJobsFlag)) {
+    request.jobs = arguments.get(kJobsFlag);
+    if (request.jobs < 1 || request.jobs > kMostJobs)
+      return usage_error("--jobs is a number from 1 to " + std::to_string(kMostJobs));
+  }
+  request.finishes_on_stop = arguments.get(kFinishOnStopFlag);
+  request.keeps_errors = arguments.get(kKeepErrorsFlag);
+  request.exit_after_failures = arguments.get(kExitAfterFailuresFlag);
+  if (arguments.has(kExitAfterFailuresFlag) && request.exit_after_failures < 1)
+    return usage_error("--exit-after-failures is at least 1");
+  request.placeholder = arguments.get(kPlaceholderFlag);
+  if (!arguments.has(kPlaceholderFlag)) return {};
+  return runner::check_placeholder(arguments.command, request.placeholder);
 }
 
 int run_tasks_work(const Arguments& arguments) {
@@ -78,8 +110,11 @@ int run_tasks_work(const Arguments& arguments) {
   if (arguments.has(kTaskLimitFlag) && request.worker.initial_limit < 1)
     return fail(usage_error("--limit is at least 1"));
   if (request.worker.retries < 0) return fail(usage_error("--retries is at least 0"));
+  if (auto good = take_job_flags(arguments, request); !good) return fail(good.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
+  const std::string warning = runner::warning_of_braces(arguments.command, request.placeholder);
+  if (!warning.empty()) say(warning);
   return finish(arguments, runner::work_on_tasks(*options, request));
 }
 
@@ -90,10 +125,10 @@ class BatchDisplay {
 
   // Returns the exit status once no task is unfinished.
   std::optional<int> show(const TaskQueueStatus& status) {
-    // The queue also remembers earlier batches, and forgets old tasks.
-    done_ += std::max<std::int64_t>(0, status.done - remembered_.value_or(status.done));
-    remembered_ = status.done;
+    const Instant now = BootClock::now();
     if (status.unfinished() == 0) {
+      if (line_.columns() > 0)
+        say(printable(name_) + ": " + batch_summary(status, now - began_at_));
       if (status.failed == 0) return 0;
       say(printable(name_ + " " + summarize(name_, {status}).findings.front().text));
       return static_cast<int>(ExitStatus::failed);
@@ -104,12 +139,7 @@ class BatchDisplay {
                                                                           : "";
     readings_ = std::exchange(obstacle_, obstacle) == obstacle ? readings_ + 1 : 0;
     if (readings_ == 2 && !obstacle.empty()) say(printable(name_) + " " + obstacle);
-    const Progress progress{done_, status.failed, status.running,
-                            done_ + status.failed + status.unfinished()};
-    line_.show(progress.line(std::to_string(done_) + " of " + std::to_string(progress.total) +
-                                 " done, " + std::to_string(status.running) + " running, " +
-                                 std::to_string(status.failed) + " failed",
-                             line_.columns()));
+    line_.show(progress_line(status, estimate_.time_left(status, now), line_.columns()));
     return std::nullopt;
   }
   void clear() { line_.clear(); }
@@ -117,8 +147,8 @@ class BatchDisplay {
  private:
   std::string name_;
   TerminalLine line_;
-  std::int64_t done_ = 0;  // since the first reading
-  std::optional<std::int64_t> remembered_;
+  Instant began_at_ = BootClock::now();
+  BatchEstimate estimate_;
   std::string obstacle_;
   std::int64_t readings_ = 0;  // that have confirmed the obstacle
 };
@@ -141,17 +171,28 @@ int run_tasks_wait(const Arguments& arguments) {
   display.clear();
   if (!ended) return fail(ended.error());
   if (!ended->has_value()) say("timed out: " + printable(name) + " has " + task_counts_text(last));
+  if (*ended == static_cast<int>(ExitStatus::failed)) {
+    const auto failed = TaskQueue(*client, name).list_all(TaskState::failed);
+    if (const std::string text = failed ? suspect_machine(*failed) : ""; !text.empty()) say(text);
+  }
   return ended->value_or(static_cast<int>(ExitStatus::timed_out));
 }
 
 constexpr Flag kTasksAddFlags[] = {
     {kPayloadFlag, {.help = "the payload of each task that has none of its own; at most 64 KiB"}},
     {kSkipDoneFlag,
-     {.help = "leave out ids that have finished recently, to repeat an interrupted batch"}},
+     {.help = "leave out ids that have finished recently, also in an earlier batch"}},
+    {kNullFlag,
+     {.letter = '0',
+      .help = "read ids that each end in a zero byte, as find -print0 writes them",
+      .excludes = "ID…"}},
     {kTimeoutFlag, {.fallback = "30s", .help = "how long to wait for an unreachable cluster"}},
 };
 
 constexpr Flag kTasksWorkFlags[] = {
+    {kJobsFlag, {.letter = 'j', .help = "how many tasks this worker runs at once (default: 1)"}},
+    {kPlaceholderFlag,
+     {.letter = 'I', .help = "replace this text in the arguments of COMMAND by the task's id"}},
     {kTaskLimitFlag,
      {.help = "how many tasks may run at once, on all workers together; it is stored only if the "
               "queue has no limit yet"}},
@@ -164,6 +205,15 @@ constexpr Flag kTasksWorkFlags[] = {
     {kRetryPauseFlag,
      {.fallback = "5s",
       .help = "the pause after a task's first failure; it doubles each time, up to 1h"}},
+    {kKeepErrorsFlag,
+     {.help = "store the last 2 KiB of COMMAND's standard error with a failure, for conclave tasks "
+              "show"}},
+    {kExitAfterFailuresFlag,
+     {.help =
+          "exit with status 125 when this many tasks in a row have failed in their first attempt"}},
+    {kFinishOnStopFlag,
+     {.help = "at the first SIGTERM or Ctrl-C, let the running tasks finish; a second signal stops "
+              "them"}},
     kTtlRow,
     {kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and count that as a failure"}},
     kKillAfterRow,
@@ -177,7 +227,8 @@ constexpr Flag kTasksWaitFlags[] = {
 constexpr std::string_view kTasksWorkDetails =
     "Runs COMMAND for one task after another. Start as many workers as you like, on any machines. "
     "COMMAND is supervised in the same way as under conclave lock, but its standard input is "
-    "empty.\n"
+    "empty. With more than one job, or with --finish-on-stop, COMMAND cannot ask questions at the "
+    "terminal.\n"
     "\n"
     "If COMMAND exits with status 0, the task is finished. Otherwise the task is tried again after "
     "a pause, and set aside as failed after its last attempt. If a worker dies, another one takes "
@@ -193,6 +244,7 @@ constexpr std::string_view kTasksWorkDetails =
     "  CONCLAVE_TASK_ID       the task's id\n"
     "  CONCLAVE_TASK_PAYLOAD  its payload\n"
     "  CONCLAVE_TASK_QUEUE    NAME\n"
+    "  CONCLAVE_TASK_SLOT     with --jobs N, the job that runs it, from 0 to N - 1\n"
     "  CONCLAVE_ATTEMPT       the number of this attempt, from 1\n"
     "  CONCLAVE_FENCE         a number that is higher for each new attempt";
 
@@ -209,7 +261,8 @@ constexpr Verb kTaskWorkVerbs[] = {
                 "An id that is still in the queue is left as it is, even if its task has failed. "
                 "An id that has finished runs again, unless you give --skip-done.",
      .example = "  conclave tasks add videos *.mov\n"
-                "  conclave tasks add videos --skip-done < list.txt",
+                "  conclave tasks add videos < list.txt\n"
+                "  find in -name '*.mov' -print0 | conclave tasks add videos -0",
      .flags = kTasksAddFlags,
      .recipe = &kTaskQueueRecipe,
      .run = run_tasks_add},
@@ -220,7 +273,7 @@ constexpr Verb kTaskWorkVerbs[] = {
      .summary = "run a command for each task of a queue",
      .details = kTasksWorkDetails,
      .example = "  conclave tasks work videos --limit 3 -- ./encode.sh\n"
-                "  conclave tasks work logs --until-empty -- sh -c 'gzip \"$CONCLAVE_TASK_ID\"'",
+                "  conclave tasks work logs -j 4 -I {} --until-empty -- gzip -- {}",
      .flags = kTasksWorkFlags,
      .recipe = &kTaskQueueRecipe,
      .run = run_tasks_work},
@@ -228,9 +281,9 @@ constexpr Verb kTaskWorkVerbs[] = {
      .operands = "NAME",
      .operand_kinds = {ValueKind::name},
      .summary = "wait until no task waits or runs",
-     .details =
-         "A terminal shows a progress bar. The command outlasts an outage of the cluster. It "
-         "exits with status 1 if the queue has failed tasks, or if there is no such queue.",
+     .details = "A terminal shows a progress bar with the time left, and then a summary. The "
+                "command outlasts an outage of the cluster. It "
+                "exits with status 1 if the queue has failed tasks, or if there is no such queue.",
      .example = "  conclave tasks wait videos --timeout 2h",
      .flags = kTasksWaitFlags,
      .recipe = &kTaskQueueRecipe,

@@ -1,14 +1,18 @@
 #include "conclave/cli/tasks/tasks_text.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/base64.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
+#include "conclave/base/text/terminal_text.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/tasks/add_machine.h"
 #include "conclave/tasks/summary.h"
 
 namespace conclave::cli {
@@ -28,6 +32,11 @@ std::string task_remark(const TaskInfo& task, std::int64_t now_ms) {
   return joined(parts, "; ");
 }
 
+Error bad_entry(const std::string& place, std::string_view entry, const std::string& flaw) {
+  return {Errc::invalid_argument,
+          place + ", " + quoted_excerpt(entry) + ": " + flaw + "; nothing was added"};
+}
+
 }  // namespace
 
 std::string task_state_name(TaskState state) {
@@ -35,19 +44,43 @@ std::string task_state_name(TaskState state) {
   return kNames[static_cast<std::size_t>(state)];
 }
 
-std::vector<NewTask> tasks_in_lines(std::string_view bytes, const std::string& payload) {
+Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes, const std::string& payload) {
   // A zero byte or a lone CR in a list of lines is a mistake or a part of a payload, and no hint at
   // an encoding.
   const bool is_utf16 = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
   const bool is_as_given = bytes.find_first_of(std::string_view("\n\0", 2)) != bytes.npos;
   const std::string text = is_as_given && !is_utf16 ? std::string(bytes) : saved_text(bytes);
   std::vector<NewTask> tasks;
+  std::size_t number = 0;
   for (std::string_view rest = text; !rest.empty();) {
+    ++number;
     // Lists that were joined have a byte order mark in the middle.
-    std::string_view line = as_line(take_until(rest, '\n'));
+    const std::string_view line = as_line(take_until(rest, '\n'));
     if (without_padding(line).empty()) continue;
-    const std::string_view id = take_until(line, '\t');
-    tasks.push_back({std::string(id), line.empty() ? payload : std::string(line)});
+    std::string_view own_payload = line;
+    const std::string_view id = take_until(own_payload, '\t');
+    tasks.push_back({std::string(id), own_payload.empty() ? payload : std::string(own_payload)});
+    if (const Result<void> valid = tasks::check_task(tasks.back()); !valid) {
+      const char* hint =
+          id.find('\0') != id.npos ? "; for ids that end in a zero byte, give -0" : "";
+      return bad_entry("line " + std::to_string(number), line, valid.error().message + hint);
+    }
+  }
+  return tasks;
+}
+
+Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes,
+                                                 const std::string& payload) {
+  const bool has_only_lines = bytes.find('\0') == bytes.npos && bytes.ends_with('\n');
+  std::vector<NewTask> tasks;
+  for (std::size_t number = 1; !bytes.empty(); ++number) {
+    const std::string_view id = take_until(bytes, '\0');
+    if (id.empty()) continue;
+    tasks.push_back({std::string(id), payload});
+    if (const Result<void> valid = tasks::check_task(tasks.back()); !valid) {
+      const char* hint = has_only_lines ? "; for a list of lines, leave out -0" : "";
+      return bad_entry("entry " + std::to_string(number), id, valid.error().message + hint);
+    }
   }
   return tasks;
 }
@@ -90,10 +123,58 @@ Json task_json(const TaskInfo& task) {
   return std::move(out).add("abandoned", task.is_abandoned).add("due_ms", task.due_ms);
 }
 
+std::string detail_field(std::string label, std::string_view value) {
+  constexpr std::size_t kColumn = 12;
+  std::string text;
+  while (!value.empty()) {
+    // A progress display ends its lines with CR alone.
+    const std::string_view line = value.substr(0, value.find_first_of("\r\n"));
+    value.remove_prefix(line.size());
+    value.remove_prefix(value.starts_with("\r\n") ? 2 : std::min<std::size_t>(value.size(), 1));
+    label.resize(line.empty() ? label.size() : kColumn, ' ');
+    text += std::exchange(label, {}) + without_steering(as_utf8(line), "\t") + "\n";
+  }
+  return text;
+}
+
+std::string details_text(const TaskDetails& task, std::int64_t now_ms) {
+  using std::chrono::milliseconds;
+  const TaskInfo& info = task.info;
+  std::string state = task_state_name(info.state);
+  if (info.attempts > 0) state += ", attempt " + std::to_string(info.attempts);
+  if (info.is_abandoned) state += "; its worker has died";
+  if (info.due_ms > now_ms) state += "; next in " + age_text(milliseconds(info.due_ms - now_ms));
+  const std::string worker = info.worker.since_ms == 0
+                                 ? ""
+                                 : runner::process_text(info.worker) + ", started " +
+                                       age_text(milliseconds(now_ms - info.worker.since_ms)) +
+                                       " ago";
+  return detail_field("id:", info.id) + detail_field("state:", state) +
+         detail_field("payload:", task.payload) +
+         detail_field("checkpoint:", task.checkpoint.value_or("")) +
+         detail_field("worker:", worker) + detail_field("error:", info.reason) +
+         detail_field("output:", task.output);
+}
+
+Json details_json(const TaskDetails& task) {
+  Json out = task_json(task.info).add("payload", base64(task.payload));
+  out.add("checkpoint", task.checkpoint ? Json(base64(*task.checkpoint)) : Json());
+  return std::move(out).add("output", task.output);
+}
+
+std::string task_queue_line(const std::string& name, const TaskQueueStatus& status) {
+  std::string line = printable(name) + ": " + task_counts_text(status);
+  if (status.finished > 0)
+    line += "; " + std::to_string(*status.finished) + " finished in this batch";
+  if (!status.finished && status.unfinished() > 0) line += "; unknown how many have finished";
+  return line + "\n";
+}
+
 Json task_queue_json(const std::string& name, const TaskQueueStatus& status) {
   Json out = Json::object().add("name", name).add("waiting", TaskQueueRecord{status}.waiting());
   out.add("running", status.running).add("failed", status.failed).add("workers", status.workers);
-  return std::move(out).add("limit", status.limit).add("paused", status.paused);
+  out.add("limit", status.limit).add("paused", status.paused);
+  return std::move(out).add("finished", status.finished ? Json(*status.finished) : Json());
 }
 
 }  // namespace conclave::cli

@@ -152,6 +152,7 @@ constexpr RightsRow kRightsTable[] = {
      },
      "an operator, but no host,"},
     {"tasks list", needs_of_reader},
+    {"tasks show", needs_of_reader},
     {"tasks wait", needs_of_reader},
     {"tasks ", needs_of_item},
     {"register", needs_of_instance},

@@ -17,7 +17,8 @@
 namespace conclave {
 
 Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
-                                               GuardOptions options, std::span<char> command_line) {
+                                               GuardOptions options, std::span<char> command_line,
+                                               std::span<GuardedCommand> siblings) {
   // If the guardian is killed, its descendants become children of this process instead of init's.
   if (!options.repeated || options.own_group) adopt_orphans();
   // While SIGCHLD is ignored, the kernel discards exit statuses.
@@ -29,9 +30,12 @@ Result<GuardedCommand> GuardedCommand::prepare(std::vector<std::string> command,
   const pid_t keeper = ::getpid();
   UniqueFd ours;
   const auto guardian = fork_connected(ours, kGuardianName, command_line, [&](UniqueFd theirs) {
+    // Or else their guardians would not notice when this process is killed.
+    for (GuardedCommand& sibling : siblings) sibling.connection_.reset();
     run_guardian(std::move(theirs), keeper, std::move(command), options);
   });
   if (!guardian) return guardian.error();
+  for (GuardedCommand& sibling : siblings) sibling.strangers_.push_back(*guardian);
   return GuardedCommand(std::move(ours), *guardian, options.repeated, std::move(strangers));
 }
 

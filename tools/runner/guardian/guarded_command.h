@@ -41,9 +41,11 @@ class GuardedCommand {
   // Forks the guardian, which waits for start(). Must be called while the process has one thread.
   // The command is looked up in PATH by start(), not here.
   // `command_line`: the bytes that argv points to, where the guardian may write its own name; may
-  // be empty. Errc::io if the kernel refuses.
+  // be empty. `siblings`: the commands that this process has prepared to run beside this one.
+  // Errc::io if the kernel refuses.
   static Result<GuardedCommand> prepare(std::vector<std::string> command, GuardOptions options,
-                                        std::span<char> command_line);
+                                        std::span<char> command_line,
+                                        std::span<GuardedCommand> siblings = {});
 
   // May be called once; with GuardOptions::repeated, again after each end. If the environment is
   // too large for a message to the guardian (hundreds of kilobytes), poll_end() reports a command
@@ -84,7 +86,7 @@ class GuardedCommand {
   pid_t guardian_ = -1;
   bool repeated_ = false;
   bool is_started_ = false;
-  std::vector<pid_t> strangers_;  // descendants of this process that are older than the guardian
+  std::vector<pid_t> strangers_;  // older descendants of this process, and the siblings' guardians
   Instant told_until_{};
   std::optional<CommandEnd> end_;
 };

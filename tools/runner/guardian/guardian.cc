@@ -431,6 +431,7 @@ class Guardian {
     for (const auto& [name, value] : message.environment) {
       ::setenv(name.c_str(), value.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): one thread
     }
+    if (options_.before_exec) options_.before_exec(command_);
     std::vector<char*> arguments;
     arguments.reserve(command_.size() + 1);
     for (std::string& argument : command_) arguments.push_back(argument.data());

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -37,6 +38,8 @@ struct GuardOptions {
   // shares the terminal with that process's group. If COMMAND fails after a ^C that only it has
   // got, that process gets the signal from sigqueue(), with the value kFromGuardian.
   pid_t supervisor = 0;
+  // Called in the command's process, which has its environment by then. It may change the words.
+  std::function<void(std::vector<std::string>& command)> before_exec{};
 };
 
 // Runs the guardian, in a process of its own with one thread: waits for a `start` on the

@@ -78,12 +78,14 @@ Result<Outcome> supervise(const SupervisorOptions& options, const Supervisor::Po
   return supervisor.run(policy);
 }
 
-Result<void> Supervisor::fork_guardian() {
+Result<void> Supervisor::fork_guardian(decltype(GuardOptions::before_exec) before_exec) {
   if (options_.command.empty()) return {};
   options_.guard.supervisor = ::getpid();
-  auto prepared = GuardedCommand::prepare(options_.command, options_.guard, options_.command_line);
+  options_.guard.before_exec = std::move(before_exec);
+  auto prepared =
+      GuardedCommand::prepare(options_.command, options_.guard, options_.command_line, commands_);
   if (!prepared) return prepared.error();
-  command_.emplace(*std::move(prepared));
+  commands_.push_back(*std::move(prepared));
   return {};
 }
 
@@ -131,7 +133,7 @@ Result<HeldTurn, Outcome> Supervisor::acquire(const TurnPolicy& policy) {
         turn = policy.acquire(session, waiting);
         if (!turn) return turn.error();
         await_renewal(session, waiting.stop);
-        if (!command_ || can_start_command(*turn, options_.ttl, waiting.stop)) return {};
+        if (commands_.empty() || can_start_command(*turn, options_.ttl, waiting.stop)) return {};
         // The store has stopped answering just now, and the turn was lost before it was of any use.
         policy.give_up();
         return Error{Errc::session_lost, "no answer from the cluster in time"};
@@ -221,33 +223,44 @@ bool can_start_command(const HeldTurn& turn, Duration ttl, const std::stop_token
   return false;
 }
 
+RunningCommand::RunningCommand(GuardedCommand& command, const HeldTurn& turn, Duration ttl)
+    : command_(command), turn_(turn) {
+  command_.start(ttl, turn.valid_until(), turn.environment);
+}
+
+void RunningCommand::poll() {
+  end_ = command_.poll_end();
+  if (end_ && asked_to_end_ != 0) end_->signal = asked_to_end_;
+}
+
+void RunningCommand::pass_signal(int signal) {
+  if (!end_) command_.pass_signal(signal);
+  if (!asks_for_end(signal)) return;
+  asked_to_end_ = signal;
+  if (end_) end_->signal = signal;
+}
+
+void RunningCommand::follow_turn() {
+  if (!turn_.lost.stop_requested()) {
+    command_.extend(turn_.valid_until());
+  } else if (!std::exchange(is_killed_, true)) {
+    command_.end_now();
+  }
+  if (turn_.asked_back.stop_requested() && !std::exchange(is_terminated_, true)) {
+    command_.terminate();
+  }
+}
+
 CommandEnd Supervisor::run_command(const HeldTurn& turn) {
-  GuardedCommand& command = command_.value();
+  GuardedCommand& command = commands_.at(0);
   const StopEvent lost(turn.lost);
-  command.start(options_.ttl, turn.valid_until(), turn.environment);
-  bool is_killed = false;
-  bool is_terminated = false;
-  int asked_to_end = 0;
+  RunningCommand run(command, turn, options_.ttl);
   for (;;) {
-    std::optional<CommandEnd> end = command.poll_end();
-    // A shutdown signals all processes at once, and COMMAND may have ended before we noticed.
-    while (const std::optional<int> signal = next_signal()) {
-      if (!end) command.pass_signal(*signal);
-      if (asks_for_end(*signal)) asked_to_end = *signal;
-    }
-    if (end) {
-      if (asked_to_end != 0) end->signal = asked_to_end;
-      return *end;
-    }
-    if (!turn.lost.stop_requested()) {
-      command.extend(turn.valid_until());
-    } else if (!std::exchange(is_killed, true)) {
-      command.end_now();
-    }
-    if (turn.asked_back.stop_requested() && !std::exchange(is_terminated, true)) {
-      command.terminate();
-    }
-    sleep(extend_interval_for(options_.ttl), {command.fd(), is_killed ? -1 : lost.fd()});
+    run.poll();
+    while (const std::optional<int> signal = next_signal()) run.pass_signal(*signal);
+    if (const std::optional<CommandEnd>& end = run.end()) return *end;
+    run.follow_turn();
+    sleep(extend_interval_for(options_.ttl), {command.fd(), run.is_killed() ? -1 : lost.fd()});
   }
 }
 
@@ -281,17 +294,21 @@ Result<void> Supervisor::hold_until_signal(const HeldTurn& turn) {
 std::optional<int> Supervisor::next_signal() {
   while (const auto info = signals_.value().next_info()) {
     const auto signal = static_cast<int>(info->ssi_signo);
-    const bool runs = command_ && command_->is_running();
+    const bool runs = std::ranges::any_of(commands_, &GuardedCommand::is_running);
     if (signal == SIGUSR1 || signal == SIGUSR2) return signal;
     // The guardian passes a new size on to the job, and must not get it back.
     if (signal == SIGWINCH && info->ssi_code != SI_KERNEL) continue;
-    if (asks_for_end(signal) && (command_ ? runs : !options_.command.empty()))
+    if (asks_for_end(signal) && (!commands_.empty() ? runs : !options_.command.empty()))
       await_other_addressees(*info);
     if (asks_for_stop(signal) && info->ssi_code == SI_QUEUE && info->ssi_int == kFromGuardian) {
       stop_by(signal);  // the guardian continues this process
       continue;
     }
-    if (runs) command_->report_signal(signal);
+    for (GuardedCommand& command : commands_) {
+      if (!command.is_running()) continue;
+      command.report_signal(signal);
+      if (asks_for_stop(signal)) break;  // One guardian is enough to refuse that.
+    }
     if (asks_for_end(signal)) return signal;
     // While COMMAND runs, this process has a lease to renew.
     if (asks_for_stop(signal) && !runs) stop_by(signal);
@@ -299,7 +316,7 @@ std::optional<int> Supervisor::next_signal() {
   return std::nullopt;
 }
 
-void Supervisor::sleep(Duration most, std::initializer_list<int> descriptors) const {
+void Supervisor::sleep(Duration most, const std::vector<int>& descriptors) const {
   std::vector<pollfd> sources{{signals_.value().fd(), POLLIN, 0}};
   for (const int descriptor : descriptors) sources.push_back({descriptor, POLLIN, 0});
   const auto most_ms = std::chrono::ceil<milliseconds>(std::max(most, Duration(0))).count();

@@ -1,8 +1,8 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <functional>
-#include <initializer_list>
 #include <optional>
 #include <span>
 #include <stop_token>
@@ -66,6 +66,31 @@ struct HeldTurn {
   Variables environment{};       // for COMMAND
 };
 
+// One run of COMMAND under a turn. Both must outlive this object. No call blocks.
+class RunningCommand {
+ public:
+  // Starts the command.
+  RunningCommand(GuardedCommand& command, const HeldTurn& turn, Duration ttl);
+
+  // Looks whether the command has ended.
+  void poll();
+  const std::optional<CommandEnd>& end() const { return end_; }
+  // A signal that asks for an end also counts if the command has just ended: a shutdown signals all
+  // processes at once, and the command may have been faster than this process.
+  void pass_signal(int signal);
+  // Tells the guardian of a renewal, a loss or a hand-over.
+  void follow_turn();
+  bool is_killed() const { return is_killed_; }
+
+ private:
+  GuardedCommand& command_;
+  const HeldTurn& turn_;
+  std::optional<CommandEnd> end_;
+  int asked_to_end_ = 0;  // by this signal
+  bool is_killed_ = false;
+  bool is_terminated_ = false;
+};
+
 // What differs between the verbs that wait in a queue; see Supervisor::acquire(). The verb keeps
 // the handle of what it has acquired.
 struct TurnPolicy {
@@ -97,8 +122,9 @@ class Supervisor {
 
   // Forks the guardian of COMMAND, if there is a COMMAND. Call it while the process has one thread,
   // and after all shell lines have been prepared: a process that is forked later would keep the
-  // guardian from noticing at once that this one was killed. Errors: io.
-  Result<void> fork_guardian();
+  // guardian from noticing at once that this one was killed. To run COMMAND several times at once,
+  // call it once for each. `before_exec`: see GuardOptions. Errors: io.
+  Result<void> fork_guardian(decltype(GuardOptions::before_exec) before_exec = nullptr);
   // Connects, calls `policy`, and closes session and client. If the outcome is a signal, this
   // process then ends by that signal. Errors: those of connecting, and the policy's.
   Result<Outcome> run(const Policy& policy);
@@ -147,11 +173,15 @@ class Supervisor {
 
   // The steps of run_command() follow, for policies that have a loop of their own.
 
-  GuardedCommand* command() { return command_ ? &*command_ : nullptr; }
+  // By the order of the calls of fork_guardian(). Null if there is no COMMAND.
+  GuardedCommand* command(std::size_t index = 0) {
+    return index < commands_.size() ? &commands_[index] : nullptr;
+  }
+  std::size_t guardian_count() const { return commands_.size(); }
   // The next signal that has arrived. Those of job control are dealt with, and not returned.
   std::optional<int> next_signal();
   // Sleeps until a signal arrives, a descriptor is readable or `most` has passed.
-  void sleep(Duration most, std::initializer_list<int> descriptors) const;
+  void sleep(Duration most, const std::vector<int>& descriptors) const;
 
  private:
   // Opens a session and calls `attempt`. Returns nullopt if that has succeeded.
@@ -159,7 +189,7 @@ class Supervisor {
                                                 const std::stop_token& stop);
 
   SupervisorOptions options_;
-  std::optional<GuardedCommand> command_;
+  std::vector<GuardedCommand> commands_;
   std::optional<Signals> signals_;
   std::optional<Client> client_;
   std::optional<Session> session_;

@@ -1,0 +1,73 @@
+#include "conclave/cli/tasks/batch_progress.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <utility>
+
+#include "conclave/base/text/display.h"
+#include "conclave/cli/format/progress_bar.h"
+#include "conclave/tasks/summary.h"
+
+namespace conclave::cli {
+namespace {
+
+std::string duration_text(Duration length) {
+  return age_text(std::chrono::ceil<std::chrono::seconds>(length));
+}
+
+}  // namespace
+
+std::optional<Duration> BatchEstimate::time_left(const TaskQueueStatus& status, Instant now) {
+  const TaskQueueStatus before = std::exchange(last_, status);
+  if (!began_at_ || status.paused || !status.has_worker()) {
+    began_at_ = now;
+    ended_ = 0;
+    return std::nullopt;
+  }
+  const std::int64_t ended =
+      status.finished && before.finished
+          ? *status.finished - *before.finished + status.failed - before.failed
+          : before.unfinished() - status.unfinished();
+  ended_ += std::max<std::int64_t>(ended, 0);
+  if (ended_ == 0) return std::nullopt;
+  const std::chrono::duration<double> each = (now - *began_at_) / ended_;
+  constexpr std::chrono::duration<double> kLongest = std::chrono::years(100);
+  return std::chrono::duration_cast<Duration>(std::min(each * status.unfinished(), kLongest));
+}
+
+std::string progress_line(const TaskQueueStatus& status, std::optional<Duration> left,
+                          std::size_t columns) {
+  const std::int64_t done = status.finished.value_or(0);
+  const Progress progress{done, status.failed, status.running,
+                          done + status.failed + status.unfinished()};
+  std::string text =
+      status.finished
+          ? std::to_string(done) + " of " + std::to_string(progress.total) + " done"
+          : "done: unknown, " + std::to_string(TaskQueueRecord{status}.waiting()) + " waiting";
+  text += ", " + std::to_string(status.running) + " running, " + std::to_string(status.failed) +
+          " failed";
+  if (left) text += ", about " + duration_text(*left) + " left";
+  return status.finished ? progress.line(text, columns) : text;
+}
+
+std::string batch_summary(const TaskQueueStatus& status, Duration waited) {
+  return (status.finished ? std::to_string(*status.finished) : "an unknown number") +
+         " finished, " + std::to_string(status.failed) + " failed, after a wait of " +
+         duration_text(waited);
+}
+
+std::string suspect_machine(const std::vector<TaskInfo>& failed) {
+  // One or two failures say nothing about a machine.
+  constexpr std::size_t kFewest = 3;
+  std::map<std::string, std::size_t> failures;
+  for (const TaskInfo& task : failed) ++failures[task.worker.host];
+  for (const auto& [host, count] : failures) {
+    if (count < kFewest || 2 * count <= failed.size()) continue;
+    return std::to_string(count) + " of the " + std::to_string(failed.size()) +
+           " failed tasks have made their last attempt on " + printable(host);
+  }
+  return {};
+}
+
+}  // namespace conclave::cli

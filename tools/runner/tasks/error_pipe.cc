@@ -1,0 +1,61 @@
+#include "conclave/runner/tasks/error_pipe.h"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstddef>
+#include <string_view>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "conclave/base/os/stop.h"
+#include "conclave/tasks/task.h"
+
+namespace conclave::runner {
+namespace {
+
+// Drops the bytes if nobody reads them any more.
+void write_to_standard_error(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(STDERR_FILENO, bytes.data(), bytes.size());
+    if (written < 0 && errno != EAGAIN && errno != EINTR) return;
+    if (pollfd sink{STDERR_FILENO, POLLOUT, 0}; written < 0) ::poll(&sink, 1, -1);
+    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
+  }
+}
+
+}  // namespace
+
+Result<ErrorPipe> ErrorPipe::open() {
+  int ends[2];
+  if (::pipe2(ends, O_CLOEXEC) != 0) return errno_error("cannot make a pipe", errno);
+  return ErrorPipe{UniqueFd(ends[0]), UniqueFd(ends[1])};
+}
+
+std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
+  // More than the queue stores, so that it can cut between two characters.
+  constexpr std::size_t kKept = 2 * Task::kLargestOutput;
+  const StopEvent event(ended);
+  std::string last;
+  // It reads only what the pipe holds now, because a process that cannot be killed may write on.
+  const auto copy = [&] {
+    int waiting = 0;
+    ::ioctl(read_end.get(), FIONREAD, &waiting);
+    std::string bytes(static_cast<std::size_t>(waiting), '\0');
+    if (waiting == 0 || ::read(read_end.get(), bytes.data(), bytes.size()) != waiting) return;
+    write_to_standard_error(bytes);
+    last += bytes;
+    last.erase(0, last.size() - std::min(last.size(), kKept));
+  };
+  for (bool is_over = false; !is_over; copy()) {
+    std::array<pollfd, 2> sources{{{read_end.get(), POLLIN, 0}, {event.fd(), POLLIN, 0}}};
+    ::poll(sources.data(), sources.size(), /*timeout=*/1000);
+    is_over = ended.stop_requested() || (sources[0].revents & POLLHUP) != 0;
+  }
+  return last;
+}
+
+}  // namespace conclave::runner

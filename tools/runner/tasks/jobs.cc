@@ -1,0 +1,126 @@
+#include "conclave/runner/tasks/jobs.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <condition_variable>
+#include <csignal>
+#include <thread>
+#include <utility>
+
+#include <sys/eventfd.h>
+
+namespace conclave::runner {
+
+Jobs::Jobs(Supervisor& supervisor, bool finishes_on_stop)
+    : supervisor_(supervisor),
+      finishes_on_stop_(finishes_on_stop),
+      runs_(supervisor.guardian_count()) {}
+
+Result<void> Jobs::run(const std::function<void(std::size_t)>& work) {
+  wake_ = UniqueFd(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (!wake_.valid()) return errno_error("cannot make an event descriptor", errno);
+  std::atomic<std::size_t> working = runs_.size();
+  std::vector<std::jthread> threads;
+  threads.reserve(runs_.size());
+  for (std::size_t job = 0; job < runs_.size(); ++job) {
+    threads.emplace_back([&, job] {
+      work(job);
+      --working;
+      wake();
+    });
+  }
+  // After a stop, a job may hang although no command runs, as in a write to a full pipe.
+  Instant give_up_at = Instant::max();
+  for (;;) {
+    eventfd_t count = 0;
+    ::eventfd_read(wake_.get(), &count);
+    if (working == 0) return {};
+    std::vector<int> descriptors = attend_commands();
+    Duration pause = extend_interval_for(supervisor_.options().ttl);
+    if (descriptors.empty() && stopped_.stop_requested()) {
+      give_up_at = std::min(give_up_at, BootClock::now() + StopOnSignal::kPatience);
+      if (BootClock::now() >= give_up_at) die_by(signal_);
+    } else if (descriptors.empty()) {
+      pause = std::chrono::hours(1);
+    }
+    descriptors.push_back(wake_.get());
+    supervisor_.sleep(pause, descriptors);
+  }
+}
+
+// Returns the descriptors of the commands that run.
+std::vector<int> Jobs::attend_commands() {
+  const std::lock_guard lock(mutex_);
+  // A shutdown signals all processes at once. So look for ends first, and then for the signal.
+  for (Run* run : runs_) {
+    if (run != nullptr && run->command) run->command->poll();
+  }
+  while (const std::optional<int> signal = supervisor_.next_signal()) on_signal(*signal);
+  std::vector<int> descriptors;
+  for (std::size_t job = 0; job < runs_.size(); ++job) {
+    Run* const run = runs_[job];
+    if (run == nullptr) continue;
+    if (!run->command && signal_ == 0) {
+      run->command.emplace(*supervisor_.command(job), run->turn, supervisor_.options().ttl).poll();
+    }
+    if (run->command && !run->command->end()) {
+      run->command->follow_turn();
+      descriptors.push_back(supervisor_.command(job)->fd());
+      continue;
+    }
+    if (run->command) run->end = run->command->end();
+    runs_[job] = nullptr;
+    run->ended.request_stop();
+  }
+  return descriptors;
+}
+
+void Jobs::note_signal(int signal) {
+  signal_ = signal;
+  close();
+  signalled_.request_stop();
+}
+
+void Jobs::on_signal(int signal) {
+  if (asks_for_end(signal)) {
+    note_signal(signal);
+    const bool spares = finishes_on_stop_ && (signal == SIGTERM || signal == SIGINT) &&
+                        !stopped_.stop_requested() && !std::exchange(has_spared_commands_, true);
+    if (spares) {
+      if (std::ranges::any_of(runs_, [](const Run* run) { return run && run->command; }))
+        supervisor_.tell(
+            "finishing the running tasks; a second signal stops them and puts them back");
+      return;
+    }
+    stopped_.request_stop();
+  }
+  for (Run* run : runs_) {
+    if (run != nullptr && run->command) run->command->pass_signal(signal);
+  }
+}
+
+void Jobs::on_command_signal(int signal) {
+  note_signal(signal);
+  if (!finishes_on_stop_) stopped_.request_stop();
+  wake();
+}
+
+std::optional<CommandEnd> Jobs::run_command(std::size_t job, const HeldTurn& turn,
+                                            const std::function<void(std::stop_token)>& accompany) {
+  Run run{turn};
+  const std::stop_callback on_loss(turn.lost, [this] { wake(); });
+  std::unique_lock lock(mutex_);
+  runs_.at(job) = &run;
+  lock.unlock();
+  wake();
+  accompany(run.ended.get_token());
+  lock.lock();
+  std::condition_variable_any().wait(lock, run.ended.get_token(), [] { return false; });
+  return run.end;
+}
+
+void Jobs::wake() const {
+  ::eventfd_write(wake_.get(), 1);
+}
+
+}  // namespace conclave::runner

@@ -1,0 +1,302 @@
+#include "conclave/runner/tasks/task_policy.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdlib>
+#include <functional>
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "conclave/base/text/display.h"
+#include "conclave/machine/actions.h"
+#include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/guardian/terminal.h"
+#include "conclave/runner/permit/checkpoint.h"
+#include "conclave/runner/supervisor/queue_text.h"
+#include "conclave/runner/supervisor/retry.h"
+#include "conclave/runner/tasks/error_pipe.h"
+#include "conclave/runner/tasks/jobs.h"
+#include "conclave/runner/tasks/placeholder.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/tasks/task_queue.h"
+
+namespace conclave::runner {
+namespace {
+
+// Of one try to end an attempt. It must be shorter than StopOnSignal::kPatience.
+constexpr std::chrono::seconds kTaskEndTimeout(3);
+// A shutdown signals the processes one by one, so COMMAND may die before this process hears of it.
+constexpr std::chrono::milliseconds kShutdownSpread(200);
+constexpr std::chrono::minutes kSweepInterval(10);
+// Without --exit-after-failures, a worker warns after this many failed first attempts in a row.
+constexpr std::int64_t kSuspectFailures = 5;
+constexpr const char* kTaskIdVariable = "CONCLAVE_TASK_ID";
+
+// run() is for the main thread. It calls work() on the thread of each job.
+class TaskLoop {
+ public:
+  // `errors` has a pipe for each job, or none.
+  TaskLoop(Supervisor& supervisor, const WorkRequest& request, const std::vector<ErrorPipe>& errors)
+      : supervisor_(supervisor),
+        request_(request),
+        errors_(errors),
+        queue_(supervisor.client(), request.name),
+        jobs_(supervisor, request.finishes_on_stop) {}
+
+  Result<Outcome> run() {
+    Result<Session> session = Error{Errc::cancelled, "the worker was stopped"};
+    const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
+      session = open_session(stop);
+      if (session) look_at_queue(stop);
+    });
+    if (signal != 0) return Outcome{.signal = signal};
+    if (!session) return session.error();
+    if (exit_) return *exit_;
+    TaskWorker worker(*session, request_.name, request_.worker);
+    const Result<void> ran = jobs_.run([&](std::size_t job) { work(worker, job); });
+    if (!ran) return ran.error();
+    if (exit_ && !*exit_) return *exit_;
+    return jobs_.signal() != 0 ? Outcome{.signal = jobs_.signal()} : exit_.value_or(Outcome{});
+  }
+
+ private:
+  // The end of an attempt.
+  struct Ending {
+    RunResult result{};
+    std::string errors{};  // the last that COMMAND has written, with --keep-errors
+    bool has_run = false;
+  };
+
+  void work(TaskWorker& worker, std::size_t job) {
+    while (!jobs_.closed().stop_requested()) {
+      if (job == 0 && BootClock::now() >= sweep_at_.load()) sweep(jobs_.closed());
+      Result<Task> task =
+          worker.take({.stop = jobs_.closed(), .until_empty = request_.until_empty});
+      if (!task) {
+        if (jobs_.closed().stop_requested()) return;
+        if (task.error().code != Errc::not_found) return exit_with(task.error());
+        if (jobs_.close()) sweep(jobs_.stopped());
+        return;
+      }
+      compare_limit(/*is_stored=*/true, jobs_.stopped());
+      const Ending ending = attempt(*task, job);
+      if (const Result<void> ended = end(*task, ending); !ended) return exit_with(ended.error());
+      if (ending.has_run) count_failures(*task, ending.result);
+    }
+  }
+
+  // The other jobs still finish their tasks. The first cause counts.
+  void exit_with(Result<Outcome> outcome) {
+    const std::lock_guard lock(mutex_);
+    if (!exit_) exit_ = std::move(outcome);
+    jobs_.close();
+  }
+
+  // Workers of release 0.9 leave stored errors behind. If this fails, a later sweep finds them.
+  void sweep(const std::stop_token& stop) {
+    const session::ScopedCallLimit limit(std::nullopt, stop);
+    static_cast<void>(queue_.remove_stale_output());
+    sweep_at_ = BootClock::now() + kSweepInterval;
+  }
+
+  Result<Session> open_session(const std::stop_token& stop) {
+    SessionOptions options = supervisor_.session_options();
+    options.lasting = true;
+    WaitMachine machine("a task of " + name_text(request_.name), options.ttl, BootClock::now(), {});
+    Result<Session> session = Error{Errc::cancelled, "the worker was stopped"};
+    retry(stop, Instant::max(), [&] {
+      const Instant now = BootClock::now();
+      session = Session::open(supervisor_.client(), options, stop);
+      const WaitMachine::Step step =
+          session ? machine.on_session(now) : machine.on_no_session(now, session.error());
+      supervisor_.tell(step.notice);
+      return session ? std::nullopt : step.pause;
+    });
+    return session;
+  }
+
+  Result<TaskQueueStatus> read_status(const std::stop_token& stop) const {
+    const session::ScopedCallLimit limit(std::nullopt, stop);
+    return queue_.status();
+  }
+
+  void look_at_queue(const std::stop_token& stop) {
+    // A mistyped name must not look like a batch that is done.
+    if (const Result<TaskQueueStatus> status = read_status(stop); status && !status->exists) {
+      const std::string lack = "there is no queue " + name_text(request_.name);
+      if (request_.until_empty) return exit_with(Error{Errc::not_found, lack});
+      supervisor_.tell(lack + " yet; waiting for its first task");
+    }
+    compare_limit(/*is_stored=*/false, stop);
+  }
+
+  // Until the first task is taken, a queue without a limit may still get that of this worker.
+  void compare_limit(bool is_stored, const std::stop_token& stop) {
+    const std::lock_guard lock(mutex_);
+    const std::int64_t own = request_.worker.initial_limit;
+    if (own == 0 || has_compared_limit_) return;
+    const Result<TaskQueueStatus> status = read_status(stop);
+    has_compared_limit_ = status && (is_stored || status->limit != 0);
+    if (!has_compared_limit_ || status->limit == own) return;
+    remark("--limit " + std::to_string(own) + " has no effect, because " +
+           name_text(request_.name) +
+           (status->limit == 0 ? " is set to have no limit"
+                               : " has the limit " + std::to_string(status->limit)) +
+           "; to change that, run conclave tasks limit " + shell_word(request_.name) + " " +
+           std::to_string(own));
+  }
+
+  HeldTurn turn_of(const Task& task, std::size_t job) const {
+    Variables variables = request_.environment;
+    // The empty ones hide the checkpoint of a semaphore or rollout under which this worker runs.
+    variables.insert(variables.end(), {{"CONCLAVE_TASK_QUEUE", request_.name},
+                                       {kTaskIdVariable, task.id()},
+                                       {"CONCLAVE_TASK_PAYLOAD", task.payload()},
+                                       {"CONCLAVE_ATTEMPT", std::to_string(task.attempt())},
+                                       {"CONCLAVE_FENCE", std::to_string(task.fence().revision)},
+                                       {kTaskTokenVariable, task.token()},
+                                       {kRunIdVariable, ""},
+                                       {kCheckpointFileVariable, ""}});
+    if (request_.jobs) variables.emplace_back("CONCLAVE_TASK_SLOT", std::to_string(job));
+    return {.what = "the task " + name_text(task.id()),
+            .valid_until = [&task] { return task.valid_until(); },
+            .lost = task.lost(),
+            .environment = std::move(variables)};
+  }
+
+  Ending attempt(const Task& task, std::size_t job) {
+    if (task.payload().find('\0') != std::string::npos) {
+      return {{.failure = "its payload has a zero byte, which no environment variable can hold"}};
+    }
+    const HeldTurn turn = turn_of(task, job);
+    Ending ending{{.frees = false}};  // That puts the task back.
+    // can_start_command() also returns true at a stop, and run_command() then starts nothing.
+    if (!can_start_command(turn, supervisor_.options().ttl, jobs_.signalled())) return ending;
+    std::optional<CommandEnd> end = jobs_.run_command(job, turn, [&](const std::stop_token& ended) {
+      if (!errors_.empty()) ending.errors = errors_[job].copy_until(ended);
+    });
+    if (!end) return ending;
+    if (end->signal == 0 && !is_cut_off(*end) && end->wait_status != 0 &&
+        result_of({.end = *end, .durable = true}).is_pause()) {
+      sleep_for(kShutdownSpread, jobs_.signalled());
+      end->signal = jobs_.signal();
+    }
+    if (end->signal != 0) jobs_.on_command_signal(end->signal);
+    const Outcome outcome = supervisor_.outcome_of(*end, turn);
+    if (ends_worker(*end)) exit_with(outcome);
+    ending.result = task_result_of(*end);
+    ending.has_run = true;
+    return ending;
+  }
+
+  // A task that has failed before does not count, because at the end of a batch only such tasks are
+  // left.
+  void count_failures(const Task& task, const RunResult& result) {
+    if (result.is_success()) failures_in_a_row_ = 0;
+    if (result.failure.empty() || !task.last_failure().empty()) return;
+    const std::int64_t failures = ++failures_in_a_row_;
+    const std::string suspicion =
+        (failures == 1 ? "a task has" : std::to_string(failures) + " tasks in a row have") +
+        " failed in the first attempt, so this machine or COMMAND may be at fault; ";
+    if (failures == request_.exit_after_failures) {
+      remark(suspicion + "this worker takes no more tasks");
+      exit_with(Outcome{.status = static_cast<int>(ExitStatus::worker_unfit)});
+    } else if (request_.exit_after_failures == 0 && failures == kSuspectFailures &&
+               !has_warned_.exchange(true)) {
+      remark("warning: " + suspicion + "--exit-after-failures stops such a worker");
+    }
+  }
+
+  // Tells the queue how the attempt has ended. Tries for as long as the cluster is unreachable or
+  // the store is full.
+  Result<void> end(Task& task, const Ending& ending) {
+    const RunResult& result = ending.result;
+    const std::string what = "the task " + name_text(task.id());
+    const std::string failure = what + " has failed in attempt " + std::to_string(task.attempt()) +
+                                (task.is_last_attempt() ? ", and is set aside: " : ": ");
+    Result<void> ended;
+    const auto try_once = [&]() -> std::optional<Duration> {
+      const bool has_told = !ended;
+      if (result.is_success()) {
+        const Result<TxnResult> finished = task.finish({}, kTaskEndTimeout);
+        ended = finished ? Result<void>() : finished.error();
+      } else {
+        ended = result.is_pause()
+                    ? task.put_back(kTaskEndTimeout)
+                    : task.fail_with_output(result.failure, ending.errors, kTaskEndTimeout);
+      }
+      // A lost task goes on elsewhere, unless its result was stored.
+      if (ended || !may_pass(ended.error()) || task.why_lost()) return std::nullopt;
+      if (!has_told) supervisor_.tell("cannot end " + what + " yet: " + ended.error().message);
+      return std::chrono::milliseconds(500);
+    };
+    retry(jobs_.stopped(), Instant::max(), try_once);
+    if (ended) {
+      if (!result.failure.empty()) remark(failure + result.failure);
+    } else if (ended.error().code == Errc::not_held) {
+      if (!result.is_pause()) remark("lost " + what + " before its result was stored");
+    } else if (!may_pass(ended.error())) {
+      return ended;
+    }
+    return {};
+  }
+
+  Supervisor& supervisor_;
+  const WorkRequest& request_;
+  const std::vector<ErrorPipe>& errors_;
+  TaskQueue queue_;
+  Jobs jobs_;
+  std::atomic<Instant> sweep_at_ = Instant::min();
+  std::atomic<std::int64_t> failures_in_a_row_ = 0;
+  std::atomic<bool> has_warned_ = false;
+
+  std::mutex mutex_;                     // guards these two
+  std::optional<Result<Outcome>> exit_;  // set if this worker cannot go on
+  bool has_compared_limit_ = false;
+};
+
+// Runs in the process that is about to become COMMAND, which has one thread.
+void prepare_command(const WorkRequest& request, int error_output,
+                     std::vector<std::string>& command) {
+  if (error_output >= 0) ::dup2(error_output, STDERR_FILENO);
+  // Without a controlling terminal, a question fails at once instead of waiting for ever.
+  if (request.jobs > 1 || request.finishes_on_stop) ::ioctl(open_terminal().get(), TIOCNOTTY);
+  const char* const id = std::getenv(kTaskIdVariable);  // NOLINT(concurrency-mt-unsafe)
+  if (!request.placeholder.empty() && id != nullptr) put_id(command, request.placeholder, id);
+}
+
+}  // namespace
+
+bool may_pass(const Error& error) {
+  return status_of(error.code) == ExitStatus::unreachable || machine::is_store_full(error);
+}
+
+Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& request) {
+  options.guard.repeated = true;
+  options.guard.own_group = true;
+  options.guard.without_input = true;
+  options.guard.linger_after_success = KillSchedule::kJobLinger;
+  options.guard.linger_after_failure = KillSchedule::kJobLinger;
+  Supervisor supervisor(std::move(options));
+  std::vector<ErrorPipe> errors;
+  for (std::int64_t job = 0; job < request.jobs.value_or(1); ++job) {
+    UniqueFd error_output;
+    if (request.keeps_errors) {
+      Result<ErrorPipe> pipe = ErrorPipe::open();
+      if (!pipe) return pipe.error();
+      error_output = std::move(errors.emplace_back(*std::move(pipe)).write_end);
+    }
+    const Result<void> forked = supervisor.fork_guardian(
+        std::bind_front(prepare_command, std::cref(request), error_output.get()));
+    if (!forked) return forked.error();
+  }
+  return supervisor.run([&](Supervisor&) { return TaskLoop(supervisor, request, errors).run(); });
+}
+
+}  // namespace conclave::runner
