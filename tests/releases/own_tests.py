@@ -45,7 +45,7 @@ LEFT_OUT = re.compile(r"""
   | failover_redis_(histories|returns|settings) | gateways_(promise|promise_table|silent|silent_long|events|lone_instance)
   | manual_(production|procedures)\w* | python_exclusion""", re.X)
 HELPER_PROGRAMS = {"gateways_serving": "xds_peer"}
-REASONS = ("corrected result", "wording", "internals")
+REASONS = ("corrected result", "wording", "new word", "internals")
 # These two scripts print a test's cases, one on a line.
 LIST_UNITTESTS = """
 import sys, unittest
