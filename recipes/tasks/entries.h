@@ -103,8 +103,8 @@ std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_m
 // operations if the record has no such attempt.
 std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::string& slot,
                                   std::int64_t wall_ms);
-// Takes back the attempt that runs, and puts the task behind all waiting ones. `number` is a version
-// that `state/tail` has had during the attempt.
+// Takes back the attempt that runs, and puts the task behind all waiting ones. `number` is a
+// version that `state/tail` has had during the attempt.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
 
 // The operation that lets workers find a waiting task whose order begins with `number`.

@@ -113,9 +113,9 @@ class [[nodiscard]] Task {
   // The same, and the last kLargestOutput bytes of `output` are kept as UTF-8 text, such as the end
   // of a log. TaskQueue::details() has them until the task fails again or leaves the queue.
   Result<void> fail_with_output(std::string reason, std::string output, Timeout timeout = kTimeout);
-  // For an orderly stop: the task keeps its checkpoint and its attempt, and starts next. A task that
-  // is put back five times in a row, each within a second of its start, goes behind the waiting
-  // tasks instead.
+  // For an orderly stop: the task keeps its checkpoint and its attempt, and starts next. A task
+  // that is put back five times in a row, each within a second of its start, goes behind the
+  // waiting tasks instead.
   Result<void> put_back(Timeout timeout = kTimeout);
 
   // The same with a handler; see session/handler.h. Without a deadline they try for kTimeout. The

@@ -27,8 +27,8 @@ struct WorkRequest {
 };
 
 // The policy of `conclave tasks work`: each job runs COMMAND for one task after another, until a
-// signal comes or COMMAND cannot be started. Call it while the process has one thread. Errors: the store's
-// refusals.
+// signal comes or COMMAND cannot be started. Call it while the process has one thread. Errors: the
+// store's refusals.
 Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& request);
 
 // Whether the cluster is unreachable or its store is full, which a task waits out.
