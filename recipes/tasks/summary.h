@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -8,6 +9,7 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/summary.h"
 #include "conclave/tasks/entries.h"
 #include "conclave/tasks/task_queue.h"
@@ -21,6 +23,9 @@ struct TaskQueueRecord {
   TaskQueueStatus status{};
   std::vector<TaskInfo> running{};
   std::vector<TaskInfo> failed{};
+  // The revision at which each of `failed` was set aside, by its id. The console retries a task
+  // only if the failure that it has shown is still the last one.
+  std::map<std::string, std::int64_t> failed_at{};
 
   // Operators need not tell apart the tasks that wait for a first and for a further attempt.
   std::int64_t waiting() const { return status.unfinished() - status.running; }
@@ -82,15 +87,23 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
   const TaskQueue queue(store, name);
   const Result<TaskQueueStatus> status = existing_queue_status(queue);
   if (!status) return status.error();
-  const auto sample = [&](TaskState state, std::int64_t count) -> Result<std::vector<TaskInfo>> {
-    if (count == 0) return std::vector<TaskInfo>();
-    return queue.list(state, TaskQueueRecord::kSampleSize);
-  };
-  Result<std::vector<TaskInfo>> running = sample(TaskState::running, status->running);
-  if (!running) return running.error();
-  Result<std::vector<TaskInfo>> failed = sample(TaskState::failed, status->failed);
-  if (!failed) return failed.error();
-  return summarize(name, {*status, *std::move(running), *std::move(failed)});
+  TaskQueueRecord record{*status};
+  if (status->running > 0) {
+    auto running = queue.list(TaskState::running, TaskQueueRecord::kSampleSize);
+    if (!running) return running.error();
+    record.running = *std::move(running);
+  }
+  if (status->failed > 0) {
+    Get sample = tasks::read_prefix(tasks::Keys(name).failed());
+    sample.limit = TaskQueueRecord::kSampleSize;
+    const Result<GetResult> failed = session::read(store, std::move(sample));
+    if (!failed) return failed.error();
+    for (const KeyValue& kv : failed->kvs) {
+      record.failed.push_back(tasks::info_of(tasks::Record::of(kv)));
+      record.failed_at[record.failed.back().id] = kv.mod_revision;
+    }
+  }
+  return summarize(name, std::move(record));
 }
 
 inline constexpr summary::Gauge kTaskQueueGauges[] = {

@@ -259,6 +259,28 @@ class Command(ConsoleRig):
                          (403, "this console was started with --read-only\n"))
         self.assertFalse(self.item("rollouts", "os")["paused"])
 
+    def test_a_tasks_error_and_retry_need_the_rights_for_its_queue(self) -> None:
+        for name in ["mine", "seen", "secret", "outside"]:
+            self.do("tasks", "add", name, "a")
+            self.conclave("tasks", "work", name, "--retries", 0, "--until-empty", "--keep-errors", "--", "sh", "-c", "echo oops >&2; false").wait()
+        for line in ["user add root:secret", "user add ann:hidden", "role add ops", "user grant-role ann ops",
+                     "role grant-permission ops readwrite +tasks/mine/ --prefix", "role grant-permission ops read +tasks/seen/ --prefix",
+                     "role grant-permission ops readwrite +tasks/outside/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        self.start_console("--prefixes", "+tasks/m,+tasks/s")
+        self.until("a login", lambda: ask(self.console_port, "/api/task?name=mine&id=a")[0] == 401)
+        token = json.loads(ask(self.console_port, "/api/login", {"user": "ann", "password": "hidden"})[1])["token"]
+
+        def as_ann(path: str, body: object = None) -> tuple[int, str]:
+            return ask(self.console_port, f"/api/{path}", body, X_Conclave_Session=token)
+
+        queues = json.loads(as_ann("page?view=queues")[1])["page"]["items"]
+        self.assertEqual([(one["name"], one["may"]) for one in queues], [("mine", True), ("seen", False)])
+        self.assertIn("oops", json.loads(as_ann("task?name=seen&id=a")[1])["output"])
+        self.assertEqual([as_ann(f"task?{query}")[0] for query in ["name=secret&id=a", "name=outside&id=a", "name=mine&id=b"]], [403, 403, 409])
+        self.assertEqual([as_ann("act", {"kind": "retry_task", "name": one["name"], "target": "a", "seen": one["failed_tasks"][0]["seen"]})[0]
+                          for one in queues], [200, 403])
+
     def test_rights_of_the_visitor_count_not_those_of_the_console(self) -> None:
         for line in ["rollout start seen", "rollout start secret", "user add root:secret", "user add ann:hidden",
                      "user add bob:none", "role add ops", "user grant-role ann ops",

@@ -286,6 +286,38 @@ class Pages(Acting):
         self.assertRegex(self.browser.text("tbody"), "^Failed <img .* exit status 1 Running second ")
         self.fits_narrow_screens()
 
+    def test_a_failed_task_shows_its_error_and_is_retried(self) -> None:
+        odd = f"-{MARKUP}"
+        script = '[ "$CONCLAVE_TASK_ID" = good ] || { printf "%s\\n\\342\\200\\256%s\\n" "$0" "$1" >&2; exit 3; }'
+
+        def work(word: str, *flags: str) -> None:
+            self.conclave("tasks", "work", MARKUP, "--retries", 0, "--until-empty", *flags, "--", "sh", "-c", script, MARKUP, word).wait()
+
+        self.do("tasks", "add", "--", MARKUP, "good", odd)
+        work("first", "--keep-errors")
+        self.visit("queues")
+        self.sees("0 waiting, 0 running, 1 failed; 1 finished in this batch")
+        self.click("exit status 3")
+        self.sees(f"{MARKUP} \\u202efirst", "pre")
+        self.fits_narrow_screens()
+        self.click("Retry", "Failed", "main button")
+        self.until("the command", lambda: shlex.split(self.browser.text("dialog code"))
+                   == ["conclave", "tasks", "retry", "--endpoints", self.endpoints, "--", MARKUP, odd])
+        self.do("tasks", "retry", MARKUP, "--all")
+        work("second")
+        self.sees("No output is stored")
+        self.is_refused_as_changed()
+        self.assertEqual(self.item("queues", MARKUP)["failed"], 1)
+        self.click("Retry", "Why", "main button")
+        self.confirm()
+        self.sees("1 waiting, 0 running, 0 failed; 1 finished")
+        self.misses("Why")
+        # A producer of release 0.9 puts this key, and counts nothing.
+        self.do("tasks", "add", "old", "a")
+        self.do("put", "+tasks/old/state/tail", "")
+        self.visit("queues")
+        self.sees("unknown how many have finished")
+
     def test_jobs_and_keys(self) -> None:
         for command in ["false", "true"]:
             self.conclave("once", MARKUP, "--every", "1h", "--label", MARKUP, "--", command).wait()

@@ -11,6 +11,7 @@
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/stored/entries.h"
 #include "conclave/semaphore/entries.h"
+#include "conclave/tasks/entries.h"
 
 namespace conclave::console {
 namespace {
@@ -18,11 +19,11 @@ namespace {
 using ActionKind = Action::Kind;
 
 // In the order of Action::Kind.
-constexpr std::array<std::string_view, 24> kActionNames{
-    "break_lock", "hand_over", "release",    "forget",       "set_limit", "freeze",
-    "unfreeze",   "pause",     "abort",      "resume",       "forgive",   "hold",
-    "unhold",     "skip",      "retry",      "release_host", "retire",    "drain",
-    "set_weight", "clear",     "drain_host", "clear_host",   "silence",   "unsilence"};
+constexpr std::array<std::string_view, 25> kActionNames{
+    "break_lock", "hand_over",  "release",      "forget",   "set_limit", "freeze",     "unfreeze",
+    "retry_task", "pause",      "abort",        "resume",   "forgive",   "hold",       "unhold",
+    "skip",       "retry",      "release_host", "retire",   "drain",     "set_weight", "clear",
+    "drain_host", "clear_host", "silence",      "unsilence"};
 
 // A holder or a leader stays the same while its key exists, whatever it writes there.
 bool is_about_turn(const Action& action) {
@@ -33,6 +34,8 @@ std::vector<std::string> guarded_keys(const Action& action) {
   if (action.kind <= ActionKind::release) return {action.key};
   if (action.kind == ActionKind::forget) return {semaphore::Keys(action.name).run(action.target)};
   if (action.kind <= ActionKind::unfreeze) return {semaphore::Keys(action.name).limit};
+  if (action.kind == ActionKind::retry_task)
+    return {tasks::Keys(action.name).failed(action.target)};
   if (action.is_about_host()) return {};
   if (action.kind >= ActionKind::drain) {
     return {registry::instance_key(action.name, action.target),
@@ -89,6 +92,8 @@ CommandParts command_parts(const Action& action) {
       return {{"semaphore"}, {name}, "--set-limit", action.value};
     case ActionKind::unfreeze:
       return {{"semaphore"}, {name}, "--unfreeze"};
+    case ActionKind::retry_task:
+      return {{"tasks", "retry"}, {name, action.target}};
     case ActionKind::drain:
       return {{"override"}, {name, action.target}, "--status", "draining"};
     case ActionKind::set_weight:
@@ -120,6 +125,7 @@ std::vector<std::string> prefixes_of(const Action& action) {
   if (action.kind == ActionKind::break_lock) return kLockRecipe.prefixes_of(action.name);
   if (action.kind == ActionKind::hand_over) return kElectionRecipe.prefixes_of(action.name);
   if (action.kind <= ActionKind::unfreeze) return kSemaphoreRecipe.prefixes_of(action.name);
+  if (action.kind == ActionKind::retry_task) return kTaskQueueRecipe.prefixes_of(action.name);
   if (action.kind == ActionKind::retire) {
     // The host's drains may be in any service or election.
     return {rollout::Keys(action.name).root, registry::registry_prefix(),

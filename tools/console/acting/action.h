@@ -24,6 +24,7 @@ struct Action {
     set_limit,
     freeze,
     unfreeze,
+    retry_task,
     pause,
     abort,
     resume,
@@ -43,10 +44,10 @@ struct Action {
     unsilence,
   };
   Kind kind = Kind::pause;
-  std::string name{};  // of the lock, election, semaphore, rollout, service or host
-  std::string
-      target{};       // the successor's value, or the id of a permit, a run, a host or an instance
-  std::string key{};  // of the holder or leader that the page showed, or of a silence
+  std::string name{};  // of the lock, election, semaphore, queue, rollout, service or host
+  // The successor's value, or the id of a permit, a run, a task, a host or an instance.
+  std::string target{};
+  std::string key{};    // of the holder or leader that the page showed, or of a silence
   std::string value{};  // the limit, the weight or a silence's duration
   std::string reason{};
   std::vector<std::int64_t> seen{};  // what seen_in() gave when the page was made
@@ -62,7 +63,7 @@ std::optional<Action::Kind> action_kind(std::string_view name);
 std::vector<std::string> prefixes_of(const Action& action);
 
 // The revisions of the keys on which the decision for this action rests. `value`, `reason` and
-// `seen` do not matter.
+// `seen` do not matter. The cache has no tasks; see TaskQueueRecord::failed_at for those.
 std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action);
 // The compares that hold while these instances and their overrides are as the cache has them.
 std::vector<Compare> guard_of_host(const KeyCache& cached,

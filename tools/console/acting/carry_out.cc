@@ -13,6 +13,7 @@
 #include "conclave/rollout/rollout.h"
 #include "conclave/semaphore/semaphore.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/tasks/task_queue.h"
 
 namespace conclave::console {
 namespace {
@@ -172,6 +173,8 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return Semaphore::freeze(store, name, action.reason);
     case Kind::unfreeze:
       return Semaphore::unfreeze(store, name);
+    case Kind::retry_task:
+      return TaskQueue(store, name).retry(action.target);
     case Kind::pause:
       return order(RolloutOrder::Kind::pause);
     case Kind::abort:

@@ -1,27 +1,72 @@
 // Task queues.
 
+import { actionButton } from "./actions.js";
 import { h } from "./dom.js";
+import { icon } from "./icons.js";
+import { call, messageOf } from "./live.js";
 import { ownPage } from "./locks.js";
 import { alerts, badge, bar, card, listPage, table, time, who } from "./parts.js";
-import { counted, number } from "./text.js";
+import { here, link, state } from "./state.js";
+import { capital, counted, number } from "./text.js";
 
-/** @param {Task} task @param {Child} state */
-const taskRow = (task, state) => [state, task.id, who(task), time(task.since_ms), task.attempts, task.reason];
+// The live page has only the beginning of each reason. The whole error is fetched for the chosen
+// task, and again if that task fails anew.
+let failure = { of: "", reason: "", output: "", trouble: "" };
+
+/** @param {Queue} queue @param {FailedTask} task */
+function failureOf({ name }, { id, seen }) {
+  const of = JSON.stringify([name, id, seen]);
+  if (failure.of === of) return failure;
+  const own = (failure = { of, reason: "", output: "", trouble: "" });
+  call(`task?${new URLSearchParams({ name, id })}`).then((answer) => Object.assign(own, answer), (error) => {
+    own.trouble = capital(messageOf(error));
+    // So that the next drawing after a pause asks again.
+    setTimeout(() => (own.of = ""), 2000);
+  }).then(state.redraw);
+  return own;
+}
+
+/** @param {Queue} queue @param {FailedTask} task */
+const retryButton = ({ name, may }, { id, seen }) => actionButton(may, {
+  action: { kind: "retry_task", name, target: id, seen },
+  verb: "Retry", title: `Retry the task ${id}?`, done: `Retrying ${id}`,
+  text: "The task starts next. It keeps its checkpoint, and gets all its attempts anew.",
+});
+
+/** Nothing unless a failed task of this queue is chosen. @param {Queue} queue */
+function failureCard(queue) {
+  const task = queue.name === state.route.name && queue.failed_tasks.find(({ id }) => id === state.route.chosen);
+  if (!task) return null;
+  const { reason, output, trouble } = failureOf(queue, task);
+  return card(h("span.chosen", null, `Why ${task.id} has failed`),
+    [h("a", { href: here({ chosen: "" }) }, "Close"), retryButton(queue, task)],
+    h(".alerts", null, trouble && h("p.alert.warn", null, icon("info"), h("span", null, trouble))),
+    h("pre.block", { "aria-label": "Reason" }, h("samp.wrapped", null, reason || task.reason)),
+    output ? h("pre.value", { tabindex: 0, "aria-label": "Output" }, h("samp", null, output))
+      : reason && h("p.more", null, "No output is stored. conclave tasks work --keep-errors stores the end of standard error."));
+}
+
+/** @param {Task} task @param {Child} mark @param {Child} reason @param {Child} [button] */
+const taskRow = (task, mark, reason, button) => [mark, task.id, who(task), time(task.since_ms), task.attempts, button, reason];
 
 /** @param {Queue} queue */
 function queueCard(queue) {
-  const { waiting, running, failed, workers, limit } = queue;
+  const { name, waiting, running, failed, finished, workers, limit } = queue;
+  const whole = waiting + running + failed + (finished ?? 0);
   const rows = [
-    ...queue.failed_tasks.map((task) => taskRow(task, badge("failed"))),
-    ...queue.running_tasks.map((task) => taskRow(task, badge(task.abandoned ? "died" : "running"))),
+    ...queue.failed_tasks.map((task) => taskRow(task, badge("failed"),
+      h("a", { href: link({ view: "queues", name, chosen: task.id }), title: "Show the error" }, task.reason || "No reason"),
+      retryButton(queue, task))),
+    ...queue.running_tasks.map((task) => taskRow(task, badge(task.abandoned ? "died" : "running"), task.reason)),
   ];
   return card([ownPage(queue), queue.paused && badge("paused")],
     h("span.faint", null, counted(workers, "worker"), limit > 0 && `, limit ${number(limit)}`),
     h(".block", null,
-      waiting + running + failed > 0 && bar([["failed", failed], ["running", running]], waiting + running + failed),
-      h("span", null, `${number(waiting)} waiting, ${number(running)} running, ${number(failed)} failed`)),
+      whole > 0 && bar([["done", finished ?? 0], ["failed", failed], ["running", running]], whole),
+      h("span", null, `${number(waiting)} waiting, ${number(running)} running, ${number(failed)} failed; `,
+        finished === null ? "it is unknown how many have finished in this batch" : `${number(finished)} finished in this batch`)),
     alerts(queue.findings),
-    table(["State", "Task", "Worker", "Began", "Attempt", "Last failure"], rows),
+    table(["State", "Task", "Worker", "Began", "Attempt", "", "Last failure"], rows),
     rows.length < running + failed && h("p.more", null, "conclave tasks list shows all tasks."));
 }
 
@@ -31,5 +76,5 @@ export function queues(page) {
     noun: "queue", about: "Tasks that wait for a worker, run, or have failed.",
     hint: "A queue is shown once it has had a task or a worker. This adds two tasks:",
     command: "conclave tasks add videos intro.mov outro.mov",
-  }, (items) => items.map(queueCard));
+  }, (items) => items.map((queue) => [failureCard(queue), queueCard(queue)]));
 }

@@ -53,9 +53,10 @@ interface Run extends Process {
 }
 interface Job extends Item { last_success_ms: number; runs: Run[] }
 interface Task extends Process { id: string; attempts: number; reason: string; abandoned: boolean }
+interface FailedTask extends Task { seen: string }
 interface Queue extends Item {
   waiting: number; running: number; failed: number; workers: number; limit: number; paused: boolean;
-  running_tasks: Task[]; failed_tasks: Task[];
+  may: boolean; finished: number | null; running_tasks: Task[]; failed_tasks: FailedTask[];
 }
 
 interface Zone { zone: string; cells: [id: string, state: string, marked?: boolean][] }

@@ -204,7 +204,8 @@ Json job_json(const JobRecord& job) {
   return out;
 }
 
-Json task_queue_json(const TaskQueueRecord& queue, std::size_t rows) {
+Json task_queue_json(const Model& model, const std::string& name, const TaskQueueRecord& queue,
+                     std::size_t rows) {
   const auto task_json = [](const TaskInfo& task) {
     Json one = process_json(task.worker);
     one["id"] = label_text(task.id);
@@ -216,8 +217,14 @@ Json task_queue_json(const TaskQueueRecord& queue, std::size_t rows) {
   const TaskQueueStatus& status = queue.status;
   Json out = {{"waiting", queue.waiting()}, {"running", status.running}, {"failed", status.failed},
               {"workers", status.workers},  {"limit", status.limit},     {"paused", status.paused}};
+  out["finished"] = status.finished ? Json(*status.finished) : Json();
+  out["may"] = may_do(model, {Action::Kind::retry_task, name});
   out["running_tasks"] = first_of(queue.running, rows, task_json);
-  out["failed_tasks"] = first_of(queue.failed, rows, task_json);
+  out["failed_tasks"] = first_of(queue.failed, rows, [&](const TaskInfo& task) {
+    Json one = task_json(task);
+    one["seen"] = seen_json({queue.failed_at.at(task.id)});
+    return one;
+  });
   return out;
 }
 
@@ -236,7 +243,7 @@ Json item_json(const Model& model, Section section, const Items::value_type& ite
     case Section::jobs:
       return job_json(found.as<JobRecord>());
     case Section::queues:
-      return task_queue_json(found.as<TaskQueueRecord>(), rows);
+      return task_queue_json(model, name, found.as<TaskQueueRecord>(), rows);
     case Section::services:
       return service_summary(found.as<ServiceRecord>());
     default:  // a recipe that has no page of its own

@@ -25,6 +25,8 @@
 #include "conclave/http/monitoring.h"
 #include "conclave/http/thread_pool.h"
 #include "conclave/session/wall_clock.h"
+#include "conclave/tasks/entries.h"
+#include "conclave/tasks/task_queue.h"
 
 namespace conclave::console {
 namespace {
@@ -137,6 +139,19 @@ Result<void> check_browsable(Viewer& viewer, const std::string& key, const std::
   });
 }
 
+// The pages leave this out, because they are read again every few seconds for all queues.
+http::Response task_error_answer(Viewer& viewer, const std::string& name, const std::string& id,
+                                 const std::stop_token& stop) {
+  const tasks::Keys keys(name);
+  for (const std::string& key : {keys.task(id), keys.output(id)}) {
+    if (auto may = check_browsable(viewer, key, stop); !may) return error_answer(may.error());
+  }
+  const Result<TaskDetails> task = TaskQueue(viewer.client, name).details(id);
+  if (!task) return error_answer(task.error());
+  return answer_of(200,
+                   {{"reason", page_text(task->info.reason)}, {"output", page_text(task->output)}});
+}
+
 // The visitor must see the problem, so the console acts only within its prefixes.
 Result<void> change_silence(Viewer& viewer, const Action& action) {
   const ProblemId id = ProblemId::of_key(action.key).value();
@@ -221,6 +236,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
 //   GET  /, /assets/FILE       the page
 //   GET  /api/page?view=…      its data; with &after=TAG once they differ, or 204 after 5 s
 //   GET  /api/key?key=…        a key's versions
+//   GET  /api/task?name=…&id=… the reason and the output of a task's last failure
 //   POST /api/command          the command for an action, and a warning
 //   POST /api/act, /api/login, /api/logout
 //   GET  /metrics, /health
@@ -270,12 +286,14 @@ class Site {
       wake_waiters();
       return send_protected(reply, answer_of(200, Json::object()));
     }
-    if (!is("GET", "/api/key") && !is("POST", "/api/command") && !is("POST", "/api/act")) {
+    if (!is("GET", "/api/key") && !is("GET", "/api/task") && !is("POST", "/api/command") &&
+        !is("POST", "/api/act")) {
       return send_protected(reply, http::text_response(404, "the console's address ends in /"));
     }
     const ViewerPointer viewer = viewer_of(token_in(request));
     if (!viewer) return send_protected(reply, login_request());
     if (file == "key") return serve_key(viewer, request, reply);
+    if (file == "task") return serve_task(viewer, request, reply);
     serve_action(viewer, request, reply, /*only_shows=*/file == "command");
   }
 
@@ -440,6 +458,15 @@ class Site {
                    if (!json) return error_answer(json.error());
                    return http::json_response(200, http::Body::of(*std::move(json)));
                  });
+  }
+
+  void serve_task(const ViewerPointer& viewer, const http::Request& request,
+                  const http::Reply& reply) {
+    answer_later(
+        viewer, reply,
+        [name = bytes_of_page_text(request.parameter("name").value_or("")),
+         id = bytes_of_page_text(request.parameter("id").value_or("")),
+         stop = stop_.get_token()](Viewer& as) { return task_error_answer(as, name, id, stop); });
   }
 
   void serve_login(const http::Request& request, const http::Reply& reply) {
