@@ -31,6 +31,7 @@ conclave::Result<void> work(const std::string& endpoint) {
   if (!session) return session.error();
 
   // Every worker may add the batch, because ids that are queued or have finished are left out.
+  // That includes ids of an earlier batch, so a batch that reuses ids must not set `skip_done`.
   const auto report = conclave::TaskQueue(*client, "videos")
                           .add({{"intro"}, {"talk"}, {"demo"}, {"panel"}, {"quiz"}, {"outro"}},
                                {.skip_done = true});

@@ -29,7 +29,7 @@ from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._link import Changes
 from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
-from ._tasks import AddOutcome, Task, TaskQueue, Work
+from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, Work
 
 __version__ = "0.10.0"
 
@@ -63,6 +63,7 @@ __all__ = [
     "Service",
     "Task",
     "TaskQueue",
+    "TaskQueueStatus",
     "Term",
     "Terms",
     "Timeout",

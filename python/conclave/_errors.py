@@ -6,7 +6,10 @@ class Error(Exception):
 
 
 class Timeout(Error, TimeoutError):
-    """Others held the lock, the leadership or the permits until the time-out, or no task came."""
+    """Others held the lock, the leadership or the permits until the time-out, or no task came.
+
+    For TaskQueue.wait(): the queue still has unfinished tasks.
+    """
 
 
 class Lost(Error):
@@ -38,7 +41,7 @@ class NoInstance(Error, LookupError):
 
 
 class NoTask(Error, LookupError):
-    """No task of the queue waits, runs or pauses before a retry."""
+    """No task of the queue waits, runs or pauses before a retry; or retry() found no such id."""
 
 
 class ProgramError(Error):
@@ -68,10 +71,14 @@ _BY_CODE: dict[str, type[Error]] = {
 def error_of(op: str, code: str, message: str) -> Error:
     if (op, code) == ("pick", "not_found"):
         return NoInstance(message)
-    if (op, code) == ("take", "not_found"):
+    if op in ("take", "retry_tasks") and code == "not_found":
         return NoTask(message)
     if op in ("take", "add_tasks") and message.startswith("op must name"):
         return ProgramError("a task queue needs release 0.9 or later of the program conclave")
+    if op in ("queue_status", "retry_tasks") and message.startswith("op must name"):
+        return ProgramError(
+            "status(), wait() and retry() need release 0.10 or later of the program conclave"
+        )
     if (op, code) == ("counters", "invalid_argument"):
         return ProgramError("counters need release 0.6 or later of the program conclave")
     if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
@@ -84,7 +91,7 @@ def error_of(op: str, code: str, message: str) -> Error:
         )
     if message.endswith('has no field "keep_missing_ms"'):
         return ProgramError("keep_missing needs release 0.10 or later of the program conclave")
-    is_write = op in ("put", "delete", "commit_and_release", "publish", "add_tasks")
+    is_write = op in ("put", "delete", "commit_and_release", "publish", "add_tasks", "retry_tasks")
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
     if (is_write or op == "get") and code == "timed_out":

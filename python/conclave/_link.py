@@ -122,7 +122,8 @@ class Link:
                 request, began = {**request, "timeout_ms": left_ms}, now
             yield ticket, request
             code = ticket.answer.get("error", {}).get("code")
-            if code != "child_ended" or request["op"] in ("put", "delete", "add_tasks"):
+            is_write = request["op"] in ("put", "delete", "add_tasks", "retry_tasks")
+            if code != "child_ended" or is_write:
                 return
 
     def call(self, request: Message, prepare: Prepare | None = None) -> Ticket:

@@ -1,14 +1,16 @@
 from __future__ import annotations
 
 import base64
+import os
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from typing import Literal, Union
+from types import FrameType
+from typing import Literal, NamedTuple, Union
 
 from ._child import Message, Ticket
 from ._errors import Closed, Error, InvalidArgument, Lost, NoTask, Unavailable, UnknownOutcome
 from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
-from ._link import Link, answer_of
+from ._link import Link, answer_of, milliseconds
 
 AddOutcome = Literal["added", "already_queued", "recently_done"]
 NewTasks = Union[
@@ -17,9 +19,32 @@ NewTasks = Union[
 
 # This keeps a request below the limit of a line, and short enough not to delay the renewals.
 _BATCH_MAX_BYTES = 1 << 18
-
+# The queue keeps this much of a reason.
+_REASON_MAX_BYTES = 1000
+_PATH_MAX_BYTES = 300
 
 _NOT_ENDED = "the worker has left the task without ending it"
+
+
+def _is_library(frame: FrameType) -> bool:
+    # A compiled or frozen module has its true path only in `__file__`.
+    path = str(frame.f_globals.get("__file__") or frame.f_code.co_filename)
+    folders = tuple(os.path.dirname(each) + "/" for each in (os.__file__, __file__))
+    is_installed = "/site-packages/" in path or "/dist-packages/" in path
+    return is_installed or path.startswith((*folders, "<frozen "))
+
+
+def _place_of(frames: list[tuple[FrameType, int]]) -> str:
+    """Names the innermost line of the user's own code. The frames begin with the outermost one."""
+    if not frames:
+        return ""
+    own = [(frame, line) for frame, line in frames if not _is_library(frame)]
+    if not own:  # The application is installed like a library, so go by its folder.
+        folder = os.path.dirname(frames[0][0].f_code.co_filename)
+        own = [each for each in frames if each[0].f_code.co_filename.startswith(folder)]
+    frame, line = own[-1]
+    path = frame.f_code.co_filename.encode(errors="backslashreplace")[-_PATH_MAX_BYTES:]
+    return f" (at {path.decode(errors='ignore')}:{line})"
 
 
 def failure_of(error: BaseException | None) -> str:
@@ -31,7 +56,11 @@ def failure_of(error: BaseException | None) -> str:
         return ""
     import traceback
 
-    return "".join(traceback.format_exception_only(type(error), error)).strip()
+    text = "".join(traceback.format_exception_only(type(error), error)).strip()
+    place = _place_of(list(traceback.walk_tb(error.__traceback__)))
+    # A long message is cut, so that it does not push the place out.
+    kept = text.encode(errors="backslashreplace")[: _REASON_MAX_BYTES - len(place.encode())]
+    return kept.decode(errors="ignore") + place
 
 
 class Task(HeldLock, Checkpointed):
@@ -39,8 +68,9 @@ class Task(HeldLock, Checkpointed):
 
     Work on it in `with task:` or `async with task:`. The end of the block finishes the task, and an
     exception fails it. Ctrl-C, a cancellation, sys.exit() with the status 0, 130 or 143,
-    Unavailable and UnknownOutcome put it back, and so does release(). Dropping this object without
-    ending the task uses the attempt, so that a task which breaks its worker is set aside.
+    Unavailable and UnknownOutcome put it back, and so does release(); see put_back(). Dropping this
+    object without ending the task uses the attempt, so that a task which breaks its worker is set
+    aside.
     """
 
     _outcome = None
@@ -96,7 +126,11 @@ class Task(HeldLock, Checkpointed):
         await self.release_async()
 
     def put_back(self) -> None:
-        """For an orderly stop: the task keeps its checkpoint and its attempt, and starts next."""
+        """For an orderly stop: the task keeps its checkpoint and its attempt, and starts next.
+
+        A task that is put back five times in a row, each within a second of its start, goes behind
+        the waiting tasks instead. That holds for all ways of putting a task back.
+        """
         self.release()
 
     async def put_back_async(self) -> None:
@@ -187,6 +221,26 @@ def _counting(outcomes: list[AddOutcome]) -> Iterator[None]:
         raise
 
 
+class TaskQueueStatus(NamedTuple):
+    """The counts of a queue at one moment.
+
+    A batch begins when tasks are added to a queue in which none waits or runs.
+    """
+
+    waiting: int  # for their first or a further attempt
+    running: int
+    failed: int  # set aside after their last attempt, also in an earlier batch
+    finished: int | None  # in the present batch. None: unknown, as after an add by release 0.9
+    workers: int  # busy or idle
+    limit: int  # 0: none
+    paused: bool
+    exists: bool  # False: nobody has used a queue with this name
+
+
+def _status_of(ticket: Ticket) -> TaskQueueStatus:
+    return TaskQueueStatus(*(ticket.answer[name] for name in TaskQueueStatus._fields))
+
+
 class TaskQueue:
     """See Connection.tasks(). Threads, asyncio's tasks and processes may share it."""
 
@@ -199,7 +253,7 @@ class TaskQueue:
     def add(self, id: str, payload: str | bytes = b"", *, skip_done: bool = False) -> AddOutcome:
         """Adds a task with a payload of up to 64 KiB, unless the queue has a task with this id.
 
-        skip_done: also leave it out if a task with this id has finished recently.
+        skip_done: also leave it out if this id has finished recently, even in an earlier batch.
         """
         return self.add_many([(id, payload)], skip_done=skip_done)[0]
 
@@ -211,7 +265,9 @@ class TaskQueue:
     def add_many(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
         """Takes ids, pairs of id and payload, or a mapping. Returns an outcome for each task.
 
-        After an error the first tasks may have been added, so repeat the call with `skip_done`.
+        After an error the first tasks may have been added. Repeat the same call: that loses no
+        task, but runs those again that have finished meanwhile. Do not turn `skip_done` on for
+        the repeat, because it also leaves out the ids that an earlier batch has finished.
         """
         outcomes: list[AddOutcome] = []
         with _counting(outcomes):
@@ -262,6 +318,46 @@ class TaskQueue:
         closed, and with `until_empty` also when take() would raise NoTask.
         """
         return Work(self._taker(None, until_empty))
+
+    def status(self) -> TaskQueueStatus:
+        """Counts the tasks. A queue that nobody has used has none."""
+        return _status_of(self._link.call(self._status_request()))
+
+    async def status_async(self) -> TaskQueueStatus:
+        return _status_of(await self._link.call_async(self._status_request()))
+
+    def wait(self, *, timeout: float | None = None) -> TaskQueueStatus:
+        """Waits until no task waits or runs, also through outages. Look at the result's `failed`.
+
+        timeout: raise Timeout after this many seconds, or Unavailable if the cluster is
+            unreachable then. 0 looks once, and None waits for ever.
+        """
+        return _status_of(self._link.call(self._wait_request(timeout)))
+
+    async def wait_async(self, *, timeout: float | None = None) -> TaskQueueStatus:
+        return _status_of(await self._link.call_async(self._wait_request(timeout)))
+
+    def retry(self, id: str | None = None) -> int:
+        """Lets a failed task start next, or without an id all failed tasks. Returns their number.
+
+        A task keeps its checkpoint, and gets all its attempts anew. With an id, the task may also
+        be pausing before a retry. Raises NoTask if the queue has no such task, and Refused if it
+        waits or runs. After an error without an id, some of the tasks may have been retried.
+        """
+        return int(self._link.call(self._retry_request(id)).answer["retried"])
+
+    async def retry_async(self, id: str | None = None) -> int:
+        return int((await self._link.call_async(self._retry_request(id))).answer["retried"])
+
+    def _status_request(self) -> Message:
+        return {"op": "queue_status", "name": self._name}
+
+    def _wait_request(self, timeout: float | None) -> Message:
+        timeout_ms = milliseconds("timeout", timeout)
+        return {**self._status_request(), "wait": True, "timeout_ms": timeout_ms}
+
+    def _retry_request(self, id: str | None) -> Message:
+        return {"op": "retry_tasks", "name": self._name, "task": id}
 
     def _taker(self, timeout: float | None, until_empty: bool) -> _Taker:
         request = {"op": "take", "name": self._name, "until_empty": until_empty, **self._options}

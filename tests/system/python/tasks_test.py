@@ -1,13 +1,16 @@
 """Task queues: what finishes a task, what uses an attempt, and what does not."""
 import asyncio
 import contextlib
+import json
+import re
 import signal
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from python_rig import PYTHON, PythonRig, conclave
-from rig import PEERS
+from python_rig import PYTHON, SOURCE, PythonRig, conclave
+from rig import BIN, PEERS
 
 WORKER = """
 import conclave, signal, sys, time
@@ -18,6 +21,19 @@ with conclave.connect() as c:
             task.save_checkpoint("half")
             print("working", flush=True)
             time.sleep(600)
+"""
+
+# Its command has a grandchild that leaves the process group, and ignores SIGTERM.
+WORKER_WITH_SUBPROCESS = """
+import conclave, guarded, sys
+from concurrent.futures import ThreadPoolExecutor
+script = 'trap "" TERM; setsid flock busy sh -c "echo yes > started; sleep 100" & wait'
+with conclave.connect() as c, ThreadPoolExecutor() as pool:
+    with c.lock("q") if sys.argv[1] == "lock" else c.tasks("q").take():
+        if sys.argv[1] == "thread":
+            pool.submit(guarded.run_guarded, sys.argv[2], ["sh", "-c", script]).result()
+        else:
+            guarded.run_guarded(sys.argv[2], ["sh", "-c", script])
 """
 
 
@@ -72,6 +88,121 @@ class Tasks(PythonRig):
                 raise ValueError("no such codec")
         self.assertEqual(seen, [(1, False), (2, False), (3, False), (4, True)])
         self.assertIn(b"ValueError: no such codec", self.c.get("+tasks/q/failed/a"))
+
+    def reason_of(self, id: str) -> str:
+        return next(one["reason"] for one in json.loads(self.output("tasks", "list", "q", "-w", "json"))["tasks"] if one["id"] == id)
+
+    def test_a_failure_names_the_innermost_line_of_the_users_code(self) -> None:
+        tasks = self.c.tasks("q", retries=0)
+        works = {"json.decoder.JSONDecodeError: ": lambda: json.loads("{"),
+                 "conclave._errors.InvalidArgument: ": lambda: tasks.add(""),
+                 "KeyError: 'éé": lambda: {}["é" * 5000],
+                 "SystemExit: \\udc80": lambda: sys.exit("\udc80" * 5000)}
+        for number, (beginning, work) in enumerate(works.items()):
+            tasks.add(str(number))
+            with self.assertRaises(BaseException), tasks.take(timeout=60):  # noqa: B017
+                work()
+            reason = self.reason_of(str(number))
+            self.assertTrue(reason.startswith(beginning), reason)
+            self.assertTrue(reason.endswith(f" (at {__file__}:{work.__code__.co_firstlineno})"), reason)
+
+    def test_a_failure_names_the_application_and_not_an_installed_library(self) -> None:
+        application = "import conclave, codec\nwith conclave.connect() as c, c.tasks('q', retries=0).take():\n    codec.run()\n"
+        (packages := self.folder / "site-packages").mkdir()
+        (packages / "app").mkdir()
+        (packages / "codec.py").write_text("def run():\n    raise ValueError('no')\n")
+        for path in (self.folder / "main.py", packages / "app/main.py"):
+            path.write_text(f"import sys; sys.path.append({str(packages)!r}); {application}")
+            self.tasks.add(str(path))
+            self.assertEqual(self.start(PYTHON, path).wait(), 1)
+            self.assertEqual(self.reason_of(str(path)), f"ValueError: no (at {path}:3)")
+
+    def test_a_batch_is_counted_awaited_and_retried(self) -> None:
+        tasks = self.c.tasks("q", retries=0)
+        self.assertEqual(tasks.wait(timeout=60), (0, 0, 0, 0, 0, 0, False, False))
+        tasks.add_many(["a", "b", "c", "d"])
+        with ThreadPoolExecutor() as pool:
+            end = pool.submit(tasks.wait, timeout=120)
+            with tasks.take():
+                self.assertEqual(tasks.status(), (3, 1, 0, 0, 1, 0, False, True))
+                self.assertRaises(conclave.Refused, tasks.retry, "a")
+            for timeout in (0, 0.7):
+                self.assertRaises(conclave.Timeout, tasks.wait, timeout=timeout)
+            self.assertFalse(end.done())
+            for task in tasks.work(until_empty=True):
+                task.fail("no")
+            self.assertEqual(end.result()[:4], (0, 0, 3, 1))
+        for id in ("a", ""):
+            self.assertRaises(conclave.NoTask, tasks.retry, id)
+        for wrong in (lambda: tasks.retry(7), lambda: tasks.wait(timeout=-1), self.c.tasks("q" * 257).status):
+            self.assertRaises(conclave.InvalidArgument, wrong)
+        self.assertEqual((tasks.retry("c"), tasks.status().failed), (1, 2))
+        self.assertEqual((tasks.retry(), tasks.retry()), (2, 0))
+        for task in tasks.work(until_empty=True):
+            task.finish()
+        self.assertEqual(tasks.wait()[:4], (0, 0, 0, 4))
+
+    def test_many_waits_hold_up_no_other_call(self) -> None:
+        async def main() -> None:
+            tasks = self.c.tasks("q", retries=0)
+            await tasks.add_many_async(["a", "b"])
+            waits = [asyncio.create_task(tasks.wait_async()) for _ in range(40)]
+            await (await tasks.take_async()).fail_async("no")
+            self.assertEqual(await tasks.retry_async("a"), 1)
+            self.assertEqual((await tasks.status_async()).waiting, 2)
+            waits.pop().cancel()
+            async for task in tasks.work(until_empty=True):
+                await task.finish_async()
+            self.assertEqual([status.finished for status in await asyncio.gather(*waits)], [2] * 39)
+
+        asyncio.run(main())
+
+    def test_a_wait_outlasts_an_outage_but_not_its_connection(self) -> None:
+        self.tasks.add("a")
+        with ThreadPoolExecutor() as pool, conclave.connect() as other:
+            end, closed = pool.submit(self.tasks.wait, timeout=120), pool.submit(other.tasks("q").wait)
+            self.store.kill()
+            self.store.wait()
+            self.assertRaises(conclave.Unavailable, self.tasks.status)
+            self.assertRaises(conclave.Unavailable, self.tasks.wait, timeout=0)
+            other.close()
+            self.assertRaises(conclave.Closed, closed.result)
+            self.restart_store()
+            self.tasks.take(timeout=60).finish()
+            self.assertEqual(end.result().finished, 1)
+
+    def test_an_old_program_is_named(self) -> None:
+        script = self.folder / "old"
+        script.write_text(f"#!/bin/sh\nsed -uE 's/queue_status|retry_tasks/unknown/' | {BIN}/conclave \"$@\"\n")
+        script.chmod(0o755)
+        tasks = self.connect(program=script).tasks("q")
+        for call in (tasks.status, tasks.wait, tasks.retry):
+            self.assertRaisesRegex(conclave.ProgramError, "release 0.10", call)
+
+    def test_a_task_that_is_always_put_back_lets_the_others_finish(self) -> None:
+        self.tasks.add_many(["stuck", "b", "c"])
+        others, deadline = [], time.monotonic() + 60
+        while len(others) < 2:
+            self.assertLess(time.monotonic(), deadline)
+            with contextlib.suppress(conclave.Unavailable), self.tasks.take(timeout=60) as task:
+                if task.id == "stuck":
+                    raise conclave.Unavailable
+                others.append(task.id)
+        self.assertEqual(others, ["b", "c"])
+        with self.tasks.take(timeout=60) as task:
+            self.assertEqual((task.id, task.attempt), ("stuck", 1))
+
+    def test_the_manuals_subprocess_ends_before_the_next_attempt_starts_its_own(self) -> None:
+        page = (SOURCE / "docs/python.md").read_text()
+        (self.folder / "guarded.py").write_text(re.search(r"# guarded\.py\n.*?(?=```)", page, re.DOTALL)[0])
+        for way, name in (("task", "q/a"), ("thread", "é" * 127 + "/ "), ("lock", "q")):
+            self.tasks.add("a")
+            worker = self.start(PYTHON, "-c", WORKER_WITH_SUBPROCESS, way, name)
+            self.await_file("started")
+            self.assertEqual(subprocess.call(["flock", "-n", self.folder / "busy", "true"]), 1)
+            worker.kill()
+            with self.c.lock("q", timeout=60), self.tasks.take(timeout=60):
+                self.succeed(self.start(PYTHON, "-c", f"import guarded; guarded.run_guarded({name!r}, 'flock -n busy rm started'.split())"))
 
     def test_an_orderly_stop_uses_no_attempt(self) -> None:
         self.tasks.add("a")

@@ -147,6 +147,8 @@ class Server {
     if (op == "semaphore") return holds_.semaphore(call, request);
     if (op == "take") return holds_.take(call, request);
     if (op == "add_tasks") return add_tasks(calls_, call, request);
+    if (op == "queue_status") return read_queue_status(calls_, call, request);
+    if (op == "retry_tasks") return retry_tasks(calls_, call, request);
     if (op == "heartbeat") return holds_.heartbeat(call, request);
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);

@@ -1,16 +1,23 @@
 #include "conclave/pipe/tasks.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "conclave/base/text/base64.h"
+#include "conclave/machine/actions.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/tasks/entries.h"
 #include "conclave/tasks/task_queue.h"
 
 namespace conclave::pipe_bridge {
 namespace {
+
+constexpr Duration kQueueStatusInterval = std::chrono::milliseconds(500);
 
 Result<Json> outcomes_of(const Result<AddReport>& report) {
   if (!report) return report.error();
@@ -23,15 +30,66 @@ Result<Json> outcomes_of(const Result<AddReport>& report) {
   return Json{{"outcomes", std::move(outcomes)}};
 }
 
+Json queue_status_json(const TaskQueueStatus& status) {
+  return {{"waiting", status.unfinished() - status.running},
+          {"running", status.running},
+          {"failed", status.failed},
+          {"finished", status.finished ? Json(*status.finished) : Json()},
+          {"workers", status.workers},
+          {"limit", status.limit},
+          {"paused", status.paused},
+          {"exists", status.exists}};
+}
+
+// With `wait_until`, it reads again until no task is unfinished. TaskQueue::wait() would occupy a
+// thread for hours, and the other blocking calls would have to wait behind it.
+void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Instant> wait_until) {
+  if (call.stop.stop_requested())
+    return calls.answer(call, Error{Errc::cancelled, "the wait was cancelled"});
+  const auto on_read = [&calls, call, wait_until](const Result<TxnResult>& read) {
+    const Instant now = calls.executor().now();
+    if (read) {
+      const TaskQueueStatus status = tasks::status_of(tasks::Keys(call.name), *read);
+      if (!wait_until || status.unfinished() == 0)
+        return calls.answer(call, queue_status_json(status));
+    } else if (!machine::is_transient(read.error().code)) {
+      return calls.answer(call, read.error());
+    }
+    if (wait_until && now < *wait_until) {
+      calls.executor().run_at(
+          std::min(*wait_until, now + kQueueStatusInterval),
+          [&calls, call, wait_until] { answer_with_queue_status(calls, call, wait_until); });
+    } else if (read) {
+      calls.answer(
+          call, Error{Errc::timed_out, "the queue " + call.name + " still has unfinished tasks"});
+    } else {
+      calls.answer(call, Error{Errc::unavailable, read.error().message, read.error().reason});
+    }
+  };
+  // Even a time-out that has passed allows one reading.
+  const Instant last_answer_at = std::max(wait_until.value_or(Instant::max()),
+                                          calls.executor().now() + 2 * kQueueStatusInterval);
+  calls.client().store().txn(tasks::status_txn(tasks::Keys(call.name)),
+                             std::min(calls.request_deadline(), last_answer_at), on_read);
+}
+
+// Call it after the request's other fields have been read.
+Result<void> read_queue_name(const Calls& calls, Call& call, Request& request) {
+  call.name = request.needed_text("name");
+  // The advice after a refusal goes by the operation. The rights of a producer cover the queue.
+  call.op = "add_tasks";
+  if (Result<void> good = request.check(); !good) return good;
+  if (Result<void> good = calls.options().check_name(call.name); !good) return good;
+  return tasks::check_name(call.name);
+}
+
 }  // namespace
 
 Result<void> add_tasks(Calls& calls, Call& call, Request& request) {
-  call.name = request.needed_text("name");
   const std::vector<std::string> ids = request.texts("ids");
   const std::vector<std::string> payloads = request.texts("payloads");
   const AddOptions options{.skip_done = request.flag("skip_done"), .stop = call.stop};
-  if (Result<void> good = request.check(); !good) return good;
-  if (Result<void> good = calls.options().check_name(call.name); !good) return good;
+  if (Result<void> good = read_queue_name(calls, call, request); !good) return good;
   if (payloads.size() != ids.size())
     return Error{Errc::invalid_argument, "payloads must have one entry for each of the ids"};
   std::vector<NewTask> tasks;
@@ -44,6 +102,34 @@ Result<void> add_tasks(Calls& calls, Call& call, Request& request) {
       .async_add(std::move(tasks), options, [&calls, call](const Result<AddReport>& report) {
         calls.answer(call, outcomes_of(report));
       });
+  return {};
+}
+
+Result<void> read_queue_status(Calls& calls, Call& call, Request& request) {
+  std::optional<Instant> wait_until;
+  if (request.flag("wait")) {
+    const std::optional<Duration> timeout = request.duration("timeout_ms");
+    wait_until = timeout ? calls.executor().now() + *timeout : Instant::max();
+  }
+  if (Result<void> good = read_queue_name(calls, call, request); !good) return good;
+  answer_with_queue_status(calls, call, wait_until);
+  return {};
+}
+
+Result<void> retry_tasks(Calls& calls, Call& call, Request& request) {
+  const std::optional<std::string> id = request.text("task");
+  if (Result<void> good = read_queue_name(calls, call, request); !good) return good;
+  calls.run_blocking([&calls, call, id, queue = TaskQueue(calls.client(), call.name)] {
+    const session::ScopedCallLimit limit(std::nullopt, call.stop);
+    const Result<std::int64_t> count = [&]() -> Result<std::int64_t> {
+      if (!id) return queue.retry_failed();
+      if (const Result<void> done = queue.retry(*id); !done) return done.error();
+      return 1;
+    }();
+    return Executor::Task([&calls, call, count] {
+      calls.answer(call, count ? Result<Json>(Json{{"retried", *count}}) : count.error());
+    });
+  });
   return {};
 }
 

@@ -11,8 +11,11 @@
 
 namespace conclave::pipe_bridge {
 
-// The operation of that name. After an error the call has yet to be answered.
+// The operations `add_tasks`, `queue_status` and `retry_tasks`. After an error the call has yet to
+// be answered.
 Result<void> add_tasks(Calls& calls, Call& call, Request& request);
+Result<void> read_queue_status(Calls& calls, Call& call, Request& request);
+Result<void> retry_tasks(Calls& calls, Call& call, Request& request);
 
 // A task as a hold.
 struct HeldTask : Task {
