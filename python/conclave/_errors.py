@@ -41,7 +41,10 @@ class NoInstance(Error, LookupError):
 
 
 class NoTask(Error, LookupError):
-    """No task of the queue waits, runs or pauses before a retry; or retry() found no such id."""
+    """No task of the queue waits, runs or pauses before a retry.
+
+    For TaskQueue.wait() and retry(): there is no such queue, or no task with that id.
+    """
 
 
 class ProgramError(Error):

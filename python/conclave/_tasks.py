@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import base64
 import os
+import re
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import FrameType
@@ -215,8 +216,10 @@ def _counting(outcomes: list[AddOutcome]) -> Iterator[None]:
         yield
     except Error as error:
         if outcomes:
+            text = re.sub(r"^task (\d+)", lambda n: f"task {len(outcomes) + int(n[1])}", str(error))
+            text = text.removesuffix("; nothing was added")
             error.args = (
-                f"after adding {outcomes.count('added')} tasks, for the next ones: {error}",
+                f"after adding {outcomes.count('added')} tasks, for the next ones: {text}",
             )
         raise
 
@@ -249,6 +252,7 @@ class TaskQueue:
         self._name = name
         self._options = options
         self._heartbeat = heartbeat
+        self._has_had_batch = False  # An empty batch creates no queue, but wait() may follow it.
 
     def add(self, id: str, payload: str | bytes = b"", *, skip_done: bool = False) -> AddOutcome:
         """Adds a task with a payload of up to 64 KiB, unless the queue has a task with this id.
@@ -285,6 +289,7 @@ class TaskQueue:
     def _batches(self, tasks: NewTasks, skip_done: bool) -> list[Message]:
         if isinstance(tasks, str):
             raise InvalidArgument("add_many() takes several tasks; use add() for one")
+        self._has_had_batch = True
         common = {"op": "add_tasks", "name": self._name, "skip_done": skip_done}
         batches: list[Message] = []
         size = _BATCH_MAX_BYTES
@@ -331,18 +336,20 @@ class TaskQueue:
 
         timeout: raise Timeout after this many seconds, or Unavailable if the cluster is
             unreachable then. 0 looks once, and None waits for ever.
+
+        Raises NoTask if there is no such queue, so that a mistyped name does not look like success.
         """
-        return _status_of(self._link.call(self._wait_request(timeout)))
+        return self._end_of_wait(self._link.call(self._wait_request(timeout)))
 
     async def wait_async(self, *, timeout: float | None = None) -> TaskQueueStatus:
-        return _status_of(await self._link.call_async(self._wait_request(timeout)))
+        return self._end_of_wait(await self._link.call_async(self._wait_request(timeout)))
 
     def retry(self, id: str | None = None) -> int:
         """Lets a failed task start next, or without an id all failed tasks. Returns their number.
 
         A task keeps its checkpoint, and gets all its attempts anew. With an id, the task may also
-        be pausing before a retry. Raises NoTask if the queue has no such task, and Refused if it
-        waits or runs. After an error without an id, some of the tasks may have been retried.
+        be pausing before a retry. Raises NoTask if there is no such queue or task, and Refused if
+        the task waits or runs. After an error without an id, some tasks may have been retried.
         """
         return int(self._link.call(self._retry_request(id)).answer["retried"])
 
@@ -355,6 +362,12 @@ class TaskQueue:
     def _wait_request(self, timeout: float | None) -> Message:
         timeout_ms = milliseconds("timeout", timeout)
         return {**self._status_request(), "wait": True, "timeout_ms": timeout_ms}
+
+    def _end_of_wait(self, ticket: Ticket) -> TaskQueueStatus:
+        status = _status_of(ticket)
+        if not status.exists and not self._has_had_batch:
+            raise NoTask(f"there is no queue {self._name}")
+        return status
 
     def _retry_request(self, id: str | None) -> Message:
         return {"op": "retry_tasks", "name": self._name, "task": id}

@@ -119,7 +119,7 @@ class Tasks(PythonRig):
 
     def test_a_batch_is_counted_awaited_and_retried(self) -> None:
         tasks = self.c.tasks("q", retries=0)
-        self.assertEqual(tasks.wait(timeout=60), (0, 0, 0, 0, 0, 0, False, False))
+        self.assertEqual(tasks.status(), (0, 0, 0, 0, 0, 0, False, False))
         tasks.add_many(["a", "b", "c", "d"])
         with ThreadPoolExecutor() as pool:
             end = pool.submit(tasks.wait, timeout=120)
@@ -203,6 +203,16 @@ class Tasks(PythonRig):
             worker.kill()
             with self.c.lock("q", timeout=60), self.tasks.take(timeout=60):
                 self.succeed(self.start(PYTHON, "-c", f"import guarded; guarded.run_guarded({name!r}, 'flock -n busy rm started'.split())"))
+
+    def test_a_mistyped_queue_is_no_finished_batch_but_an_empty_batch_is(self) -> None:
+        for call in self.tasks.wait, self.tasks.retry:
+            self.assertRaisesRegex(conclave.NoTask, "there is no queue q", call)
+        self.tasks.add_many([])
+        self.assertEqual(self.tasks.wait().failed, 0)
+
+    def test_an_error_names_a_bad_task_by_its_place_in_the_whole_list(self) -> None:
+        with self.assertRaisesRegex(conclave.InvalidArgument, r'task 21, "bad\\n": .* characters$'):
+            self.tasks.add_many([*((str(number), "x" * 30000) for number in range(20)), "bad\n"])
 
     def test_an_orderly_stop_uses_no_attempt(self) -> None:
         self.tasks.add("a")

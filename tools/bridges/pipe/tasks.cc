@@ -12,6 +12,7 @@
 #include "conclave/machine/actions.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/tasks/entries.h"
+#include "conclave/tasks/summary.h"
 #include "conclave/tasks/task_queue.h"
 
 namespace conclave::pipe_bridge {
@@ -73,11 +74,15 @@ void answer_with_queue_status(Calls& calls, const Call& call, std::optional<Inst
                              std::min(calls.request_deadline(), last_answer_at), on_read);
 }
 
+// A mistyped name must not look like a queue without failures.
+Result<std::int64_t> retry_failed_tasks(const TaskQueue& queue) {
+  const Result<TaskQueueStatus> status = existing_queue_status(queue);
+  return status ? queue.retry_failed() : status.error();
+}
+
 // Call it after the request's other fields have been read.
 Result<void> read_queue_name(const Calls& calls, Call& call, Request& request) {
   call.name = request.needed_text("name");
-  // The advice after a refusal goes by the operation. The rights of a producer cover the queue.
-  call.op = "add_tasks";
   if (Result<void> good = request.check(); !good) return good;
   if (Result<void> good = calls.options().check_name(call.name); !good) return good;
   return tasks::check_name(call.name);
@@ -122,7 +127,7 @@ Result<void> retry_tasks(Calls& calls, Call& call, Request& request) {
   calls.run_blocking([&calls, call, id, queue = TaskQueue(calls.client(), call.name)] {
     const session::ScopedCallLimit limit(std::nullopt, call.stop);
     const Result<std::int64_t> count = [&]() -> Result<std::int64_t> {
-      if (!id) return queue.retry_failed();
+      if (!id) return retry_failed_tasks(queue);
       if (const Result<void> done = queue.retry(*id); !done) return done.error();
       return 1;
     }();

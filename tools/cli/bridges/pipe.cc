@@ -34,8 +34,8 @@ Error with_pipe_advice(const std::string& key_namespace, Error error, const std:
   if (op == "campaign" || op == "leader") command.front() = "elect";
   if (op == "instances" || op == "pick") command.front() = "discover";
   if (op == "leader") command.emplace_back("--leader");
-  if (op == "take" || op == "add_tasks") {
-    command.front() = "add";
+  if (op == "take" || op == "add_tasks" || op == "retry_tasks" || op == "queue_status") {
+    command.front() = op == "queue_status" ? "wait" : "add";
     command.insert(command.begin(), "tasks");
   }
   return with_needed_rights(command, std::move(error));
