@@ -142,7 +142,7 @@ std::vector<Op> erase(const Keys& keys, const Record& record) {
   std::vector<Op> ops{Delete{keys.task(record.id)}, Delete{keys.root() + record.place},
                       Delete{keys.payload(record.id)}, Delete{keys.checkpoint(record.id)}};
   if (record.state() == TaskState::running) ops.emplace_back(Delete{keys.claim(record.slot)});
-  if (record.has_output || !record.reason.empty()) ops.emplace_back(Delete{keys.output(record.id)});
+  if (record.has_output) ops.emplace_back(Delete{keys.output(record.id)});
   return ops;
 }
 
@@ -218,8 +218,10 @@ Txn retry_txn(const Keys& keys, const KeyValue& kv) {
 }
 
 Txn remove_txn(const Keys& keys, const KeyValue& kv) {
-  return {.compares = {modified_at(kv.key, kv.mod_revision)},
-          .success = erase(keys, Record::of(kv))};
+  Record record = Record::of(kv);
+  // An earlier failure may have left output behind.
+  record.has_output = record.has_output || !record.reason.empty();
+  return {.compares = {modified_at(kv.key, kv.mod_revision)}, .success = erase(keys, record)};
 }
 
 Txn status_txn(const Keys& keys) {

@@ -134,6 +134,8 @@ Finding Search::start(const KeyValue& place, const GetResult& state) const {
   finding.txn.compares = {modified_at(place.key, place.mod_revision), unchanged(keys_.limit()),
                           unchanged(keys_.paused())};
   if (finding.task.state() != TaskState::waiting) return finding;
+  // The head's version counts first attempts, and a task that has yielded may come back very often.
+  if (finding.task.quick_put_backs > 0) return finding;
   finding.txn.compares.push_back(unchanged(keys_.head()));
   // A slow producer may have added a task with a lower number since the read.
   const auto number = leading_integer<std::uint64_t>(place.key.substr(keys_.waiting().size()), 16);

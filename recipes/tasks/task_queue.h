@@ -174,7 +174,8 @@ class TaskQueue {
   Result<std::int64_t> remove_all(TaskState state) const;
   // The same for the tasks in all states. The queue keeps its settings and its finished ids.
   Result<std::int64_t> clear() const;
-  // Deletes stored output that belongs to no task's last failure. Release 0.9 leaves that behind.
+  // Deletes stored output that belongs to no task's last failure. Deaths and workers of 0.9 leave
+  // that behind.
   Result<void> remove_stale_output() const;
   // Removes the queue with its settings and its memory of finished ids. Errors: refused: it has
   // tasks or workers.

@@ -51,6 +51,10 @@ class OnConclaved(TasksRig):
             self.assertIn(cause, self.run_conclave("tasks", *line.split(), data=data, status=123), line)
         self.assertEqual(self.run_conclave("tasks", "list"), "")
 
+    def test_more_jobs_than_open_files_are_refused(self) -> None:
+        worker = self.start("/usr/bin/prlimit", "--nofile=100", BIN / "conclave", "tasks", "work", "q", "-j", 50, "--", "true")
+        self.assertEqual((worker.wait(60), "ulimit -n" in self.recent()), (123, True))
+
     def test_braces_without_the_flag_stay_and_get_a_warning(self) -> None:
         self.run_conclave("tasks", "add", "q", "a")
         self.assertRegex(self.run_conclave("tasks", "work", "q", "--until-empty", "--", "echo", "{}"), r"warning: .*-I \{\}\n\{\}\n$")
@@ -131,7 +135,7 @@ class OnConclaved(TasksRig):
         worker = "conclave tasks work q --retries 0 --until-empty"
         with Terminal(self.folder, "bash", "", self.endpoints) as terminal:
             (terminal.folder / "job").write_text('echo "has $CONCLAVE_TASK_ID"; until [ -e go ]; do sleep 0.05; done; ! read -r answer < /dev/tty\n')
-            terminal.play([f"{worker} --finish-on-stop -- sh job", "?has a", "^C", "?finishing the running tasks",
+            terminal.play([f"timeout --foreground 600 {worker} --finish-on-stop -- sh job", "?has a", "^C", "?finishing the running tasks",
                            lambda _: (terminal.folder / "go").touch(), "$", "conclave tasks wait q --timeout 1s", "?1 of 3 done", "$", f"{worker} -j 2 -- sh job", "$",
                            "conclave tasks wait q", "?q: 3 finished, 0 failed", "$"])
             self.assertEqual(terminal.statuses, ["130", "120", "0", "0"])

@@ -43,8 +43,7 @@ TEST(BatchProgress, SaysIfTheCountIsUnknown) {
 
 TEST(BatchProgress, NamesAMachineOnlyIfItHasMostFailures) {
   std::vector<TaskInfo> failed;
-  for (const char* host : {"a", "b", "a", "c", "b", "a"})
-    failed.push_back({.worker = {.host = host}});
+  for (const char* host : {"a", "b", "a", "c", "b", "a"}) failed.emplace_back().worker.host = host;
   EXPECT_EQ(suspect_machine(failed), "");
   failed.push_back(failed.back());
   EXPECT_EQ(suspect_machine(failed), "4 of the 7 failed tasks have made their last attempt on a");

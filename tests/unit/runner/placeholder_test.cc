@@ -26,6 +26,9 @@ TEST(Placeholder, IsRefusedInsideCode) {
                                  {"su", "-", "video", "-c", "encode {}"},
                                  {"runuser", "video", "--command=encode {}"},
                                  {"python3.11", "-c", "print('{}')"},
+                                 {"python3", "-cprint('{}')"},
+                                 {"flock", "--timeout", "5", "file", "-c", "echo {}"},
+                                 {"perl", "-E", "say '{}'"},
                                  {"perl", "-le", "print '{}'"}}) {
     const Result<void> checked = check_placeholder(command, "{}");
     ASSERT_FALSE(checked) << ::testing::PrintToString(command);
@@ -38,6 +41,7 @@ TEST(Placeholder, IsAllowedAsAnArgumentOfCode) {
        std::vector<CommandWords>{{"sh", "-c", "gzip \"$1\"", "sh", "{}"},
                                  {"bash", "-e", "encode.sh", "-c", "{}"},
                                  {"gzip", "-c", "{}"},
+                                 {"python3", "-mcompileall", "{}"},
                                  {"python3", "-m", "gzip", "-c", "{}"},
                                  {"flock", "file", "gzip", "-c", "{}"},
                                  {"runuser", "-u", "video", "--", "gzip", "-c", "{}"}}) {
@@ -54,7 +58,7 @@ TEST(Placeholder, MustBeInAnArgument) {
 TEST(Placeholder, BracesThatNothingReplacesGetAWarning) {
   EXPECT_THAT(warning_of_braces({"rm", "old/{}"}, ""), ::testing::HasSubstr("add -I {}"));
   EXPECT_THAT(warning_of_braces({"cp", "{}", "{.}.bak"}, "{}"), ::testing::HasSubstr("{.}"));
-  EXPECT_EQ(warning_of_braces({"rm", "{}"}, "{}"), "");
+  EXPECT_EQ(warning_of_braces({"sh", "-c", "echo ${#}", "sh", "{}"}, "{}"), "");
   EXPECT_EQ(warning_of_braces({"curl", "-d", "{}", "ID"}, "ID"), "");
   EXPECT_EQ(warning_of_braces({"sh", "-c", "echo {} > \"$CONCLAVE_TASK_ID\""}, ""), "");
 }

@@ -171,10 +171,18 @@ TEST_F(Output, BelongsToTheLastFailureAndLeavesWithItsTask) {
   ASSERT_TRUE(second.fail("second"));
   EXPECT_EQ(read(keys_.output()).count, 0);
   ASSERT_TRUE(host.take().fail_with_output("third", "log"));
+  ASSERT_TRUE(host.take().finish());
+  EXPECT_EQ(read(keys_.output()).count, 0);
+}
+
+TEST_F(Output, IsHiddenAfterADeathAndRemovedWithItsTask) {
+  add({{"a"}});
+  TaskHost host(store_, {.retry_pause = 0ms});
+  ASSERT_TRUE(host.take().fail_with_output("first", "log"));
   static_cast<void>(host.take());
-  Task after_death = host.take();
+  const Task after_death = host.take();
   EXPECT_EQ(queue_.details("a").value().output, "");
-  ASSERT_TRUE(after_death.finish());
+  ASSERT_TRUE(queue_.remove("a"));
   EXPECT_EQ(read(keys_.output()).count, 0);
 }
 
@@ -211,6 +219,13 @@ TEST_F(PutBack, TasksThatKeepComingBackLetAllOthersGoFirst) {
   EXPECT_THAT(finished, ElementsAre("a", "b", "later"));
   EXPECT_GE(put_backs_before_first, 2 * tasks::kQuickPutBacksToYield);
   EXPECT_THAT(drain(), ::testing::UnorderedElementsAre("x", "y"));
+}
+
+TEST_F(PutBack, DoesNotAgeTheMemoryOfFinishedIds) {
+  add({{"a"}});
+  TaskHost host(store_);
+  for (int turn = 0; turn < 20; ++turn) ASSERT_TRUE(host.take().put_back());
+  EXPECT_EQ(read(keys_.head()).kvs.at(0).version, 1);
 }
 
 TEST_F(PutBack, ATaskThatHasRunForAWhileStillGoesFirst) {

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include <sys/resource.h>
+
 #include "conclave/cli/format/terminal_line.h"
 #include "conclave/cli/tasks/batch_progress.h"
 #include "conclave/cli/tasks/tasks_text.h"
@@ -38,6 +40,8 @@ constexpr NumberFlag kExitAfterFailuresFlag{"exit-after-failures"};
 
 // Each job has a thread and a guardian.
 constexpr std::int64_t kMostJobs = 1000;
+constexpr std::int64_t kFilesPerJob = 3;
+constexpr std::int64_t kOtherFiles = 64;
 
 int run_tasks_add(const Arguments& arguments) {
   const Result<bool> json = wants_json(arguments, "tasks add");
@@ -85,6 +89,12 @@ Result<void> take_job_flags(const Arguments& arguments, runner::WorkRequest& req
     request.jobs = arguments.get(kJobsFlag);
     if (request.jobs < 1 || request.jobs > kMostJobs)
       return usage_error("--jobs is a number from 1 to " + std::to_string(kMostJobs));
+    const auto needed_files = static_cast<rlim_t>((kFilesPerJob * *request.jobs) + kOtherFiles);
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < needed_files) {
+      return usage_error("so many jobs need " + std::to_string(needed_files) +
+                         " open files, and the limit is " + std::to_string(files.rlim_cur) +
+                         "; raise it with ulimit -n, or with LimitNOFILE in a unit");
+    }
   }
   request.finishes_on_stop = arguments.get(kFinishOnStopFlag);
   request.keeps_errors = arguments.get(kKeepErrorsFlag);

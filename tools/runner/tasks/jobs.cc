@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <condition_variable>
 #include <csignal>
 #include <thread>
@@ -10,6 +11,12 @@
 #include <sys/eventfd.h>
 
 namespace conclave::runner {
+namespace {
+
+// One Ctrl-C can arrive twice: from the terminal, and from a parent such as `timeout --foreground`.
+constexpr std::chrono::milliseconds kSameKey{250};
+
+}  // namespace
 
 Jobs::Jobs(Supervisor& supervisor, bool finishes_on_stop)
     : supervisor_(supervisor),
@@ -84,9 +91,11 @@ void Jobs::note_signal(int signal) {
 void Jobs::on_signal(int signal) {
   if (asks_for_end(signal)) {
     note_signal(signal);
-    const bool spares = finishes_on_stop_ && (signal == SIGTERM || signal == SIGINT) &&
-                        !stopped_.stop_requested() && !std::exchange(has_spared_commands_, true);
-    if (spares) {
+    const Instant now = BootClock::now();
+    if (signal == SIGINT && spared_at_ && now < *spared_at_ + kSameKey) return;
+    const bool may_spare = finishes_on_stop_ && (signal == SIGTERM || signal == SIGINT);
+    if (may_spare && !spared_at_ && !stopped_.stop_requested()) {
+      spared_at_ = now;
       if (std::ranges::any_of(runs_, [](const Run* run) { return run && run->command; }))
         supervisor_.tell(
             "finishing the running tasks; a second signal stops them and puts them back");

@@ -62,7 +62,7 @@ class Jobs {
 
   Supervisor& supervisor_;
   bool finishes_on_stop_;
-  bool has_spared_commands_ = false;
+  std::optional<Instant> spared_at_;  // when the first signal came, if it was not passed on
   std::stop_source closed_;
   std::stop_source signalled_;
   std::stop_source stopped_;

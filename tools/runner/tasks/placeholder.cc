@@ -14,16 +14,18 @@ using Words = std::span<const std::string>;
 // Programs that run an argument as code. The names are without a version, such as the 3 of python3.
 struct Interpreter {
   std::string_view names;       // each between blanks
-  char code_flag;               // the next operand is the code
+  std::string_view code_flags;  // after one of these letters, the next operand is the code
   std::string_view with_value;  // the letters of flags that take the next word
   int leading_operands;         // such as the user of su
 };
 constexpr Interpreter kInterpreters[] = {
-    {" sh ash bash csh dash fish ksh mksh rbash tcsh yash zsh ", 'c', "oO", 0},
-    {" su runuser flock ", 'c', "gsw", 1},
-    {" python ", 'c', "WX", 0},
-    {" perl ruby node ", 'e', "", 0},
+    {" sh ash bash csh dash fish ksh mksh rbash tcsh yash zsh ", "c", "oO", 0},
+    {" su runuser flock ", "c", "EgGsw", 1},
+    {" python ", "c", "WX", 0},
+    {" perl ruby node ", "eE", "I", 0},
 };
+constexpr std::string_view kLongFlagsWithValue =
+    " --rcfile --init-file --timeout --wait --conflict-exit-code --shell --group ";
 
 const Interpreter* interpreter_named(std::string_view program) {
   program.remove_prefix(program.rfind('/') + 1);
@@ -34,25 +36,27 @@ const Interpreter* interpreter_named(std::string_view program) {
   return found != std::end(kInterpreters) ? found : nullptr;
 }
 
-// The argument that the interpreter runs as code; null if it runs a file.
-const std::string* code_among(Words arguments, const Interpreter& interpreter) {
+// Whether the placeholder is in the code that the interpreter runs, or in one of its own flags.
+bool has_in_code(Words arguments, const Interpreter& interpreter, std::string_view placeholder) {
   bool has_code_flag = false;
   int operands = 0;
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const std::string& word = arguments[i];
-    if (word.starts_with("--command=")) return &word;
-    if (!word.starts_with('-') && !word.starts_with('+')) {
-      if (has_code_flag) return &word;
-      if (++operands > interpreter.leading_operands) return nullptr;
+    const bool is_flag = word.starts_with('-') || word.starts_with('+');
+    if ((is_flag || has_code_flag) && word.find(placeholder) != word.npos) return true;
+    if (!is_flag) {
+      if (has_code_flag || ++operands > interpreter.leading_operands) return false;
     } else if (word.starts_with("--")) {
       has_code_flag = has_code_flag || word == "--command" || word == "--eval";
-      if (word == "--rcfile" || word == "--init-file") ++i;
+      if (kLongFlagsWithValue.find(" " + word + " ") != word.npos) ++i;
+    } else if (interpreter.names == " python " && word.starts_with("-m")) {
+      return false;
     } else {
-      has_code_flag = has_code_flag || word.find(interpreter.code_flag) != word.npos;
+      has_code_flag = has_code_flag || word.find_first_of(interpreter.code_flags) != word.npos;
       if (interpreter.with_value.find(word.back()) != word.npos) ++i;
     }
   }
-  return nullptr;
+  return false;
 }
 
 bool any_has(Words words, std::string_view text) {
@@ -81,9 +85,8 @@ Result<void> check_placeholder(const std::vector<std::string>& command,
   // The interpreter may follow another program, such as nice or env.
   for (std::size_t i = 0; i < command.size(); ++i) {
     const Interpreter* const interpreter = interpreter_named(command[i]);
-    if (interpreter == nullptr) continue;
-    const std::string* const code = code_among(Words(command).subspan(i + 1), *interpreter);
-    if (code == nullptr || code->find(placeholder) == code->npos) continue;
+    if (!interpreter || !has_in_code(Words(command).subspan(i + 1), *interpreter, placeholder))
+      continue;
     return refusal(word + " is inside the code that " + command[i] +
                    " runs, where an id would become code; pass it as an argument, as in sh -c '… "
                    "\"$1\"' sh " +
@@ -99,7 +102,10 @@ std::string warning_of_braces(const std::vector<std::string>& command,
   if (placeholder.empty() && any_has(command, "{}"))
     return "warning: COMMAND gets {} as it is; to put the task's id there, add -I {}";
   for (const std::string_view other : {"{.}", "{/}", "{//}", "{/.}", "{#}", "{%}"}) {
-    if (other == placeholder || !any_has(command, other)) continue;
+    // In a shell, ${#} counts the arguments.
+    if (other == placeholder || !any_has(command, other) ||
+        any_has(command, "$" + std::string(other)))
+      continue;
     return "warning: COMMAND gets " + std::string(other) +
            " as it is; only the text after -I is replaced, by the whole id";
   }

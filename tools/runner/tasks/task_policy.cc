@@ -98,7 +98,7 @@ class TaskLoop {
     jobs_.close();
   }
 
-  // Workers of release 0.9 leave stored errors behind. If this fails, a later sweep finds them.
+  // Deaths and workers of 0.9 leave kept errors behind. If this fails, a later sweep finds them.
   void sweep(const std::stop_token& stop) {
     const session::ScopedCallLimit limit(std::nullopt, stop);
     static_cast<void>(queue_.remove_stale_output());
