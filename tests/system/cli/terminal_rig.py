@@ -35,6 +35,7 @@ SCRIPTS = {
     # Like sudo, it catches the signal for a use of the terminal from the background, and later stops itself.
     "catch": "trap 'caught=1' TTOU; stty -echo < /dev/tty; trap - TTOU\n"
              'if [ -n "$caught" ]; then sleep 0.2; kill -TTOU $$; fi; exec password',
+    "persist": "trap : INT; echo holding > /dev/tty; while :; do sleep 0.3; echo more; done",
     # Rolls back when it is asked to end, and runs $1 meanwhile.
     "deploy": "trap 'trap \"\" INT TERM; sleep 0.3; eval \"$1\" && echo undone >> notes; exit 1' INT QUIT TERM\n"
               "echo holding > /dev/tty; while :; do sleep 0.05; done",

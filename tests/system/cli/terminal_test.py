@@ -230,6 +230,13 @@ class WithAReader(TableRig):
     def test_a_rollback_outlasts_the_log_of_a_whole_script(self) -> None:
         self.check(Row(["steps 'exec > >(tee log) 2>&1; $LOCK deploy echo'", *CTRL_C], "130 undone"), "bash", CONCLAVE)
 
+    def test_a_program_that_works_on_is_reported_and_ends_at_a_further_ctrl_c(self) -> None:
+        steps: list[Step] = ["steps '$LOCK persist | tee log'", "?holding", "^C", "?output is discarded", "^C", "$"]
+        self.check(Row(steps, "130"), "bash", CONCLAVE)
+
+    def test_a_rollback_outlasts_two_quick_keys(self) -> None:
+        self.check(Row(["steps '$LOCK deploy \"sleep 3; echo\" | tee log'", "?holding", "^C", "^C", "$"], "130 undone"), "bash", CONCLAVE)
+
     def test_a_rollback_after_ctrl_backslash(self) -> None:
         self.check(Row(["steps '$LOCK deploy echo | tee log'", "?holding", "^\\", "$"], "131 undone"), "dash", CONCLAVE)
 

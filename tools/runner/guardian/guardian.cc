@@ -282,10 +282,10 @@ class Guardian {
 
   // The sender does not matter: sudo and a guardian further out pass a key on with kill(). `elect`
   // with hooks does not report its signal, and turns a key into SIGTERM.
-  void keep_output_open_after(int signal) {
+  void keep_output_open_after(int signal, bool is_new) {
     const bool may_be_key =
         signal == SIGINT || signal == SIGQUIT || (signal == SIGTERM && is_beside_hooks_);
-    if (may_be_key && terminal_.exists()) output_.on_key();
+    if (may_be_key && terminal_.exists()) output_.on_key(is_new);
   }
 
   void on_keepers_signal(int signal) {
@@ -350,7 +350,7 @@ class Guardian {
         schedule_->extend(message.valid_until);
         break;
       case ToGuardian::Kind::signal:
-        keep_output_open_after(message.signal);
+        keep_output_open_after(message.signal, /*is_new=*/is_beside_hooks_);
         if (held_.erase(message.signal) > 0) sent_to_all_.insert(message.signal);
         pass_on(message.signal);
         break;
@@ -358,7 +358,7 @@ class Guardian {
         schedule_->end(EndCause::lost, BootClock::now());
         break;
       case ToGuardian::Kind::heard:
-        keep_output_open_after(message.signal);
+        keep_output_open_after(message.signal, /*is_new=*/true);
         on_keepers_signal(message.signal);
         break;
       case ToGuardian::Kind::orphan:

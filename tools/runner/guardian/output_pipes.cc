@@ -3,6 +3,8 @@
 #include <chrono>
 #include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -21,6 +23,15 @@ bool is_full(int write_end) {
   return ::poll(&room, 1, 0) == 0;
 }
 
+// Standard error may be the pipe itself.
+void tell_of_discarding() {
+  constexpr std::string_view kLine =
+      "conclave: the command is still running, and its output is discarded; Ctrl-C again closes "
+      "its pipe\n";
+  const UniqueFd terminal(::open("/dev/tty", O_WRONLY | O_NONBLOCK | O_CLOEXEC));
+  [[maybe_unused]] const ssize_t size = ::write(terminal.get(), kLine.data(), kLine.size());
+}
+
 }  // namespace
 
 OutputPipes::OutputPipes(pid_t job) : job_(job) {
@@ -35,7 +46,8 @@ OutputPipes::OutputPipes(pid_t job) : job_(job) {
   }
 }
 
-void OutputPipes::on_key() {
+void OutputPipes::on_key(bool is_new) {
+  if (is_new && has_told_) pipes_.clear();
   readers_stay_at_ = BootClock::now() + kTimeForReadersToDie;
   for (Pipe& pipe : pipes_) {
     if (pipe.read_end.valid()) continue;
@@ -60,6 +72,8 @@ bool OutputPipes::attend() {
       pipe.is_discarded = !may_have_reader(pipe.write_end, job_);
     }
     if (pipe.is_discarded) {
+      if (is_due && !std::exchange(has_told_, true)) tell_of_discarding();
+      is_undecided = is_undecided || !is_due;
       // Only one read, because a command that writes without a pause must not delay a deadline.
       char text[65536];
       [[maybe_unused]] const ssize_t size = ::read(pipe.read_end.get(), text, sizeof(text));

@@ -18,14 +18,17 @@ namespace conclave {
 // stays, as a pager does, this process closes the pipe unread, so that COMMAND gets its SIGPIPE
 // when that reader leaves.
 //
+// A COMMAND that goes on with its work looks the same as one that cleans up. So a message says that
+// the output is discarded, and a key after that message closes the pipes for good.
+//
 // Does nothing without /proc, or for a pipe that this user may not open.
 class OutputPipes {
  public:
   // `job`: the process group that gets the keys.
   explicit OutputPipes(pid_t job);
 
-  // Call this before COMMAND is told of the key.
-  void on_key();
+  // Call this before COMMAND is told of the key. One key may be reported again, as after a drain.
+  void on_key(bool is_new);
   // Appends the descriptors that attend() reads from.
   void add_sources(std::vector<pollfd>& sources) const;
   // Does what is due. True: it must be called again within a tenth of a second or so.
@@ -41,6 +44,7 @@ class OutputPipes {
   pid_t job_;
   std::vector<Pipe> pipes_;
   Instant readers_stay_at_{};
+  bool has_told_ = false;
 };
 
 }  // namespace conclave
