@@ -61,6 +61,13 @@ class OnConclaved(Rig):
                 self.assertEqual(self.start(*self.line(folder, "work", "q", "--", "./typo")).wait(120), 127)
             self.assertEqual(self.tasks(FORMER, "work", "q", "--until-empty", "--", "printenv", "CONCLAVE_TASK_ID").split(), list(order))
 
+    def test_names_with_direction_marks_are_still_accepted(self):
+        for folder in FORMER, BIN:
+            for mark in "\u200e", "\u2067", "\x92":
+                self.tasks(folder, "add", f"q{mark}q", f"Scan {mark}12.pdf")
+                self.assertEqual(self.tasks(folder, "work", f"q{mark}q", "--until-empty", "--", "printenv", "CONCLAVE_TASK_ID"), f"Scan {mark}12.pdf\n")
+                self.assertEqual(self.start(folder / "conclave", "--endpoints", self.endpoints, "lock", f"a{mark}b", "--", "true").wait(), 0)
+
     def test_a_worker_without_new_flags_passes_braces_and_slots_on(self):
         environment = {**os.environ, "CONCLAVE_TASK_SLOT": "7", "CONCLAVE_SLOT": "8"}
         for folder in FORMER, BIN:

@@ -10,6 +10,7 @@
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -177,7 +178,8 @@ Result<Bundle> Bundle::decode(std::string_view bytes) {
   if (!revocations) return invalid("it has a revocation of a later release");
   bundle.revocations = *revocations;
   const std::string prefix = session::decode_part(fields.text("namespace"));
-  if (printable(prefix) != prefix) return invalid("its namespace has control characters");
+  if (std::ranges::any_of(prefix, is_ascii_control))
+    return invalid("its namespace has control characters");
   if (fields.has("namespace")) bundle.key_namespace = prefix;
   bundle.learns_members = fields.has("auto_sync");
   if (Result<void> good = check_name(bundle.name); !good) return good.error();

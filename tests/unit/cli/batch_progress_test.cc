@@ -41,6 +41,11 @@ TEST(BatchProgress, SaysIfTheCountIsUnknown) {
             "done: unknown, 9 waiting, 1 running, 0 failed");
 }
 
+TEST(BatchProgress, GivesNoTimeWhileOnlyRetriesAreLeft) {
+  EXPECT_EQ(progress_line({.retrying = 30, .finished = 970}, 1s, 0),
+            "970 of 1000 done, 0 running, 0 failed, 30 retrying");
+}
+
 TEST(BatchProgress, NamesAMachineOnlyIfItHasMostFailures) {
   std::vector<TaskInfo> failed;
   for (const char* host : {"a", "b", "a", "c", "b", "a"}) failed.emplace_back().worker.host = host;

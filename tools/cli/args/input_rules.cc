@@ -1,5 +1,7 @@
 #include "conclave/cli/args/input_rules.h"
 
+#include <algorithm>
+
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/saved_text.h"
@@ -16,7 +18,7 @@ constexpr std::string_view kControl = "contain control characters";
 
 // What is wrong with a name, to follow "must not": "end with a blank". Empty: nothing is.
 std::string flaw_of_name(std::string_view text) {
-  if (printable(std::string(text)) != text) return std::string(kControl);
+  if (std::ranges::any_of(text, is_ascii_control)) return std::string(kControl);
   for (const InvisibleCharacter& each : kInvisibleCharacters) {
     if (text.starts_with(each.bytes)) return "begin with " + std::string(each.name);
     if (text.ends_with(each.bytes)) return "end with " + std::string(each.name);

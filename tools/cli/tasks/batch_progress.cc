@@ -47,7 +47,10 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
           : "done: unknown, " + std::to_string(TaskQueueRecord{status}.waiting()) + " waiting";
   text += ", " + std::to_string(status.running) + " running, " + std::to_string(status.failed) +
           " failed";
-  if (left) text += ", about " + duration_text(*left) + " left";
+  if (status.retrying > 0) text += ", " + std::to_string(status.retrying) + " retrying";
+  // The pauses before retries say nothing about how long those will take.
+  if (left && status.waiting + status.running > 0)
+    text += ", about " + duration_text(*left) + " left";
   return status.finished ? progress.line(text, columns) : text;
 }
 

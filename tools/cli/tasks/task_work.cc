@@ -124,7 +124,7 @@ int run_tasks_work(const Arguments& arguments) {
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   const std::string warning = runner::warning_of_braces(arguments.command, request.placeholder);
-  if (!warning.empty()) say(warning);
+  if (!warning.empty() && !options->quiet) say(warning);
   return finish(arguments, runner::work_on_tasks(*options, request));
 }
 
@@ -227,7 +227,8 @@ constexpr Flag kTasksWorkFlags[] = {
     kTtlRow,
     {kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and count that as a failure"}},
     kKillAfterRow,
-    {kQuietFlag, {.letter = 'q', .help = "print no messages about waiting for the cluster"}},
+    {kQuietFlag,
+     {.letter = 'q', .help = "print no messages about waiting for the cluster, or about braces"}},
 };
 
 constexpr Flag kTasksWaitFlags[] = {
