@@ -30,8 +30,10 @@ class GiveBackMachine final : public Exchange<void> {
   void on_answer(Clocks clocks, const TxnResult& answer) override {
     if (!is_reading_) return answer.succeeded ? end({}) : void();
     const KeyValue& task = key_at(answer, 0);
-    std::vector<Op> ops =
-        after_giving_back(terms_->keys, Record::of(task), terms_->slot, clocks.wall_ms);
+    Record record = Record::of(task);
+    // A lost attempt ends a row of quick put-backs.
+    if (record.slot == terms_->slot) record.quick_put_backs = 0;
+    std::vector<Op> ops = after_giving_back(terms_->keys, record, terms_->slot, clocks.wall_ms);
     if (ops.empty()) return end({});
     ops.emplace_back(Delete{terms_->keys.claim(terms_->slot)});
     write_ = Txn{.compares = {modified_at(task.key, task.mod_revision)}, .success = std::move(ops)};
