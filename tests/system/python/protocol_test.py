@@ -50,6 +50,11 @@ class Protocol(PythonRig):
                    b'"op":"release","of":1,"reason":"x"', b'"op":"take"', b'"op":"take","name":"q","retries":-1',
                    b'"op":"add_tasks","name":"q","ids":["a"]', b'"op":"add_tasks","name":"q","ids":["a"],"payloads":["!"]',
                    b'"op":"add_tasks","name":"q","ids":[""],"payloads":[""]',
+                   b'"op":"read"', b'"op":"commit","changes":[7]', b'"op":"commit","changes":[{"key":"aw=="}]',
+                   b'"op":"commit","conditions":[{"key":"aw==","revision":1,"value":""}]', b'"op":"commit","changes":' + nested,
+                   b'"op":"commit","changes":[{"key":"aw==","delete":true,"attach":true}]', b'"op":"await_change","prefix":""',
+                   b'"op":"await_change","prefix":"","revision":9223372036854775807', b'"op":"copy_leader","name":"e"',
+                   b'"op":"copy_service","service":"web","as":"a","records":{"1":"x"}', b'"op":"close_service"',
                    b'"op":"register","service":"web","address":"nowhere"', b'"op":"pick","service":"web","tags":' + nested,
                    b'"op":"register","service":"web","address":"a:1","status":"fine"', b'"op":"pick","service":"a\\n"']
         for expected_id, lines in ((None, without_id), (2, [b'{"id":2,%s}' % fields for fields in with_id])):

@@ -11,17 +11,44 @@ Json json_of(const Error& error) {
   return {{"code", std::string(name_of(error.code))}, {"message", error.message}};
 }
 
+std::vector<std::string> Calls::reader_endpoints() const {
+  std::vector<std::string> endpoints = given_;
+  if (std::ranges::count(client_.endpoints(), connected_) > std::ranges::count(given_, connected_))
+    endpoints.push_back(connected_);
+  return endpoints;
+}
+
+// The learned addresses cannot simply be given to the reader: a client trusts what it is given, and
+// one of them may lead to another cluster. client() checks that before it uses an address.
+void Calls::guide_reader() {
+  Client* const reader = is_closing_ || is_guiding_ ? nullptr : started_reader();
+  if (reader == nullptr) return;
+  const auto is_new = [known = reader->endpoints()](const std::string& endpoint) {
+    return std::ranges::count(known, endpoint) == 0;
+  };
+  if (std::ranges::none_of(client_.endpoints(), is_new)) return;
+  is_guiding_ = true;
+  // An idle client would not notice that its member has gone. This request needs no right.
+  client_.async_txn({}, {}, [this, reader, is_new](const Result<TxnResult>&) {
+    const std::vector<std::string> endpoints = reader_endpoints();
+    is_guiding_ = !is_closing_ && std::ranges::any_of(endpoints, is_new);
+    if (!is_guiding_) return;
+    run_blocking([this, reader, endpoints] {
+      static_cast<void>(reader->set_endpoints(endpoints));  // After an error, a tick tries again.
+      return Executor::Task([this] { is_guiding_ = false; });
+    });
+  });
+}
+
 Client& Calls::reader() {
   if (!reader_) {
     ClientOptions options = options_.client;
-    options.endpoints = given_;
-    if (std::ranges::count(client_.endpoints(), connected_) >
-        std::ranges::count(given_, connected_))
-      options.endpoints.push_back(connected_);
+    options.endpoints = reader_endpoints();
     options.on_event = [this](const ClientEvent& event) {
       executor().post([this, event] { options_.client.on_event(event); });
     };
     reader_ = Client::connect(std::move(options));
+    guide_reader();
   }
   // The files with the certificates may be gone by now.
   return *reader_ ? **reader_ : client_;
@@ -91,6 +118,7 @@ bool Calls::cancel(RequestId id) {
 }
 
 void Calls::cancel_all(std::function<void()> done) {
+  is_closing_ = true;
   if (open_.empty()) return done();
   all_answered_ = std::move(done);
   for (auto& [id, source] : std::map(open_)) source.request_stop();

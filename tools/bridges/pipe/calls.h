@@ -46,6 +46,9 @@ class Calls {
   // since all given members may have been replaced by then.
   void note_given(std::vector<std::string> endpoints) { given_ = std::move(endpoints); }
   void note_connected(std::string endpoint) { connected_ = std::move(endpoint); }
+  // Call it regularly. While client() knows members that reader() has yet to learn, it tells
+  // reader() of the one that answers.
+  void guide_reader();
   ClientCounters counters() const;  // of both clients
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
@@ -79,6 +82,7 @@ class Calls {
   };
 
   void finish(RequestId id, std::string line);
+  std::vector<std::string> reader_endpoints() const;
 
   const ServeOptions& options_;
   Client& client_;
@@ -89,6 +93,8 @@ class Calls {
   std::map<RequestId, std::stop_source> open_;
   std::function<void()> all_answered_;
   bool reports_changes_ = false;
+  bool is_guiding_ = false;
+  bool is_closing_ = false;
   std::array<Worker, 16> workers_;
 };
 

@@ -195,6 +195,24 @@ void Holds::await_session(const WaitPointer& wait) {
                .fail = give_up});
 }
 
+void Holds::await_lease(const Call& call, const Handler<LeaseId>& done) {
+  if (!session_ || !session_->valid()) open_session();
+  const auto attempt = [this, done, openings = openings_] {
+    if (session_ && session_->valid()) {
+      done(session_->lease());
+    } else if (openings_ != openings) {
+      Error error = open_error_;
+      // Even if the fate of the lease is unknown, the caller has written nothing.
+      if (machine::is_transient(error.code)) error.code = Errc::unavailable;
+      done(std::move(error));
+    } else {
+      return false;
+    }
+    return true;
+  };
+  waits_->add({.stop = call.stop, .attempt = attempt, .fail = done});
+}
+
 void Holds::open_session() {
   if (std::exchange(is_opening_, true)) return;
   // Ticks must not extend the holds of the former session.
@@ -223,9 +241,15 @@ void Holds::queue(const WaitPointer& wait) {
         return std::get<HeldTask>(*got).async_release(
             [this, wait, cancelled](const Result<void>&) { fail(*wait, cancelled); });
       }
+      if (got && !wait->run_keys.empty()) {
+        // The same goes for a run, which would count as failed if its session ended first.
+        const auto permit = std::make_shared<Permit>(std::get<Permit>(*std::move(got)));
+        return calls_.run_blocking([this, wait, cancelled, permit] {
+          static_cast<void>(permit->release_unused());
+          return Executor::Task([this, wait, cancelled] { fail(*wait, cancelled); });
+        });
+      }
       // The destructor of any other handle that has come too late releases it.
-      if (got && !wait->run_keys.empty())
-        static_cast<void>(std::get<Permit>(*got).release_unused());
       return fail(*wait, cancelled);
     }
     if (got) {

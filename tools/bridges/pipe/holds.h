@@ -47,6 +47,8 @@ class Holds {
   void release(const Call& call, RequestId id, const std::string& outcome, std::string reason);
   // Errors: not_held.
   Result<GuardedTxn> txn(RequestId id) const;
+  // Gives the lease of the session, which it opens if need be. Errors: unavailable, and refusals.
+  void await_lease(const Call& call, const Handler<LeaseId>& done);
   // Reports the holds that are lost, and returns until when all others are valid.
   std::int64_t valid_until_ns();
   // Why the cluster refuses to renew the session, if it does.

@@ -1,12 +1,18 @@
 #include "conclave/pipe/keys.h"
 
+#include <cstdint>
+#include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
+#include "conclave/base/bytes.h"
 #include "conclave/base/overloaded.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/machine/wait_list.h"
 #include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::pipe_bridge {
@@ -26,6 +32,62 @@ Result<Json> answer_of(const Result<TxnResult>& done) {
                     done->results.front());
 }
 
+// Sends the transaction, under the hold if there is one. It is never cancelled, so that a write
+// ends before the locks are released.
+void send_txn(Calls& calls, const Holds& holds, std::optional<RequestId> hold, Txn txn,
+              Handler<TxnResult> done) {
+  if (!hold) return calls.client().async_txn(std::move(txn), {}, std::move(done));
+  Result<GuardedTxn> guarded = holds.txn(*hold);
+  if (!guarded) return done(guarded.error());
+  for (Compare& compare : txn.compares) guarded->when(std::move(compare));
+  for (Op& operation : txn.success) guarded->then(std::move(operation));
+  guarded->async_commit({.deadline = calls.request_deadline()}, std::move(done));
+}
+
+Get get_of_prefix(const std::string& prefix) {
+  return {.key = prefix.empty() ? std::string(1, '\0') : prefix, .range_end = prefix_end(prefix)};
+}
+
+// Adds the condition that an element of the list `conditions` describes.
+Result<void> add_condition(Request& condition, Txn& txn) {
+  std::string key = condition.needed_bytes("key");
+  const std::optional<std::int64_t> revision = condition.number("revision");
+  txn.compares.push_back(revision ? modified_at(std::move(key), *revision)
+                                  : value_is(std::move(key), condition.needed_bytes("value")));
+  return condition.check();
+}
+
+// The lease of a put that is to be attached to the session, until the session is known.
+constexpr LeaseId kSessionLease = -1;
+
+// Adds the write that an element of the list `changes` describes, and appends its key to `keys`.
+Result<void> add_change(Request& change, Txn& txn, std::vector<std::string>& keys) {
+  const std::string& key = keys.emplace_back(change.needed_bytes("key"));
+  if (change.flag("delete")) {
+    txn.success.emplace_back(Delete{.key = key});
+    return change.check();
+  }
+  Put put{.key = key, .value = change.needed_bytes("value")};
+  if (change.flag("attach")) {
+    put.lease = kSessionLease;
+  } else if (change.flag("keep_attached")) {
+    // The key's session may end at any moment. That is a failed condition, and no error.
+    txn.compares.push_back(exists(key));
+    put.ignore_lease = true;
+  }
+  txn.success.emplace_back(std::move(put));
+  return change.check();
+}
+
+std::vector<Put*> attached_puts(Txn& txn) {
+  std::vector<Put*> puts;
+  for (Op& operation : txn.success) {
+    Put* put = std::get_if<Put>(&operation);
+    if (put != nullptr && put->lease == kSessionLease) puts.push_back(put);
+  }
+  return puts;
+}
+
 }  // namespace
 
 Result<void> access_key(Calls& calls, const Holds& holds, const Call& call, Request& request) {
@@ -35,19 +97,111 @@ Result<void> access_key(Calls& calls, const Holds& holds, const Call& call, Requ
   if (call.op == "delete") operation = Delete{.key = key};
   const std::optional<RequestId> hold = request.number("while");
   if (Result<void> good = request.check(); !good) return good;
-  // These are not cancelled, so that a write ends before the locks are released.
   const auto done = [&calls, call, key](const Result<TxnResult>& result) {
     Result<Json> answer = answer_of(result);
     if (answer && call.op != "get") answer->update(calls.changes_of({key}, *result));
     calls.answer(call, std::move(answer));
   };
-  if (!hold) {
-    calls.client().async_txn({.success = {std::move(operation)}}, {}, done);
-    return {};
+  send_txn(calls, holds, hold, {.success = {std::move(operation)}}, done);
+  return {};
+}
+
+Result<void> read_keys(Calls& calls, const Holds& holds, const Call& call, Request& request) {
+  const std::string key = request.needed_bytes("key");
+  const Get get = request.flag("prefix") ? get_of_prefix(key) : Get{.key = key};
+  const std::optional<RequestId> hold = request.number("while");
+  if (Result<void> good = request.check(); !good) return good;
+  send_txn(calls, holds, hold, {.success = {get}}, [&calls, call](Result<TxnResult> done) {
+    if (!done) return calls.answer(call, done.error());
+    if (done->results.size() != 1 || !std::holds_alternative<GetResult>(done->results.front()))
+      return calls.answer(call, session::malformed_answer());
+    calls.answer_from_worker(call, [read = std::make_shared<TxnResult>(*std::move(done))] {
+      Json entries = Json::array();
+      for (const KeyValue& kv : std::get<GetResult>(read->results.front()).kvs) {
+        entries.push_back({{"key", base64(kv.key)},
+                           {"value", base64(kv.value)},
+                           {"revision", kv.mod_revision},
+                           {"created", kv.create_revision}});
+      }
+      return Json{{"revision", read->revision}, {"entries", std::move(entries)}};
+    });
+  });
+  return {};
+}
+
+Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& request) {
+  std::vector<Request> conditions = request.objects("conditions");
+  std::vector<Request> changes = request.objects("changes");
+  const std::optional<RequestId> hold = request.number("while");
+  if (Result<void> good = request.check(); !good) return good;
+  const auto txn = std::make_shared<Txn>();
+  std::vector<std::string> keys;
+  for (Request& condition : conditions) {
+    if (Result<void> good = add_condition(condition, *txn); !good) return good;
   }
-  Result<GuardedTxn> txn = holds.txn(*hold);
-  if (!txn) return txn.error();
-  txn->then(std::move(operation)).async_commit({.deadline = calls.request_deadline()}, done);
+  for (Request& change : changes) {
+    if (Result<void> good = add_change(change, *txn, keys); !good) return good;
+  }
+  const auto answer = [&calls, call, keys](Result<TxnResult> done) {
+    if (!done && done.error().code == Errc::mismatch) done = TxnResult{};
+    if (!done && done.error().code == Errc::not_found)
+      done = Error{Errc::unavailable, "the session has ended; nothing was written"};
+    if (!done) return calls.answer(call, done.error());
+    Json result = done->succeeded ? calls.changes_of(keys, *done) : Json::object();
+    result["committed"] = done->succeeded;
+    calls.answer(call, std::move(result));
+  };
+  const auto send = [&calls, &holds, hold, txn, answer](const Result<LeaseId>& lease) {
+    if (!lease) return answer(lease.error());
+    for (Put* put : attached_puts(*txn)) put->lease = *lease;
+    send_txn(calls, holds, hold, std::move(*txn), answer);
+  };
+  if (attached_puts(*txn).empty()) {
+    send(LeaseId{0});
+  } else {
+    holds.await_lease(call, send);
+  }
+  return {};
+}
+
+Result<void> await_key_change(Calls& calls, const Call& call, Request& request) {
+  const Get range = get_of_prefix(request.needed_bytes("prefix"));
+  const std::int64_t seen = request.needed_number("revision");
+  const std::optional<Duration> timeout = request.duration("timeout_ms");
+  if (Result<void> good = request.check(); !good) return good;
+  if (seen == std::numeric_limits<std::int64_t>::max())
+    return Error{Errc::invalid_argument, "revision is too large"};
+  struct Watching {
+    std::unique_ptr<WatchHandle> handle;
+    std::optional<Result<Json>> outcome;
+  };
+  const auto watching = std::make_shared<Watching>();
+  const auto waits = std::make_shared<machine::WaitList>(calls.executor());
+  const auto on_notice = [watching, waits](const WatchNotice& notice) {
+    using Kind = WatchNotice::Kind;
+    if (notice.kind == Kind::created || notice.kind == Kind::progress) return;
+    // After a compaction or a restore, anything may have changed.
+    watching->outcome = notice.kind == Kind::failed ? notice.error : Result<Json>(Json::object());
+    waits->wake();
+  };
+  watching->handle = calls.client().store().watch({.key = range.key,
+                                                   .range_end = range.range_end,
+                                                   .start_revision = seen + 1,
+                                                   .seen_revision = seen},
+                                                  on_notice);
+  const auto end = [&calls, call, watching, waits](Result<Json> outcome) {
+    watching->handle.reset();
+    calls.answer(call, std::move(outcome));
+    // The list is still calling us, so it can only be closed afterwards.
+    calls.executor().post([waits] { waits->close(); });
+  };
+  const auto attempt = [watching, end] {
+    if (watching->outcome) end(*watching->outcome);
+    return watching->outcome.has_value();
+  };
+  std::optional<Instant> deadline;
+  if (timeout) deadline = calls.executor().now() + *timeout;
+  waits->add({.stop = call.stop, .deadline = deadline, .attempt = attempt, .fail = end});
   return {};
 }
 

@@ -9,6 +9,7 @@
 #include "conclave/base/digest.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/election/election.h"
+#include "conclave/machine/actions.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -40,23 +41,6 @@ void await_leader(Calls& calls, const Call& call, const std::shared_ptr<Observer
   });
 }
 
-// `last` is the view that has the version `seen`, or else the empty one of a cache that has yet to
-// hear from the cluster.
-void await_view(Calls& calls, const Call& call, const LeaderCache& cache,
-                const std::optional<std::string>& seen, const LeaderView& last) {
-  cache.async_next(last, {.stop = call.stop}, [&calls, call, &cache, seen](const auto& view) {
-    if (!view) return calls.answer(call, view.error());
-    Json answer{{"leader", json_of_leader(view->leader)},
-                {"state", view->state ? Json(base64(*view->state)) : Json()},
-                {"current", view->current},
-                {"problem", view->problem ? json_of(*view->problem) : Json()}};
-    const std::string version = hex(digest_of(Output::line_of(answer)));
-    if (version == seen) return await_view(calls, call, cache, seen, *view);
-    answer["version"] = version;
-    calls.answer(call, answer);
-  });
-}
-
 }  // namespace
 
 Result<void> read_leader(Calls& calls, Call& call, Request& request) {
@@ -68,14 +52,85 @@ Result<void> read_leader(Calls& calls, Call& call, Request& request) {
   return {};
 }
 
-Result<void> view_leader(Calls& calls, LeaderCaches& caches, const Call& call, Request& request) {
-  const std::string name = request.needed_text("name");
+LeaderViews::Key LeaderViews::key_of(Request& request) {
+  return {request.needed_text("name"), !request.flag("without_state")};
+}
+
+Result<void> LeaderViews::view(const Call& call, Request& request) {
+  const Key key = key_of(request);
   const std::optional<std::string> seen = request.text("seen");
-  const LeaderCacheOptions options{.with_state = !request.flag("without_state")};
   if (Result<void> good = request.check(); !good) return good;
-  const auto entry = caches.try_emplace({name, options.with_state}, calls.client(), name, options);
-  await_view(calls, call, entry.first->second, seen, {});
+  if (std::optional<LeaderCache>& cache = followed_[key].cache; !cache)
+    cache.emplace(calls_.client(), key.first, LeaderCacheOptions{.with_state = key.second});
+  await_view(call, key, seen, {});
   return {};
+}
+
+// `last` is the view that has the version `seen`, or else the empty one of a cache that has yet to
+// hear from the cluster.
+void LeaderViews::await_view(const Call& call, const Key& key,
+                             const std::optional<std::string>& seen, const LeaderView& last) {
+  const auto on_view = [this, call, key, seen](const Result<LeaderView>& view) {
+    if (!view) return calls_.answer(call, view.error());
+    const auto found = followed_.find(key);
+    if (found == followed_.end() || !found->second.cache)
+      return calls_.answer(call, Error{Errc::cancelled, "the view was closed"});
+    Followed& followed = found->second;
+    note(followed, *view);
+    const bool is_outage = !view->problem || machine::is_transient(view->problem->code);
+    const LeaderView& known = is_outage && !followed.is_loaded ? followed.inherited : *view;
+    Json answer{{"leader", json_of_leader(known.leader)},
+                {"state", known.state ? Json(base64(*known.state)) : Json()},
+                {"current", view->current},
+                {"problem", view->problem ? json_of(*view->problem) : Json()}};
+    const std::string version = hex(digest_of(Output::line_of(answer)));
+    if (version == seen) return await_view(call, key, seen, *view);
+    answer["version"] = version;
+    calls_.answer(call, answer);
+  };
+  followed_.at(key).cache.value().async_next(last, {.stop = call.stop}, on_view);
+}
+
+Result<void> LeaderViews::copy(const Call& call, Request& request) {
+  const Key key = key_of(request);
+  std::string copy_name = request.needed_text("as");
+  LeaderView inherited;
+  if (const std::optional<std::string> value = request.text("value")) {
+    inherited.leader =
+        Leader{.key = "", .value = *value, .fence = {request.needed_number("fence")}};
+    if (request.flag("has_state")) inherited.state = request.needed_bytes("state");
+  }
+  if (Result<void> good = request.check(); !good) return good;
+  Followed& followed = followed_[key];
+  followed.inherited = std::move(inherited);
+  followed.copy_name = std::move(copy_name);
+  followed.copied = nullptr;
+  calls_.answer(call, Json::object());
+  return {};
+}
+
+Result<void> LeaderViews::close(const Call& call, Request& request) {
+  const Key key = key_of(request);
+  if (Result<void> good = request.check(); !good) return good;
+  followed_.erase(key);
+  calls_.answer(call, Json::object());
+  return {};
+}
+
+void LeaderViews::send_copies() {
+  for (auto& [key, followed] : followed_) {
+    if (followed.cache) note(followed, followed.cache->view());
+  }
+}
+
+void LeaderViews::note(Followed& followed, const LeaderView& view) {
+  followed.is_loaded = followed.is_loaded || view.current || view.leader;
+  if (!followed.is_loaded || followed.copy_name.empty()) return;
+  Json fields = view.leader ? json_of_leader(view.leader) : Json::object();
+  if (view.state) fields.update({{"has_state", true}, {"state", base64(*view.state)}});
+  if (fields == followed.copied) return;
+  calls_.output().send({{"event", "copy"}, {"as", followed.copy_name}, {"fields", fields}});
+  followed.copied = std::move(fields);
 }
 
 Result<void> publish_state(Calls& calls, const Holds& holds, const Call& call, Request& request) {

@@ -95,6 +95,19 @@ std::map<std::string, std::string> Request::named_texts(const char* field) {
   return {};
 }
 
+std::vector<Request> Request::objects(const char* field) {
+  Json value = take(field);
+  if (value.is_null()) return {};
+  const auto is_object = [](const Json& each) { return each.is_object(); };
+  std::vector<Request> objects;
+  if (value.is_array() && std::all_of(value.begin(), value.end(), is_object)) {
+    for (Json& each : value) objects.push_back(Request(std::move(each)));
+  } else {
+    refuse(field, "be a list of objects");
+  }
+  return objects;
+}
+
 std::string Request::needed_text(const char* field) {
   std::string value = text(field).value_or("");
   if (value.empty()) refuse(field, "not be empty");

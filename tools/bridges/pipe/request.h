@@ -34,6 +34,8 @@ class Request {
   bool flag(const char* field);
   std::vector<std::string> texts(const char* field);
   std::map<std::string, std::string> named_texts(const char* field);
+  // A list of objects, each of which is read and checked like a request.
+  std::vector<Request> objects(const char* field);
 
   std::string needed_text(const char* field);  // not empty
   std::int64_t needed_number(const char* field);

@@ -72,6 +72,7 @@ class Server {
         registrations_(calls_),
         services_(calls_),
         caches_(calls_),
+        leaders_(calls_),
         events_(events) {
     calls_.executor().post([this] { tick(); });
   }
@@ -101,6 +102,7 @@ class Server {
     const auto closed = std::make_shared<std::promise<void>>();
     calls_.executor().post([this, closed] {
       calls_.executor().cancel(tick_timer_);
+      services_.stop();
       calls_.cancel_all([this, closed] {
         calls_.executor().post([this, closed] { holds_.close([closed] { closed->set_value(); }); });
       });
@@ -153,7 +155,9 @@ class Server {
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);
     if (op == "leader") return read_leader(calls_, call, request);
-    if (op == "leader_view") return view_leader(calls_, leader_caches_, call, request);
+    if (op == "leader_view") return leaders_.view(call, request);
+    if (op == "copy_leader") return leaders_.copy(call, request);
+    if (op == "close_leader") return leaders_.close(call, request);
     if (op == "publish") return publish_state(calls_, holds_, call, request);
     if (op == "register") return registrations_.announce(call, request);
     if (op == "step_aside") return registrations_.step_aside(call, request);
@@ -161,6 +165,11 @@ class Server {
     if (op == "set_status") return registrations_.set_status(call, request);
     if (op == "instances") return services_.instances(call, request);
     if (op == "pick") return services_.pick(call, request);
+    if (op == "copy_service") return services_.copy(call, request);
+    if (op == "close_service") return services_.close(call, request);
+    if (op == "read") return read_keys(calls_, holds_, call, request);
+    if (op == "commit") return commit_keys(calls_, holds_, call, request);
+    if (op == "await_change") return await_key_change(calls_, call, request);
     if (op == "cache") return caches_.read(call, request);
     if (op == "close_cache") return caches_.close(call, request);
     if (op == "log") return events_.subscribe(calls_, call, request);
@@ -211,9 +220,12 @@ class Server {
   }
 
   void tick() {
+    calls_.guide_reader();
     // Ticks must not pile up without bound behind a reader that has stopped.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
       registrations_.report_states();
+      services_.tick();
+      leaders_.send_copies();
       Json event{{"event", "tick"}, {"valid_until_ns", holds_.valid_until_ns()}};
       if (const std::optional<Error> refusal = holds_.refusal())
         event["refusal"] = refusal->message;
@@ -229,7 +241,7 @@ class Server {
   Registrations registrations_;
   Services services_;
   Caches caches_;
-  LeaderCaches leader_caches_;
+  LeaderViews leaders_;
   EventLog& events_;
   std::function<void()> endpoint_change_;
   Executor::TimerId tick_timer_ = 0;
