@@ -20,16 +20,18 @@ from ._errors import (
     PermissionDenied,
     ProgramError,
     Refused,
+    Stopped,
     Timeout,
     Unavailable,
     UnknownOutcome,
 )
-from ._flag import Flag
+from ._flag import Flag, Stop
 from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
-from ._link import Changes
+from ._keys import Entry, Listing
 from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
 from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, Work
+from ._views import Changes
 
 __version__ = "0.10.0"
 
@@ -42,6 +44,7 @@ __all__ = [
     "Connection",
     "Counters",
     "Election",
+    "Entry",
     "Error",
     "Flag",
     "HeldLock",
@@ -50,6 +53,7 @@ __all__ = [
     "InvalidArgument",
     "Leader",
     "LeaderView",
+    "Listing",
     "Lock",
     "Lost",
     "NoInstance",
@@ -61,6 +65,8 @@ __all__ = [
     "Registration",
     "Semaphore",
     "Service",
+    "Stop",
+    "Stopped",
     "Task",
     "TaskQueue",
     "TaskQueueStatus",

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Optional
 
 from ._child import Child, Message, Ticket, fork_lock, may_wait, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
-from ._flag import Flag
+from ._flag import Flag, Stop, check_stop
 from ._link import Link
 
 # The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
@@ -259,8 +259,9 @@ class Cache:
     a cache.
     """
 
-    def __init__(self, link: Link, key: str, prefix: bool) -> None:
+    def __init__(self, link: Link, key: str, prefix: bool, stop: Stop | None = None) -> None:
         self._link = link
+        self._stop = stop
         self._key = key
         self._prefix = prefix
         self._follower: _Follower | None = None
@@ -269,24 +270,27 @@ class Cache:
             raise InvalidArgument("key must not be empty, unless it is a prefix")
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Cache, (self._link, self._key, self._prefix)
+        return Cache, (self._link, self._key, self._prefix, self._stop)
 
-    def view(self) -> View:
+    def view(self, *, wait: bool = True) -> View:
         """The newest view. While the cluster is unreachable, it is the last one, and not `current`.
 
         It can raise Unavailable only if the keys have never been read. After a fork, and after this
         process has written one of the keys, it waits until the cache has caught up. In an outage,
         that wait ends after 1.5 s, and later reads do not repeat it.
+
+        wait: False returns at once what this process has, and raises Unavailable if it has nothing.
+            That view can miss your own writes. After a fork it is the parent's, and not `current`.
         """
         if "gevent" in sys.modules:
             time.sleep(0)  # A loop of reads must let the follower's greenlet run.
-        return self._next(None)
+        return self._next(None) if wait else self._at_once()
 
-    async def view_async(self) -> View:
+    async def view_async(self, *, wait: bool = True) -> View:
         import asyncio
 
         await asyncio.sleep(0)  # A loop of reads must let other tasks run.
-        return await self._next_async(None)
+        return await self._next_async(None) if wait else self._at_once()
 
     def __iter__(self) -> Iterator[Update]:
         """Yields all keys at once, and then an update after each change.
@@ -297,10 +301,11 @@ class Cache:
         last: View | None = None
         with suppress(Closed):
             while True:
+                check_stop(self._stop)
                 try:
                     view = self._next(last)
                 except Unavailable:
-                    Flag().wait(_RETRY_PAUSE_S)
+                    Flag().wait(_RETRY_PAUSE_S, stop=self._stop)
                     continue
                 if (changes := view.changes_since(last or View())) or last is None:
                     yield Update(view, changes)
@@ -310,10 +315,11 @@ class Cache:
         last: View | None = None
         with suppress(Closed):
             while True:
+                check_stop(self._stop)
                 try:
                     view = await self._next_async(last)
                 except Unavailable:
-                    await Flag().wait_async(_RETRY_PAUSE_S)
+                    await Flag().wait_async(_RETRY_PAUSE_S, stop=self._stop)
                     continue
                 if (changes := view.changes_since(last or View())) or last is None:
                     yield Update(view, changes)
@@ -331,7 +337,7 @@ class Cache:
 
     def __enter__(self) -> Cache:
         self.view()
-        self._follow().answered.wait()  # A forked process may have a very old view.
+        self._follow().answered.wait(stop=self._stop)  # A forked process may have a very old view.
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -339,29 +345,37 @@ class Cache:
 
     async def __aenter__(self) -> Cache:
         await self.view_async()
-        await self._follow().answered
+        await self._follow().answered.wait_async(stop=self._stop)
         return self
 
     async def __aexit__(self, *_: object) -> None:
         self.close()
 
+    def _at_once(self) -> View:
+        former = self._follower
+        found = self._look(self._follow(), None)
+        if isinstance(found, Flag):
+            error = (former and former.error) or Unavailable("the keys have not been read yet")
+            raise type(error)(*error.args)
+        return found
+
     def _next(self, seen: View | None) -> View:
         follower = self._follow()
         for flag, timeout in follower.waits():
-            flag.wait(timeout)
+            flag.wait(timeout, stop=self._stop)
         while isinstance(found := self._look(follower, seen), Flag):
             if not may_wait():
                 raise Closed("no call can wait while Python exits or collects garbage")
-            found.wait()
+            found.wait(stop=self._stop)
             follower = follower if follower.has_given_up() else self._follow()
         return found
 
     async def _next_async(self, seen: View | None) -> View:
         follower = self._follow()
         for flag, timeout in follower.waits():
-            await flag.wait_async(timeout)
+            await flag.wait_async(timeout, stop=self._stop)
         while isinstance(found := self._look(follower, seen), Flag):
-            await found
+            await found.wait_async(stop=self._stop)
             follower = follower if follower.has_given_up() else self._follow()
         return found
 

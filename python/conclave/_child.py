@@ -17,12 +17,13 @@ import subprocess
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from ._errors import InvalidArgument, ProgramError
-from ._flag import Flag
+from ._flag import Flag, Stop
 from ._monitoring import LOG_THREAD_NAME, LogQueue
 from ._programs import HOW_TO_GET
 
@@ -84,10 +85,10 @@ class Ticket:
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
 
-    def wait(self) -> None:
+    def wait(self, stop: Stop | None = None) -> None:
         """Returns with an answer, which is an error if this thread cannot wait for the child's."""
         if may_wait():
-            self.answered.wait()
+            self.answered.wait(stop=stop)
         elif not self.answered:
             self.child.release(self)
             message = "no call can wait while Python exits or collects garbage"
@@ -132,6 +133,10 @@ class Child:
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
         self.failure: tuple[str, ...] = ()  # for the tasks that are held when it is closed
+        # By the name of a view: what the next child needs to answer in an outage, and who uses it.
+        self.copies: dict[str, Message] = {}
+        self.viewers: dict[str, weakref.WeakSet[object]] = {}
+        self.view_requests: dict[Ticket, object] = {}  # the open ones, each with its viewer
 
         self._fds: list[int] = []
         try:
@@ -446,6 +451,10 @@ class Child:
                 ticket.on_state(message["state"])
         elif event == "tick":
             self._refusal = message.get("refusal", "")
+        elif event == "copy":
+            # A view that has just been closed may have sent a last copy.
+            if message["as"] in self.viewers:
+                self.copies[message["as"]] = message["fields"]
         elif event == "warning":
             self._log.warn(message["message"])
         elif event == "log":

@@ -9,7 +9,9 @@ from ._cache import Cache
 from ._child import Message
 from ._election import Election
 from ._errors import InvalidArgument
+from ._flag import Stop
 from ._holds import Lock, Semaphore, put_request, value_of
+from ._keys import Listing, Transactions, key_field
 from ._link import Link, milliseconds
 from ._monitoring import Counters, counters_of
 from ._registry import Registration, Service, Status
@@ -79,7 +81,18 @@ def _tags_of(tags: Iterable[str]) -> list[str]:
     return [tags] if isinstance(tags, str) else list(tags)
 
 
-class Connection:
+def _change_request(listing: Listing, timeout: float | None) -> Message:
+    if not isinstance(listing, Listing):
+        raise InvalidArgument("wait_for_change() takes the result of read_prefix()")
+    return {
+        "op": "await_change",
+        "prefix": key_field(listing.prefix),
+        "revision": listing.revision,
+        "timeout_ms": milliseconds("timeout", timeout),
+    }
+
+
+class Connection(Transactions):
     """Made by connect(). One is enough for all threads and event loops of a program.
 
     It also works after a fork, and can be pickled. The other process then gets a session of its
@@ -97,6 +110,7 @@ class Connection:
         timeout: float | None = None,
         label: str | None = None,
         heartbeat: float | None = None,
+        stop: Stop | None = None,
     ) -> Lock:
         """A fair lock, for `with`, `async with` or as a decorator. It is not reentrant.
 
@@ -104,9 +118,10 @@ class Connection:
         timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
         label: what `conclave lock --list` shows about the holder.
         heartbeat: give the lock up if the holder does not call heartbeat() for this long.
+        stop: give the wait up, and raise Stopped, once its is_set() is true.
         """
         request = {"op": "lock", "name": name, "shared": shared, "label": label}
-        return Lock(self._link, f"the lock {name}", request, timeout, heartbeat)
+        return Lock(self._link, f"the lock {name}", request, timeout, heartbeat, stop)
 
     def semaphore(
         self,
@@ -120,6 +135,7 @@ class Connection:
         label: str | None = None,
         heartbeat: float | None = None,
         id: str | None = None,
+        stop: Stop | None = None,
     ) -> Semaphore:
         """Admits holders whose weights add up to `limit` at most. It is used like a lock.
 
@@ -144,7 +160,7 @@ class Connection:
             request["transient"] = True
         if id is not None:
             request["run"] = id
-        return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat)
+        return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat, stop)
 
     def tasks(
         self,
@@ -237,9 +253,12 @@ class Connection:
             selector["keep_missing_ms"] = milliseconds("keep_missing", min(keep_missing, 2**62))
         return Service(self._link, selector)
 
-    def cache(self, key: str, *, prefix: bool = False) -> Cache:
-        """A local copy of the key, or with `prefix` of all keys that begin with it."""
-        return Cache(self._link, key, prefix)
+    def cache(self, key: str, *, prefix: bool = False, stop: Stop | None = None) -> Cache:
+        """A local copy of the key, or with `prefix` of all keys that begin with it.
+
+        stop: once it is set, a loop over the cache raises Stopped, as does a read that would wait.
+        """
+        return Cache(self._link, key, prefix, stop)
 
     def get(self, key: str) -> bytes | None:
         """The key's value, or None if the key does not exist."""
@@ -261,6 +280,27 @@ class Connection:
 
     async def delete_async(self, key: str) -> bool:
         return bool((await self._link.call_async({"op": "delete", "key": key})).answer["deleted"])
+
+    def wait_for_change(
+        self, listing: Listing, *, timeout: float | None = None, stop: Stop | None = None
+    ) -> None:
+        """Returns once a key with the listing's prefix has changed since read_prefix() read it.
+
+        It misses no change, and waits through outages. It may also return after a compaction or a
+        restore, so read again and look. Raises Timeout after `timeout` seconds.
+        """
+        self._link.call(_change_request(listing, timeout), stop=stop)
+
+    async def wait_for_change_async(
+        self, listing: Listing, *, timeout: float | None = None, stop: Stop | None = None
+    ) -> None:
+        await self._link.call_async(_change_request(listing, timeout), stop=stop)
+
+    def _ask(self, request: Message) -> Message:
+        return self._link.call(request).answer
+
+    async def _ask_async(self, request: Message) -> Message:
+        return (await self._link.call_async(request)).answer
 
     def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
         """Replaces the endpoints by others of the same cluster, and does not try them.

@@ -7,8 +7,10 @@ from typing import NamedTuple
 
 from ._child import Message, Ticket
 from ._errors import Closed, Lost
+from ._flag import Stop
 from ._holds import Contender, Hold
-from ._link import Changes, Link
+from ._link import Link
+from ._views import Changes, Viewer
 
 
 class Leader(NamedTuple):
@@ -104,27 +106,41 @@ def _view_of(answer: Message) -> LeaderView:
     return LeaderView(_leader_of(answer), state, answer["current"], problem)
 
 
-class Election:
-    """One leader at a time among those who campaign under a name."""
+class Election(Viewer):
+    """One leader at a time among those who campaign under a name.
+
+    close() or the end of `with` closes the view, and leaves campaigns and terms alone.
+    """
+
+    _kind = "leader"
 
     def __init__(self, link: Link, name: str) -> None:
         self._link = link
         self._name = name
 
     def campaign(
-        self, value: str, *, timeout: float | None = None, heartbeat: float | None = None
+        self,
+        value: str,
+        *,
+        timeout: float | None = None,
+        heartbeat: float | None = None,
+        stop: Stop | None = None,
     ) -> Campaign:
         """For one term, used like a lock. Others see `value` as the leader, often an address."""
         request = {"op": "campaign", "name": self._name, "value": value}
-        return Campaign(self._link, f"the leadership of {self._name}", request, timeout, heartbeat)
+        subject = f"the leadership of {self._name}"
+        return Campaign(self._link, subject, request, timeout, heartbeat, stop)
 
-    def terms(self, value: str, *, heartbeat: float | None = None) -> Terms:
+    def terms(
+        self, value: str, *, heartbeat: float | None = None, stop: Stop | None = None
+    ) -> Terms:
         """For `for` and `async for`: yields each term that this candidate wins.
 
         The loop's body must watch `term.over`. When the body ends, the candidate resigns and
-        campaigns again. The loop ends when the connection is closed.
+        campaigns again. The loop ends when the connection is closed. Once `stop` is set, it raises
+        Stopped instead of campaigning.
         """
-        return Terms(self.campaign(value, heartbeat=heartbeat))
+        return Terms(self.campaign(value, heartbeat=heartbeat, stop=stop))
 
     def leader(self) -> Leader | None:
         """The present leader, or None if nobody leads."""
@@ -134,25 +150,28 @@ class Election:
         ticket = await self._link.call_async({"op": "leader", "name": self._name})
         return _leader_of(ticket.answer)
 
-    def follow(self) -> Changes[Leader | None]:
+    def follow(self, *, stop: Stop | None = None) -> Changes[Leader | None]:
         """Yields the present leader, and then each new one."""
-        return Changes(self._link, {"op": "leader", "name": self._name}, _leader_of)
+        return Changes(self, {"op": "leader", "name": self._name}, {}, _leader_of, stop)
 
     def view(self, *, with_state: bool = True) -> LeaderView:
         """Who leads now, and its state. Even a current view lags a little.
 
         The first call waits a few seconds at most for the cluster. The child process then follows
-        the election until the connection is closed, and answers from its memory, also during an
-        outage. For a single question, use leader(). Reading the state needs a right of its own.
+        the election until close(), and answers from its memory, also during an outage. For a
+        single question, use leader(). Reading the state needs a right of its own.
         """
-        return _view_of(self._link.call(self._view_request(with_state)).answer)
+        return _view_of(self._call({"op": "leader_view"}, self._view(with_state)))
 
     async def view_async(self, *, with_state: bool = True) -> LeaderView:
-        return _view_of((await self._link.call_async(self._view_request(with_state))).answer)
+        return _view_of(await self._call_async({"op": "leader_view"}, self._view(with_state)))
 
-    def views(self, *, with_state: bool = True) -> Changes[LeaderView]:
+    def views(self, *, with_state: bool = True, stop: Stop | None = None) -> Changes[LeaderView]:
         """Yields the present view, and then each new one."""
-        return Changes(self._link, self._view_request(with_state), _view_of)
+        return Changes(self, {"op": "leader_view"}, self._view(with_state), _view_of, stop)
 
-    def _view_request(self, with_state: bool) -> Message:
-        return {"op": "leader_view", "name": self._name, "without_state": not with_state}
+    def _view(self, with_state: bool) -> Message:
+        return {"name": self._name, "without_state": not with_state}
+
+    def _views(self) -> list[Message]:
+        return [self._view(True), self._view(False)]

@@ -8,7 +8,15 @@ class Error(Exception):
 class Timeout(Error, TimeoutError):
     """Others held the lock, the leadership or the permits until the time-out, or no task came.
 
-    For TaskQueue.wait(): the queue still has unfinished tasks.
+    For TaskQueue.wait(): the queue still has unfinished tasks. For wait_for_change(): no key has
+    changed.
+    """
+
+
+class Stopped(Error):
+    """The `stop` of a wait is set. The wait has left its queue, and holds nothing.
+
+    You may raise it too. When it leaves a `with` block, a run is paused and a task is put back.
     """
 
 
@@ -55,6 +63,9 @@ class Closed(Error):
     """The connection has been closed."""
 
 
+# The operations that must never be sent twice.
+WRITES = ("put", "delete", "commit", "commit_and_release", "publish", "add_tasks", "retry_tasks")
+
 _BY_CODE: dict[str, type[Error]] = {
     "timed_out": Timeout,
     "not_held": Lost,
@@ -94,9 +105,11 @@ def error_of(op: str, code: str, message: str) -> Error:
         )
     if message.endswith('has no field "keep_missing_ms"'):
         return ProgramError("keep_missing needs release 0.10 or later of the program conclave")
-    is_write = op in ("put", "delete", "commit_and_release", "publish", "add_tasks", "retry_tasks")
+    if op in ("read", "commit", "await_change") and message.startswith("op must name"):
+        return ProgramError("transactions need release 0.10 or later of the program conclave")
+    is_write = op in WRITES
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
-    if (is_write or op == "get") and code == "timed_out":
+    if (is_write or op in ("get", "read")) and code == "timed_out":
         return Unavailable(message)
     return _BY_CODE.get(code, Refused)(message)

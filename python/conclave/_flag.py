@@ -1,8 +1,44 @@
 from __future__ import annotations
 
+import math
 import threading
-from collections.abc import Callable, Generator
+import time
+from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
+from typing import Protocol
+
+from ._errors import InvalidArgument, Stopped
+
+_STOP_POLL_S = 0.025
+
+
+class Stop(Protocol):
+    """Ends a wait once it is set, as a threading.Event or an asyncio.Event does.
+
+    A signal handler may set it while the waiting thread has its lock, so a wait only polls it.
+    """
+
+    def is_set(self) -> bool: ...
+
+
+def check_stop(stop: Stop | None) -> None:
+    if stop is None:
+        return
+    if not callable(getattr(stop, "is_set", None)):
+        raise InvalidArgument(f"stop must have a method is_set(), and {stop!r:.100} has none")
+    if stop.is_set():
+        raise Stopped("the wait was stopped")
+
+
+def _pauses(timeout: float | None, stop: Stop) -> Iterator[float]:
+    """Cuts a wait into short ones, and looks at `stop` before each."""
+    deadline = math.inf if timeout is None else time.monotonic() + timeout
+    while True:
+        check_stop(stop)
+        left_s = deadline - time.monotonic()
+        if left_s <= 0:
+            return
+        yield min(left_s, _STOP_POLL_S)
 
 
 class Flag:
@@ -24,8 +60,13 @@ class Flag:
     def __bool__(self) -> bool:
         return self.is_set()
 
-    def wait(self, timeout: float | None = None) -> bool:
-        """Blocks until the flag is set, or for `timeout` seconds. Returns whether it is set."""
+    def wait(self, timeout: float | None = None, *, stop: Stop | None = None) -> bool:
+        """Blocks until the flag is set, or for `timeout` seconds. Returns whether it is set.
+
+        Raises Stopped if `stop` is set first.
+        """
+        if stop is not None:
+            return self.is_set() or any(self.wait(pause) for pause in _pauses(timeout, stop))
         latch = threading.Lock()
         latch.acquire()
         wake = latch.release
@@ -38,10 +79,15 @@ class Flag:
         finally:
             self._wakers.discard(wake)
 
-    async def wait_async(self, timeout: float | None = None) -> bool:
+    async def wait_async(self, timeout: float | None = None, *, stop: Stop | None = None) -> bool:
         # Importing asyncio takes longer than getting a lock, so blocking programs do without it.
         import asyncio
 
+        if stop is not None and not self.is_set():
+            for pause in _pauses(timeout, stop):
+                if await self.wait_async(pause):
+                    break
+            return self.is_set()
         loop = asyncio.get_running_loop()
         woken: asyncio.Future[None] = loop.create_future()
 

@@ -14,8 +14,9 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._child import Message, Ticket, may_wait
-from ._errors import InvalidArgument, Lost
-from ._flag import Flag
+from ._errors import InvalidArgument, Lost, Stopped
+from ._flag import Flag, Stop
+from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ def _has_ended(owner: Any) -> bool:
     return hasattr(owner, "done") and bool(owner.done())
 
 
-class Hold:
+class Hold(Transactions):
     """A lock, a permit, a leadership or a task that this process has got. Any thread may use it."""
 
     _is_scoped = False
@@ -96,27 +97,20 @@ class Hold:
     def put(self, key: str, value: str | bytes) -> None:
         """Writes the key only if this is still held when the cluster carries the write out.
 
-        Otherwise it raises Lost. So the write is safe even if this process was frozen.
+        Otherwise it raises Lost. So the write is safe even if this process was frozen. After
+        UnknownOutcome it may still replace a later put() of this hold; commit() can prevent that.
         """
-        ticket = self._send_guarded(put_request(key, value))
-        ticket.wait()
-        self._finish_guarded(ticket, "put")
+        self._ask(put_request(key, value))
 
     async def put_async(self, key: str, value: str | bytes) -> None:
-        ticket = self._send_guarded(put_request(key, value))
-        await ticket.answered
-        self._finish_guarded(ticket, "put")
+        await self._ask_async(put_request(key, value))
 
     def delete(self, key: str) -> bool:
         """Deletes the key under the same condition as put(). Returns whether it existed."""
-        ticket = self._send_guarded({"op": "delete", "key": key})
-        ticket.wait()
-        return bool(self._finish_guarded(ticket, "delete")["deleted"])
+        return bool(self._ask({"op": "delete", "key": key})["deleted"])
 
     async def delete_async(self, key: str) -> bool:
-        ticket = self._send_guarded({"op": "delete", "key": key})
-        await ticket.answered
-        return bool(self._finish_guarded(ticket, "delete")["deleted"])
+        return bool((await self._ask_async({"op": "delete", "key": key}))["deleted"])
 
     def release(self) -> None:
         """Lets the next one in. Raises Lost if the hold had been lost.
@@ -168,6 +162,16 @@ class Hold:
             # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
             held.child.release(held, *self._after_refused_commit)
 
+    def _ask(self, request: Message) -> Message:
+        ticket = self._send_guarded(request)
+        ticket.wait()
+        return self._finish_guarded(ticket, request["op"])
+
+    async def _ask_async(self, request: Message) -> Message:
+        ticket = self._send_guarded(request)
+        await ticket.answered
+        return self._finish_guarded(ticket, request["op"])
+
     def _send_guarded(self, request: Message) -> Ticket:
         self.check()
         ticket = self._ticket.child.ticket()
@@ -186,7 +190,7 @@ class Hold:
 
     def _leave_block(self, error: BaseException | None) -> None:
         if error is not None:
-            self._outcome = None
+            self._outcome = "paused" if isinstance(error, Stopped) else None
 
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket
@@ -234,6 +238,7 @@ class Permit(Checkpointed):
     """With an id, release() and the end of a `with` block finish the run and delete its checkpoint.
 
     After a loss, or an exception that leaves the block, both stay, and the run counts as failed.
+    The exception Stopped pauses the run instead.
     """
 
     @property
@@ -341,6 +346,7 @@ class Contender(Generic[H]):
     """
 
     _hold_type: type[H]
+    _stop: Stop | None = None  # Release 0.9 has pickled none.
 
     def __init__(
         self,
@@ -349,8 +355,10 @@ class Contender(Generic[H]):
         request: Message,
         timeout: float | None,
         heartbeat: float | None,
+        stop: Stop | None,
     ) -> None:
         self._link = link
+        self._stop = stop
         self._subject = subject
         self._request = {
             **request,
@@ -374,30 +382,35 @@ class Contender(Generic[H]):
         label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
         return {**self._request, "label": label}
 
-    def _get(self) -> H:
+    def _get(self, stop: Stop | None = None) -> H:
         holds: list[H] = []
         self._link.call(
             self._labelled_request(),
             lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
+            self._stop if stop is None else stop,
         )
         return holds.pop()
 
-    async def _get_async(self) -> H:
+    async def _get_async(self, stop: Stop | None = None) -> H:
         holds: list[H] = []
         await self._link.call_async(
             self._labelled_request(),
             lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
+            self._stop if stop is None else stop,
         )
         return holds.pop()
 
-    def acquire(self) -> H:
-        """Waits, and returns the hold. It lasts until its release() or the connection's end."""
-        return self._remember(self._get(), threading.get_ident())
+    def acquire(self, *, stop: Stop | None = None) -> H:
+        """Waits, and returns the hold. It lasts until its release() or the connection's end.
 
-    async def acquire_async(self) -> H:
+        stop: for this call, it takes the place of the one that this object was made with.
+        """
+        return self._remember(self._get(stop), threading.get_ident())
+
+    async def acquire_async(self, *, stop: Stop | None = None) -> H:
         import asyncio
 
-        return self._remember(await self._get_async(), asyncio.current_task())
+        return self._remember(await self._get_async(stop), asyncio.current_task())
 
     def release(self) -> None:
         """Releases what this thread has got from acquire(), or else the oldest such hold.

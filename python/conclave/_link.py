@@ -6,18 +6,18 @@ import math
 import sys
 import time
 import weakref
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from typing import Generic, TypeVar
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-from ._child import Child, Message, Ticket, fork_lock
-from ._errors import Closed, InvalidArgument, error_of
+from ._child import Child, Message, Ticket, fork_lock, may_wait
+from ._errors import WRITES, Closed, InvalidArgument, Stopped, error_of
+from ._flag import Stop, check_stop
 
-T = TypeVar("T")
 Prepare = Callable[[Ticket], object]
 
 # A request that makes the child crash must not be sent for ever.
 _ATTEMPTS_MAX = 5
+# A program often exits right after Stopped, so the child gets this long to confirm the release.
+_LEAVE_WAIT_S = 0.1
 
 all_links: weakref.WeakSet[Link] = weakref.WeakSet()
 
@@ -75,8 +75,14 @@ class Link:
                 child = Child(self._command, self._environment)
                 if self._change:
                     child.send(child.ticket(), self._change)
+                if self._child:
+                    child.copies = self._child.copies.copy()
                 self._child = child
             return self._child
+
+    def last_child(self) -> Child | None:
+        """Starts none. The child may have ended, or may belong to the parent of this process."""
+        return self.stand_in.last_child() if self.stand_in else self._child
 
     def set_endpoints(self, endpoints: str | Iterable[str]) -> None:
         if self.stand_in:
@@ -122,66 +128,40 @@ class Link:
                 request, began = {**request, "timeout_ms": left_ms}, now
             yield ticket, request
             code = ticket.answer.get("error", {}).get("code")
-            is_write = request["op"] in ("put", "delete", "add_tasks", "retry_tasks")
-            if code != "child_ended" or is_write:
+            if code != "child_ended" or request["op"] in WRITES:
                 return
 
-    def call(self, request: Message, prepare: Prepare | None = None) -> Ticket:
+    def call(
+        self, request: Message, prepare: Prepare | None = None, stop: Stop | None = None
+    ) -> Ticket:
         """Waits for the answer, and raises its error. An interrupted call leaves nothing behind."""
+        check_stop(stop)
         for ticket, sent in self._attempts(request, prepare):
             try:
                 ticket.child.send(ticket, sent)
-                ticket.wait()
-            except BaseException:
-                ticket.child.release(ticket, "unused" if "run" in request else None)
+                ticket.wait(stop)
+                check_stop(stop)
+            except BaseException as error:
+                release = ticket.child.release(ticket, "unused" if "run" in request else None)
+                if isinstance(error, Stopped) and may_wait():
+                    release.answered.wait(_LEAVE_WAIT_S)
                 raise
         answer_of(ticket, request["op"])
         return ticket
 
-    async def call_async(self, request: Message, prepare: Prepare | None = None) -> Ticket:
+    async def call_async(
+        self, request: Message, prepare: Prepare | None = None, stop: Stop | None = None
+    ) -> Ticket:
+        check_stop(stop)
         for ticket, sent in self._attempts(request, prepare):
             try:
                 ticket.child.send(ticket, sent)
-                await ticket.answered
-            except BaseException:
-                ticket.child.release(ticket, "unused" if "run" in request else None)
+                await ticket.answered.wait_async(stop=stop)
+                check_stop(stop)
+            except BaseException as error:
+                release = ticket.child.release(ticket, "unused" if "run" in request else None)
+                if isinstance(error, Stopped):
+                    await release.answered.wait_async(_LEAVE_WAIT_S)
                 raise
         answer_of(ticket, request["op"])
         return ticket
-
-
-class Changes(Generic[T]):
-    """For `for` and `async for`: the present state, and then the new one after each change.
-
-    A slow loop skips to the newest state. The loop waits while the cluster is unreachable, and
-    ends when the connection is closed.
-    """
-
-    def __init__(self, link: Link, request: Message, read: Callable[[Message], T]) -> None:
-        self._link = link
-        self._request = request
-        self._read = read
-
-    def __iter__(self) -> Iterator[T]:
-        seen = ""
-        last: list[T] = []
-        with suppress(Closed):
-            while True:
-                answer = self._link.call({**self._request, "seen": seen}).answer
-                seen = answer["version"]
-                state = self._read(answer)
-                if last != [state]:
-                    last = [state]
-                    yield state
-
-    async def __aiter__(self) -> AsyncIterator[T]:
-        seen = ""
-        last: list[T] = []
-        with suppress(Closed):
-            while True:
-                answer = (await self._link.call_async({**self._request, "seen": seen})).answer
-                seen = answer["version"]
-                state = self._read(answer)
-                if last != [state]:
-                    last = [state]
-                    yield state

@@ -8,10 +8,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple, Optional
 
 from ._child import Child, Message, Ticket, may_wait
-from ._errors import Error, InvalidArgument
-from ._flag import Flag
-from ._link import Changes, Link, answer_of
+from ._errors import Error, InvalidArgument, ProgramError
+from ._flag import Flag, Stop
+from ._link import Link, answer_of
 from ._monitoring import log
+from ._views import Changes, Viewer
 
 Status = Literal["starting", "up", "draining", "down"]
 # A flag to wait for, and the longest wait in seconds. A flag that nobody sets makes a pause.
@@ -48,23 +49,40 @@ def _instances_of(answer: Message) -> tuple[Instance, ...]:
     return tuple(_instance_of(each) for each in answer["instances"])
 
 
-class Service:
+def _currency_of(answer: Message) -> bool:
+    if "current" not in answer:
+        raise ProgramError("is_current() needs release 0.10 or later of the program conclave")
+    return bool(answer["current"])
+
+
+class Service(Viewer):
     """The instances of a service that get requests.
 
-    The first call reads them, and the child process then follows the changes. Later calls are
-    answered from its memory, also while the cluster is unreachable.
+    The first call reads them, and the child process then follows the changes until close() or the
+    end of `with`. Later calls are answered from its memory, also while the cluster is unreachable.
     """
+
+    _kind = "service"
 
     def __init__(self, link: Link, selector: Message) -> None:
         self._link = link
         self._selector = selector
 
     def instances(self) -> tuple[Instance, ...]:
-        return _instances_of(self._link.call({"op": "instances", **self._selector}).answer)
+        return _instances_of(self._call({"op": "instances"}, self._selector))
 
     async def instances_async(self) -> tuple[Instance, ...]:
-        ticket = await self._link.call_async({"op": "instances", **self._selector})
-        return _instances_of(ticket.answer)
+        return _instances_of(await self._call_async({"op": "instances"}, self._selector))
+
+    def is_current(self) -> bool:
+        """False from several seconds into an outage, and while the instances are inherited.
+
+        A forked process that cannot reach the cluster inherits the instances that its parent knew.
+        """
+        return _currency_of(self._call({"op": "instances"}, self._selector))
+
+    async def is_current_async(self) -> bool:
+        return _currency_of(await self._call_async({"op": "instances"}, self._selector))
 
     def pick(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
         """One instance, at random by weight, or the same one for the same `key`.
@@ -72,19 +90,21 @@ class Service:
         For a retry, `tried` has the ids of the instances that have failed the request. One of them
         is picked only if no other is left. Raises NoInstance if the service has no instance.
         """
-        ticket = self._link.call(self._pick_request(key, tried))
-        return _instance_of(ticket.answer["instance"])
+        return _instance_of(self._call(self._pick_request(key, tried), self._selector)["instance"])
 
     async def pick_async(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
-        ticket = await self._link.call_async(self._pick_request(key, tried))
-        return _instance_of(ticket.answer["instance"])
+        answer = await self._call_async(self._pick_request(key, tried), self._selector)
+        return _instance_of(answer["instance"])
 
-    def follow(self) -> Changes[tuple[Instance, ...]]:
+    def follow(self, *, stop: Stop | None = None) -> Changes[tuple[Instance, ...]]:
         """Yields all instances, at once and after each change."""
-        return Changes(self._link, {"op": "instances", **self._selector}, _instances_of)
+        return Changes(self, {"op": "instances"}, self._selector, _instances_of, stop)
+
+    def _views(self) -> list[Message]:
+        return [self._selector]
 
     def _pick_request(self, key: str | None, tried: Iterable[str]) -> Message:
-        request: Message = {"op": "pick", "key": key, **self._selector}
+        request: Message = {"op": "pick", "key": key}
         # An earlier `conclave` refuses the field, even if the list is empty.
         if ids := [tried] if isinstance(tried, str) else list(tried):
             request["tried"] = ids

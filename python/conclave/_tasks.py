@@ -9,7 +9,17 @@ from types import FrameType
 from typing import Literal, NamedTuple, Union
 
 from ._child import Message, Ticket
-from ._errors import Closed, Error, InvalidArgument, Lost, NoTask, Unavailable, UnknownOutcome
+from ._errors import (
+    Closed,
+    Error,
+    InvalidArgument,
+    Lost,
+    NoTask,
+    Stopped,
+    Unavailable,
+    UnknownOutcome,
+)
+from ._flag import Stop
 from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
 from ._link import Link, answer_of, milliseconds
 
@@ -24,6 +34,7 @@ _BATCH_MAX_BYTES = 1 << 18
 _REASON_MAX_BYTES = 1000
 _PATH_MAX_BYTES = 300
 
+_NO_FAILURES = (Stopped, Unavailable, UnknownOutcome)
 _NOT_ENDED = "the worker has left the task without ending it"
 
 
@@ -53,7 +64,7 @@ def failure_of(error: BaseException | None) -> str:
     if isinstance(error, SystemExit):
         if error.code in (None, 0, 130, 143):  # The last two stand for SIGINT and SIGTERM.
             return ""
-    elif not isinstance(error, Exception) or isinstance(error, (Unavailable, UnknownOutcome)):
+    elif not isinstance(error, Exception) or isinstance(error, _NO_FAILURES):
         return ""
     import traceback
 
@@ -69,9 +80,9 @@ class Task(HeldLock, Checkpointed):
 
     Work on it in `with task:` or `async with task:`. The end of the block finishes the task, and an
     exception fails it. Ctrl-C, a cancellation, sys.exit() with the status 0, 130 or 143,
-    Unavailable and UnknownOutcome put it back, and so does release(); see put_back(). Dropping this
-    object without ending the task uses the attempt, so that a task which breaks its worker is set
-    aside.
+    Stopped, Unavailable and UnknownOutcome put it back, and so does release(); see put_back().
+    Dropping this object without ending the task uses the attempt, so that a task which breaks its
+    worker is set aside.
     """
 
     _outcome = None
@@ -305,24 +316,30 @@ class TaskQueue:
             size += len(id) + len(text) + 8
         return batches
 
-    def take(self, *, timeout: float | None = None, until_empty: bool = False) -> Task:
+    def take(
+        self, *, timeout: float | None = None, until_empty: bool = False, stop: Stop | None = None
+    ) -> Task:
         """Waits for the next task, also through outages. A wait that is interrupted takes none.
 
         timeout: raise Timeout after this many seconds. 0 tries once, and None waits for ever.
         until_empty: raise NoTask once no task waits, runs or pauses before a retry.
+        stop: raise Stopped once its is_set() is true.
         """
-        return self._taker(timeout, until_empty)._get()
+        return self._taker(timeout, until_empty, stop)._get()
 
-    async def take_async(self, *, timeout: float | None = None, until_empty: bool = False) -> Task:
-        return await self._taker(timeout, until_empty)._get_async()
+    async def take_async(
+        self, *, timeout: float | None = None, until_empty: bool = False, stop: Stop | None = None
+    ) -> Task:
+        return await self._taker(timeout, until_empty, stop)._get_async()
 
-    def work(self, *, until_empty: bool = False) -> Work:
+    def work(self, *, until_empty: bool = False, stop: Stop | None = None) -> Work:
         """For `for` and `async for`: yields one task after another, and the body must end each.
 
         Leaving the loop fails a task that has not ended. The loop ends when the connection is
-        closed, and with `until_empty` also when take() would raise NoTask.
+        closed, and with `until_empty` also when take() would raise NoTask. Once `stop` is set, it
+        raises Stopped instead of taking a task.
         """
-        return Work(self._taker(None, until_empty))
+        return Work(self._taker(None, until_empty, stop))
 
     def status(self) -> TaskQueueStatus:
         """Counts the tasks. A queue that nobody has used has none."""
@@ -331,18 +348,23 @@ class TaskQueue:
     async def status_async(self) -> TaskQueueStatus:
         return _status_of(await self._link.call_async(self._status_request()))
 
-    def wait(self, *, timeout: float | None = None) -> TaskQueueStatus:
+    def wait(self, *, timeout: float | None = None, stop: Stop | None = None) -> TaskQueueStatus:
         """Waits until no task waits or runs, also through outages. Look at the result's `failed`.
 
         timeout: raise Timeout after this many seconds, or Unavailable if the cluster is
             unreachable then. 0 looks once, and None waits for ever.
+        stop: raise Stopped once its is_set() is true.
 
         Raises NoTask if there is no such queue, so that a mistyped name does not look like success.
         """
-        return self._end_of_wait(self._link.call(self._wait_request(timeout)))
+        return self._end_of_wait(self._link.call(self._wait_request(timeout), stop=stop))
 
-    async def wait_async(self, *, timeout: float | None = None) -> TaskQueueStatus:
-        return self._end_of_wait(await self._link.call_async(self._wait_request(timeout)))
+    async def wait_async(
+        self, *, timeout: float | None = None, stop: Stop | None = None
+    ) -> TaskQueueStatus:
+        return self._end_of_wait(
+            await self._link.call_async(self._wait_request(timeout), stop=stop)
+        )
 
     def retry(self, id: str | None = None) -> int:
         """Lets a failed task start next, or without an id all failed tasks. Returns their number.
@@ -372,6 +394,7 @@ class TaskQueue:
     def _retry_request(self, id: str | None) -> Message:
         return {"op": "retry_tasks", "name": self._name, "task": id}
 
-    def _taker(self, timeout: float | None, until_empty: bool) -> _Taker:
+    def _taker(self, timeout: float | None, until_empty: bool, stop: Stop | None) -> _Taker:
         request = {"op": "take", "name": self._name, "until_empty": until_empty, **self._options}
-        return _Taker(self._link, f"a task of {self._name}", request, timeout, self._heartbeat)
+        subject = f"a task of {self._name}"
+        return _Taker(self._link, subject, request, timeout, self._heartbeat, stop)

@@ -56,4 +56,32 @@ class Release04(Rig):
                     self.expect_has_all_of(json.loads(line[2:]), next(answers))
 
 
+class ForkedWorker(Rig):
+    """A worker of a healthy cluster asks for itself, and never gets what its parent knew."""
+
+    PROGRAM = """if True:
+        import os, conclave
+        c = conclave.connect()
+        web, masters = c.service("web"), c.election("master")
+        c.put("+svc/web/1/instance", "address=127.0.1.1:80\\n")
+        assert (web.pick().address, masters.view().leader) == ("127.0.1.1:80", None)
+        if os.fork() == 0:
+            with conclave.connect() as other, other.election("master").campaign("new"):
+                other.put("+svc/web/1/instance", "address=127.0.1.2:80\\n")
+                print(web.pick().address, masters.view().leader.value)
+        else:
+            os.wait()
+        c.close()
+    """
+
+    def test_it_gets_the_newest_instance_and_leader(self) -> None:
+        self.start_store(BIN / "conclaved")
+        environment = os.environ | {"CONCLAVE_ENDPOINTS": self.endpoints, "PATH": f"{BIN}:{os.environ['PATH']}"}
+        for package in HERE / "0.9/python/package.zip", HERE.parents[1] / "python":
+            self.do("del", "--prefix", "+svc/")
+            done = subprocess.run([sys.executable, "-B", "-c", self.PROGRAM], capture_output=True, text=True,
+                                  env=environment | {"PYTHONPATH": str(package)}, check=False)
+            self.assertEqual(done.stdout, "127.0.1.2:80 new\n", done.stderr)
+
+
 repeat_for_later_releases(Release04)

@@ -4,8 +4,10 @@ import os
 import pathlib
 import subprocess
 import sys
+import traceback
 import unittest.mock
 import uuid
+from collections.abc import Callable
 
 from rig import BIN, Process, Rig
 
@@ -56,6 +58,12 @@ class PythonRig(Rig):
     def connect(self, **settings) -> conclave.Connection:
         return self.enterContext(conclave.connect(**settings))
 
+    def example(self, name: str) -> pathlib.Path:
+        """Writes that program of the manual into the test's folder."""
+        manual = (SOURCE / "docs/python.md").read_text()
+        (self.folder / name).write_text(manual.split(f"<!-- file: {name} -->\n```python\n")[1].split("```")[0])
+        return self.folder / name
+
     def queue(self, name: str) -> list[str]:
         return self.output("get", "--prefix", f"{name}/", "--keys-only").split()
 
@@ -71,6 +79,18 @@ class PythonRig(Rig):
         path = self.folder / name
         self.until(f"the file {name}", lambda: path.exists() and path.read_text())
         return path.read_text()
+
+    def in_fork(self, check: Callable[[], object]) -> None:
+        if (forked := os.fork()) == 0:
+            try:
+                check()
+                os._exit(0)
+            except BaseException:
+                self.log.write(traceback.format_exc().encode())
+                self.log.flush()
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(forked, 0)[1], 0, self.recent())
 
     def restart_store(self) -> None:
         self.store = subprocess.Popen(self.store.args, cwd=self.folder, stdout=self.log, stderr=self.log)

@@ -1,0 +1,169 @@
+"""What the views of elections and services have in common."""
+
+from __future__ import annotations
+
+import json
+import weakref
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Generic, TypeVar
+
+from ._child import Child, Message, Ticket, fork_lock
+from ._errors import Closed, InvalidArgument
+from ._flag import Stop
+from ._link import Link, Prepare
+
+T = TypeVar("T")
+V = TypeVar("V", bound="Viewer")
+
+_CLOSED = "the view was closed"
+
+
+def _name_of(view: Message) -> str:
+    try:
+        # Fields that mean the same view to the child must give the same name.
+        return json.dumps({"keep_missing_ms": 60_000, **view}, sort_keys=True)
+    except (TypeError, ValueError) as error:
+        raise InvalidArgument(f"an argument is wrong: {error}") from None
+
+
+class Viewer:
+    """Asks for views, which the child process follows and answers from its memory.
+
+    A view is given by the fields that its requests have in common. Objects that ask for the same
+    view share it.
+    """
+
+    _link: Link
+    _kind: str  # as in the operations `copy_leader` and `close_service`
+    _is_closed = False
+
+    def _views(self) -> list[Message]:
+        raise NotImplementedError
+
+    def close(self) -> None:
+        """Stops following, without waiting. This object's loops end, and its views raise Closed.
+
+        The child process goes on following for as long as another open object has the same view.
+        """
+        with fork_lock():
+            self._is_closed = True
+            if not (child := self._link.last_child()):
+                return
+            for ticket, viewer in child.view_requests.copy().items():
+                if viewer is self and not ticket.answered:
+                    child.release(ticket)
+                    ticket.give_answer({"error": {"code": "closed", "message": _CLOSED}})
+            for view in self._views():
+                name = _name_of(view)
+                viewers = child.viewers.get(name, weakref.WeakSet())
+                viewers.discard(self)
+                if not viewers:
+                    child.viewers.pop(name, None)
+                    child.copies.pop(name, None)
+                    child.send(child.ticket(), {"op": f"close_{self._kind}", **view})
+
+    def __enter__(self: V) -> V:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self: V) -> V:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    def _call(self, request: Message, view: Message, stop: Stop | None = None) -> Message:
+        with self._asking(view) as prepare:
+            return self._link.call({**request, **view}, prepare, stop).answer
+
+    async def _call_async(
+        self, request: Message, view: Message, stop: Stop | None = None
+    ) -> Message:
+        with self._asking(view) as prepare:
+            return (await self._link.call_async({**request, **view}, prepare, stop)).answer
+
+    @contextmanager
+    def _asking(self, view: Message) -> Iterator[Prepare]:
+        tickets: list[Ticket] = []
+
+        def prepare(ticket: Ticket) -> None:
+            tickets.append(ticket)
+            ticket.child.view_requests[ticket] = self
+            if self._is_closed:
+                raise Closed(_CLOSED)
+            if view:
+                self._join(ticket.child, view)
+
+        try:
+            yield prepare
+        finally:
+            for ticket in tickets:
+                del ticket.child.view_requests[ticket]
+            if self._is_closed:
+                self.close()  # A request that has crossed close() has opened the view again.
+
+    def _join(self, child: Child, view: Message) -> None:
+        name = _name_of(view)
+        if self in child.viewers.get(name, ()):
+            return
+        with fork_lock():
+            if name not in child.viewers:
+                child.viewers[name] = weakref.WeakSet()
+                # An earlier `conclave` refuses this request, and works without it.
+                request = {"op": f"copy_{self._kind}", "as": name, **view}
+                try:
+                    child.send(child.ticket(), {**request, **child.copies.get(name, {})})
+                except InvalidArgument:  # The copy is too large for a request.
+                    child.send(child.ticket(), request)
+            child.viewers[name].add(self)
+
+
+class Changes(Generic[T]):
+    """For `for` and `async for`: the present state, and then the new one after each change.
+
+    A slow loop skips to the newest state. The loop waits while the cluster is unreachable, and
+    ends when the election, the service or the connection is closed.
+    """
+
+    def __init__(
+        self,
+        viewer: Viewer,
+        request: Message,
+        view: Message,
+        read: Callable[[Message], T],
+        stop: Stop | None,
+    ) -> None:
+        self._viewer = viewer
+        self._request = request
+        self._view = view  # empty if the request needs none
+        self._read = read
+        self._stop = stop
+
+    def __iter__(self) -> Iterator[T]:
+        seen = ""
+        last: list[T] = []
+        with suppress(Closed):
+            while True:
+                request = {**self._request, "seen": seen}
+                answer = self._viewer._call(request, self._view, self._stop)
+                seen = answer["version"]
+                state = self._read(answer)
+                if last != [state]:
+                    last = [state]
+                    yield state
+
+    async def __aiter__(self) -> AsyncIterator[T]:
+        seen = ""
+        last: list[T] = []
+        with suppress(Closed):
+            while True:
+                request = {**self._request, "seen": seen}
+                answer = await self._viewer._call_async(request, self._view, self._stop)
+                seen = answer["version"]
+                state = self._read(answer)
+                if last != [state]:
+                    last = [state]
+                    yield state
