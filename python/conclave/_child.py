@@ -17,7 +17,6 @@ import subprocess
 import sys
 import threading
 import time
-import weakref
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -133,9 +132,10 @@ class Child:
         self.abandoned: collections.deque[Ticket] = collections.deque()
         self.is_unused = False
         self.failure: tuple[str, ...] = ()  # for the tasks that are held when it is closed
-        # By the name of a view: what the next child needs to answer in an outage, and who uses it.
+        # By the name of a view: what the next child needs in an outage, and how many use the view.
         self.copies: dict[str, Message] = {}
-        self.viewers: dict[str, weakref.WeakSet[object]] = {}
+        self.view_users: dict[str, int] = {}
+        self.copied_views: set[str] = set()  # those of which this child sends copies
         self.view_requests: dict[Ticket, object] = {}  # the open ones, each with its viewer
 
         self._fds: list[int] = []
@@ -453,7 +453,7 @@ class Child:
             self._refusal = message.get("refusal", "")
         elif event == "copy":
             # A view that has just been closed may have sent a last copy.
-            if message["as"] in self.viewers:
+            if message["as"] in self.copied_views:
                 self.copies[message["as"]] = message["fields"]
         elif event == "warning":
             self._log.warn(message["message"])

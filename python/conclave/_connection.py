@@ -8,7 +8,7 @@ from . import _programs
 from ._cache import Cache
 from ._child import Message
 from ._election import Election
-from ._errors import InvalidArgument
+from ._errors import InvalidArgument, Timeout
 from ._flag import Stop
 from ._holds import Lock, Semaphore, put_request, value_of
 from ._keys import Listing, Transactions, key_field
@@ -287,14 +287,24 @@ class Connection(Transactions):
         """Returns once a key with the listing's prefix has changed since read_prefix() read it.
 
         It misses no change, and waits through outages. It may also return after a compaction or a
-        restore, so read again and look. Raises Timeout after `timeout` seconds.
+        restore, so read again and look. After `timeout` seconds it reads the keys, and raises
+        Timeout if they are the same, or Unavailable.
         """
-        self._link.call(_change_request(listing, timeout), stop=stop)
+        try:
+            self._link.call(_change_request(listing, timeout), stop=stop)
+        except Timeout:
+            # A watch is also silent in an outage, and before it has caught up.
+            if self.read_prefix(listing.prefix) == listing:
+                raise
 
     async def wait_for_change_async(
         self, listing: Listing, *, timeout: float | None = None, stop: Stop | None = None
     ) -> None:
-        await self._link.call_async(_change_request(listing, timeout), stop=stop)
+        try:
+            await self._link.call_async(_change_request(listing, timeout), stop=stop)
+        except Timeout:
+            if await self.read_prefix_async(listing.prefix) == listing:
+                raise
 
     def _ask(self, request: Message) -> Message:
         return self._link.call(request).answer

@@ -63,6 +63,14 @@ class Closed(Error):
     """The connection has been closed."""
 
 
+def is_stop(error: BaseException | None) -> bool:
+    """Whether it is Stopped, or a group of nothing else, as an asyncio.TaskGroup raises."""
+    parts = getattr(error, "exceptions", None)
+    if isinstance(parts, tuple) and parts:
+        return all(map(is_stop, parts))
+    return isinstance(error, Stopped)
+
+
 # The operations that must never be sent twice.
 WRITES = ("put", "delete", "commit", "commit_and_release", "publish", "add_tasks", "retry_tasks")
 

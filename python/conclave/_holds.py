@@ -14,7 +14,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._child import Message, Ticket, may_wait
-from ._errors import InvalidArgument, Lost, Stopped
+from ._errors import InvalidArgument, Lost, is_stop
 from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
@@ -190,7 +190,7 @@ class Hold(Transactions):
 
     def _leave_block(self, error: BaseException | None) -> None:
         if error is not None:
-            self._outcome = "paused" if isinstance(error, Stopped) else None
+            self._outcome = "paused" if is_stop(error) else None
 
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket

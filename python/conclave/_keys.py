@@ -49,7 +49,10 @@ def _named(key: str) -> Message:
 def _with_value(key: str, value: object) -> Message:
     if not isinstance(value, (str, bytes)):
         raise InvalidArgument(f"the value of {key!r:.100} must be text, bytes or None")
-    data = value.encode() if isinstance(value, str) else value
+    try:
+        data = value.encode() if isinstance(value, str) else value
+    except UnicodeEncodeError:
+        raise InvalidArgument(f"the value of {key!r:.100} has invalid characters") from None
     return {**_named(key), "value": base64.b64encode(data).decode()}
 
 

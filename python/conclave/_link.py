@@ -77,6 +77,7 @@ class Link:
                     child.send(child.ticket(), self._change)
                 if self._child:
                     child.copies = self._child.copies.copy()
+                    child.view_users = self._child.view_users.copy()
                 self._child = child
             return self._child
 

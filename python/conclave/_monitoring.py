@@ -4,12 +4,35 @@ from __future__ import annotations
 
 import collections
 import logging
+import os
 import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 log = logging.getLogger("conclave")
+
+# A process that is forked in the middle of a line would find its standard error locked for good.
+# So a fork waits for that line, but only briefly, because a handler may block.
+_line_lock = threading.RLock()
+_FORK_WAIT_S = 0.2
+
+
+def _release_line_lock() -> None:
+    with suppress(RuntimeError):  # The fork has given up waiting for it.
+        _line_lock.release()
+
+
+def _renew_line_lock() -> None:
+    global _line_lock
+    _line_lock = threading.RLock()
+
+
+os.register_at_fork(
+    before=lambda: _line_lock.acquire(timeout=_FORK_WAIT_S),
+    after_in_parent=_release_line_lock,
+    after_in_child=_renew_line_lock,
+)
 
 LOG_THREAD_NAME = "conclave-log"
 
@@ -102,9 +125,11 @@ class LogQueue:
         with suppress(IndexError):
             while True:
                 if self._warnings:
-                    log.warning("%s", self._warnings.popleft())
+                    with _line_lock:
+                        log.warning("%s", self._warnings.popleft())
                     continue
                 level, message, extra = self._events.popleft()
                 # Python's exit waits for this thread, and an outage brings events without end.
                 if threading.main_thread().is_alive():
-                    log.log(level, "%s", message, extra=extra)
+                    with _line_lock:
+                        log.log(level, "%s", message, extra=extra)

@@ -15,9 +15,9 @@ from ._errors import (
     InvalidArgument,
     Lost,
     NoTask,
-    Stopped,
     Unavailable,
     UnknownOutcome,
+    is_stop,
 )
 from ._flag import Stop
 from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
@@ -34,7 +34,7 @@ _BATCH_MAX_BYTES = 1 << 18
 _REASON_MAX_BYTES = 1000
 _PATH_MAX_BYTES = 300
 
-_NO_FAILURES = (Stopped, Unavailable, UnknownOutcome)
+_NO_FAILURES = (Unavailable, UnknownOutcome)
 _NOT_ENDED = "the worker has left the task without ending it"
 
 
@@ -64,7 +64,7 @@ def failure_of(error: BaseException | None) -> str:
     if isinstance(error, SystemExit):
         if error.code in (None, 0, 130, 143):  # The last two stand for SIGINT and SIGTERM.
             return ""
-    elif not isinstance(error, Exception) or isinstance(error, _NO_FAILURES):
+    elif not isinstance(error, Exception) or isinstance(error, _NO_FAILURES) or is_stop(error):
         return ""
     import traceback
 

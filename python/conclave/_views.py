@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import weakref
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Generic, TypeVar
@@ -22,7 +21,8 @@ _CLOSED = "the view was closed"
 def _name_of(view: Message) -> str:
     try:
         # Fields that mean the same view to the child must give the same name.
-        return json.dumps({"keep_missing_ms": 60_000, **view}, sort_keys=True)
+        fields = json.loads(json.dumps({"keep_missing_ms": 60_000, **view}))
+        return json.dumps(fields, sort_keys=True)
     except (TypeError, ValueError) as error:
         raise InvalidArgument(f"an argument is wrong: {error}") from None
 
@@ -37,6 +37,7 @@ class Viewer:
     _link: Link
     _kind: str  # as in the operations `copy_leader` and `close_service`
     _is_closed = False
+    _joined: frozenset[str] = frozenset()  # the views among whose users this object is counted
 
     def _views(self) -> list[Message]:
         raise NotImplementedError
@@ -44,7 +45,8 @@ class Viewer:
     def close(self) -> None:
         """Stops following, without waiting. This object's loops end, and its views raise Closed.
 
-        The child process goes on following for as long as another open object has the same view.
+        The child process goes on following while another object that has used the view is not
+        closed, even if your program has dropped that object.
         """
         with fork_lock():
             self._is_closed = True
@@ -56,10 +58,12 @@ class Viewer:
                     ticket.give_answer({"error": {"code": "closed", "message": _CLOSED}})
             for view in self._views():
                 name = _name_of(view)
-                viewers = child.viewers.get(name, weakref.WeakSet())
-                viewers.discard(self)
-                if not viewers:
-                    child.viewers.pop(name, None)
+                users = child.view_users.pop(name, 0) - (name in self._joined)
+                self._joined -= {name}
+                if users > 0:
+                    child.view_users[name] = users
+                else:
+                    child.copied_views.discard(name)
                     child.copies.pop(name, None)
                     child.send(child.ticket(), {"op": f"close_{self._kind}", **view})
 
@@ -107,18 +111,20 @@ class Viewer:
 
     def _join(self, child: Child, view: Message) -> None:
         name = _name_of(view)
-        if self in child.viewers.get(name, ()):
+        if name in self._joined and name in child.copied_views:
             return
         with fork_lock():
-            if name not in child.viewers:
-                child.viewers[name] = weakref.WeakSet()
+            if name not in self._joined:
+                self._joined |= {name}
+                child.view_users[name] = child.view_users.get(name, 0) + 1
+            if name not in child.copied_views:
+                child.copied_views.add(name)
                 # An earlier `conclave` refuses this request, and works without it.
                 request = {"op": f"copy_{self._kind}", "as": name, **view}
                 try:
                     child.send(child.ticket(), {**request, **child.copies.get(name, {})})
                 except InvalidArgument:  # The copy is too large for a request.
                     child.send(child.ticket(), request)
-            child.viewers[name].add(self)
 
 
 class Changes(Generic[T]):

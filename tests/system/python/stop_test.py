@@ -28,6 +28,14 @@ class Stop(PythonRig):
         self.do("del", "+tasks/q/state/timer")
         return super().leased_keys()
 
+    def test_a_stop_inside_a_task_group_uses_no_attempt(self) -> None:
+        tasks = self.connect().tasks("q", retries=0)
+        tasks.add("a")
+        with self.assertRaises(ExceptionGroup), tasks.take(timeout=60):
+            raise ExceptionGroup("of a task group", [conclave.Stopped(), conclave.Stopped()])
+        with tasks.take(until_empty=True) as task:
+            self.assertEqual(task.attempt, 1)
+
     def loops(self, c: conclave.Connection) -> dict[str, Callable]:
         return {"terms": lambda stop: c.election("e").terms("me", stop=stop), "work": lambda stop: c.tasks("q").work(stop=stop),
                 "leaders": lambda stop: c.election("e").follow(stop=stop), "views": lambda stop: c.election("e").views(stop=stop),

@@ -64,8 +64,9 @@ class Transactions(PythonRig):
         c.put("other", "v")
         calls = c.counters().calls
         self.assertRaises(conclave.Timeout, c.wait_for_change, keys, timeout=1)
-        self.assertLessEqual(c.counters().calls - calls, 1)
+        self.assertLessEqual(c.counters().calls - calls, 2)  # The watch, and the read at the end.
         c.put("k/1", "v")
+        c.wait_for_change(keys, timeout=0)
         c.delete("k/1")
         c.wait_for_change(keys, timeout=60)
         self.do("compaction", c.read_prefix("").revision)

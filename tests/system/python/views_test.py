@@ -100,6 +100,18 @@ class Views(PythonRig):
         with second[1] as web:
             self.assertEqual(web.pick().id, "1")
 
+    def test_close_leaves_the_view_of_an_object_that_was_only_dropped(self) -> None:
+        c = self.connect()
+        c.put("+svc/web/1/instance", "address=127.0.1.1:80\n")
+        self.assertEqual(c.service("web").pick().id, "1")
+        with c.service("web") as web:
+            web.pick()
+        self.assertEqual(c.service("web", metadata={1: "a", "b": "c"}).instances(), ())
+        self.store.kill()
+        self.store.wait()
+        self.assertEqual(c.service("web").pick().id, "1")
+        self.restart_store()
+
     def test_a_cache_uses_the_members_that_the_connection_has_learned(self) -> None:
         single = self.endpoints
         members = self.start_store(self.store_program, 3)

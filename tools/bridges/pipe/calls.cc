@@ -30,8 +30,9 @@ void Calls::guide_reader() {
   is_guiding_ = true;
   // An idle client would not notice that its member has gone. This request needs no right.
   client_.async_txn({}, {}, [this, reader, is_new](const Result<TxnResult>&) {
+    if (is_closing_) return;
     const std::vector<std::string> endpoints = reader_endpoints();
-    is_guiding_ = !is_closing_ && std::ranges::any_of(endpoints, is_new);
+    is_guiding_ = std::ranges::any_of(endpoints, is_new);
     if (!is_guiding_) return;
     run_blocking([this, reader, endpoints] {
       static_cast<void>(reader->set_endpoints(endpoints));  // After an error, a tick tries again.
