@@ -5,6 +5,7 @@
 #include <string>
 
 #include <conclave/base/bytes.h>
+#include <conclave/base/retry.h>
 #include <conclave/client/txn.h>
 #include <conclave/session/session.h>
 
@@ -57,10 +58,7 @@ Result<void> pass_barrier(const std::string& endpoint) {
     auto passed = try_to_pass(*client, *session);
     if (passed && *passed) return {};
     if (auto loss = session->why_lost()) return *loss;
-    if (passed) continue;
-    const Errc code = passed.error().code;
-    if (code != Errc::unavailable && code != Errc::timed_out && code != Errc::unknown_outcome)
-      return passed.error();
+    if (!passed && retry_advice(passed.error()) == RetryAdvice::do_not_retry) return passed.error();
   }
 }
 

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/api/errors.h"
+#include "conclave/base/retry.h"
 
 namespace conclave::client {
 namespace {
@@ -14,6 +15,17 @@ using api::Refusal;
 Verdict verdict_on(Refusal refusal) {
   const api::RefusalText text = api::text_of(refusal);
   return judge({static_cast<int>(text.code), std::string(text.text), true});
+}
+
+TEST(RetryAdvice, CallsOnlyThatSafeWhichHasSurelyWrittenNothing) {
+  using enum Errc;
+  for (int number = 1; number <= static_cast<int>(corrupt); ++number) {
+    const auto code = static_cast<Errc>(number);
+    const RetryAdvice advice = retry_advice({code, ""});
+    EXPECT_EQ(advice == RetryAdvice::try_again, code == unavailable || code == would_block);
+    EXPECT_EQ(advice == RetryAdvice::may_have_written,
+              code == unknown_outcome || code == timed_out);
+  }
 }
 
 TEST(Verdict, GivesEachRefusalThatCallersActOnItsReason) {
