@@ -8,6 +8,7 @@
 #include "conclave/base/check.h"
 #include "conclave/base/timeout.h"
 #include "conclave/client/core/failure_text.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::client {
 
@@ -42,9 +43,12 @@ bool is_unanswered_login(const Error& error) {
          error.reason != ErrorReason::login_refused;
 }
 
-// Returns the store's own text unchanged, and a transport's text together with the endpoint.
+// Returns the store's own text, and a transport's text together with the endpoint.
 std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
+  if (judge(status).reason == ErrorReason::too_many_operations) {
+    return status.message + "; the members' --max-txn-ops sets that limit";
+  }
   if (status.message.starts_with("etcdserver: ")) return status.message;
   // gRPC's text for this does not say what the call has waited for.
   if (is_silence(status)) return endpoint + ": " + kSilence;
@@ -340,12 +344,13 @@ void Caller::finish(CallId id, Result<std::string> result) {
   CONCLAVE_CHECK(!call.may_have_written || result || result.error().code == Errc::unknown_outcome,
                  "a write that may have been carried out is not reported as failed");
   cancel_waits(call);
-  if (ClientMonitor* monitor = dialer_->monitor(); monitor != nullptr && !call.authenticates) {
-    monitor->count_call(/*has_failed=*/!result);
-    if (!result) monitor->failed(call.request.method, call.request.message, result.error());
-  }
+  ClientMonitor* monitor = call.authenticates ? nullptr : dialer_->monitor();
+  if (monitor != nullptr) monitor->count_call(/*has_failed=*/!result);
   if (!result && credentials_.on_failed) credentials_.on_failed(result.error());
-  call.done(std::move(result));
+  if (result || monitor == nullptr) return call.done(std::move(result));
+  const std::weak_ptr<bool> alive = alive_;
+  if (is_refusal_expected_by([&] { call.done(result); }) || alive.expired()) return;
+  monitor->failed(call.request.method, call.request.message, result.error());
 }
 
 void Caller::with_token(TokenDone done) {

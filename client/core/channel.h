@@ -56,6 +56,8 @@ class Channel {
   // it has several. Open calls and streams go on, and the old connection closes after them. If no
   // new connection can be made, the channel may return to the old one.
   virtual void abandon_connection() {}
+  // The same for an endpoint that is no longer wanted, so the channel keeps no old connection.
+  virtual void close_connection() { abandon_connection(); }
 
   using UnaryDone = std::function<void(const CallStatus& status, std::string_view reply)>;
   virtual void unary(std::string_view method, std::string request, std::string_view auth_token,

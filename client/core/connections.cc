@@ -29,6 +29,20 @@ Connections::Connections(const Executor& executor, Endpoints& endpoints, Random&
       monitor_(monitor),
       states_(endpoints.index_end()) {}
 
+void Connections::endpoints_changed() {
+  states_.resize(endpoints_->index_end());
+  for (const Endpoints::Index former : std::exchange(rotation_, endpoints_->rotation())) {
+    if (endpoints_->is_in_rotation(former)) continue;
+    forget(former);
+    endpoints_->channel(former).close_connection();
+  }
+}
+
+void Connections::leave(Endpoints::Index endpoint) {
+  forget(endpoint);
+  endpoints_->channel(endpoint).abandon_connection();
+}
+
 ConnectionId Connections::current(Endpoints::Index endpoint) const {
   return {endpoint, endpoint < states_.size() ? states_[endpoint].number : 0};
 }
@@ -110,12 +124,17 @@ bool Connections::give_up(Endpoints::Index endpoint, std::string_view why) {
 }
 
 void Connections::note_end(Endpoints::Index endpoint, std::string_view why) {
+  if (forget(endpoint) && monitor_ != nullptr) {
+    monitor_->disconnected(endpoints_->name(endpoint), why);
+  }
+}
+
+// Returns whether the connection was up.
+bool Connections::forget(Endpoints::Index endpoint) {
   State& state = states_[endpoint];
   ++state.number;
   state.silent_since = Instant::max();
-  if (std::exchange(state.is_up, false) && monitor_ != nullptr) {
-    monitor_->disconnected(endpoints_->name(endpoint), why);
-  }
+  return std::exchange(state.is_up, false);
 }
 
 }  // namespace conclave::client

@@ -24,7 +24,8 @@ struct ConnectionId {
 // as with a load balancer, so a new connection may reach a healthy member when the present one has
 // no leader or is silent. Calls that are open on the old connection run to their end.
 //
-// This class also tells the monitor about each connection that is made or lost.
+// This class also tells the monitor about each connection that is made or lost. So whoever
+// gives up a connection must do that here, or its end would later be taken for a fault.
 //
 // Threads: the executor's tasks.
 class Connections {
@@ -37,7 +38,10 @@ class Connections {
   Connections(const Executor& executor, Endpoints& endpoints, Random& random,
               ClientMonitor* monitor);
 
-  void endpoints_changed() { states_.resize(endpoints_->index_end()); }
+  // Closes the connections to the endpoints that have left the rotation.
+  void endpoints_changed();
+  // Gives up a connection that has not failed, so the monitor hears nothing of it.
+  void leave(Endpoints::Index endpoint);
 
   // The connection that a request to this endpoint would use now.
   ConnectionId current(Endpoints::Index endpoint) const;
@@ -75,12 +79,14 @@ class Connections {
 
   bool give_up(Endpoints::Index endpoint, std::string_view why);
   void note_end(Endpoints::Index endpoint, std::string_view why);
+  bool forget(Endpoints::Index endpoint);
 
   const Executor* executor_;
   Endpoints* endpoints_;
   Random* random_;
   ClientMonitor* monitor_;
-  std::vector<State> states_;  // by endpoint
+  std::vector<State> states_;               // by endpoint
+  std::vector<Endpoints::Index> rotation_;  // at the last endpoints_changed()
   // Answers do not end this outage: a member without a leader still answers some requests.
   Outage bad_members_{std::chrono::seconds(5)};
 };

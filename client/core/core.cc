@@ -98,15 +98,17 @@ StoreCore::StoreCore(Executor& executor, std::unique_ptr<NamespaceChannels> chan
 
 void StoreCore::start_with_given_endpoints() {
   endpoints_changed();
-  probe_ = std::make_unique<EndpointProbe>(*executor_, *endpoints_, *caller_, *renewer_, *watches_);
+  probe_ = std::make_unique<EndpointProbe>(*executor_, *endpoints_, dialer_->connections(),
+                                           *caller_, *renewer_, *watches_);
   if (sync_options_.interval == Duration::zero()) return;
   sync_ = std::make_unique<MemberSync>(*executor_, *endpoints_, *dialer_, *caller_, sync_options_,
                                        [this] { endpoints_changed(); });
 }
 
 void StoreCore::endpoints_changed() {
+  // The watches come first, because they ask a last question on the connection that is closed.
+  watches_->endpoints_changed();
   dialer_->endpoints_changed();
-  // The watches follow by themselves, once they know their progress.
   renewer_->move_to_current_endpoint();
   if (on_endpoints_) on_endpoints_(endpoints_->names(endpoints_->rotation()));
 }

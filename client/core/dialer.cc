@@ -111,7 +111,7 @@ void Dialer::answered(Endpoints::Index index, const CallStatus& status) {
   --line.open_dials;
   line.dialing = false;
   executor_->cancel(std::exchange(line.spare_timer, 0));
-  if (!endpoints_->is_in_rotation(index)) return;
+  if (!endpoints_->is_in_rotation(index)) return endpoints_->channel(index).close_connection();
   endpoints_->note_dial(index, is_answer(status));
   if (is_answer(status)) {
     line.backoff.reset();

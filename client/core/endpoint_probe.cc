@@ -15,10 +15,11 @@ constexpr Duration kProbeTimeout = std::chrono::seconds(2);
 
 }  // namespace
 
-EndpointProbe::EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller,
-                             Renewer& renewer, WatchHub& watches)
+EndpointProbe::EndpointProbe(Executor& executor, Endpoints& endpoints, Connections& connections,
+                             Caller& caller, Renewer& renewer, WatchHub& watches)
     : executor_(&executor),
       endpoints_(&endpoints),
+      connections_(&connections),
       caller_(&caller),
       renewer_(&renewer),
       watches_(&watches) {
@@ -117,7 +118,7 @@ void EndpointProbe::conclude() {
   }
   if (endpoints_->current() == current) return;
   // An idle connection can die unnoticed, so a later failover must not rely on this one.
-  endpoints_->channel(current).abandon_connection();
+  connections_->leave(current);
   renewer_->move_to_current_endpoint();
   watches_->move_to_current_endpoint();
 }

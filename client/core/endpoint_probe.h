@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "conclave/client/core/caller.h"
+#include "conclave/client/core/connections.h"
 #include "conclave/client/core/endpoints.h"
 #include "conclave/client/core/renewer.h"
 #include "conclave/client/core/watch_hub.h"
@@ -38,8 +39,8 @@ class EndpointProbe {
   // For each endpoint in a round. The quickest counts, since the first has to connect.
   static constexpr int kProbes = 5;
 
-  EndpointProbe(Executor& executor, Endpoints& endpoints, Caller& caller, Renewer& renewer,
-                WatchHub& watches);
+  EndpointProbe(Executor& executor, Endpoints& endpoints, Connections& connections, Caller& caller,
+                Renewer& renewer, WatchHub& watches);
 
   void note_write();
 
@@ -59,6 +60,7 @@ class EndpointProbe {
 
   Executor* executor_;
   Endpoints* endpoints_;
+  Connections* connections_;
   Caller* caller_;
   Renewer* renewer_;
   WatchHub* watches_;

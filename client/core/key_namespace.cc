@@ -178,6 +178,7 @@ class NamespaceChannel final : public Channel {
   bool connected() const override { return inner_->connected(); }
   void connect(ConnectDone done) override { inner_->connect(std::move(done)); }
   void abandon_connection() override { inner_->abandon_connection(); }
+  void close_connection() override { inner_->close_connection(); }
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {

@@ -32,6 +32,11 @@ void LearnedChannel::abandon_connection() {
   if (inner_) inner_->abandon_connection();
 }
 
+void LearnedChannel::close_connection() {
+  cluster_id_ = 0;
+  if (inner_) inner_->close_connection();
+}
+
 void LearnedChannel::ask_for_cluster(ConnectDone done) {
   const auto question = questions_.emplace(questions_.end());
   const auto answered = [this, question, done = std::move(done)](std::string_view reply) {

@@ -178,7 +178,7 @@ void MemberSync::visit() {
 void MemberSync::try_return(Endpoints::Index given) {
   if (!endpoints_->is_learned(endpoints_->current())) return;
   // An idle connection can die unnoticed.
-  endpoints_->channel(given).abandon_connection();
+  dialer_->connections().leave(given);
   list_members(given, [this, given](const CallStatus& status, std::string_view bytes) {
     const std::optional<etcdserverpb::MemberListResponse> list = list_in(status, bytes);
     if (!list || list->header().cluster_id() != endpoints_->cluster_id() ||

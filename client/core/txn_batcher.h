@@ -42,6 +42,8 @@ class TxnBatcher {
   bool prepare(std::string_view request, std::string_view token, std::size_t open_calls);
   // Only right after prepare() has returned true.
   void add(Txn txn);
+  // Sends the transactions that are waiting for more to join them.
+  void send_next();
 
  private:
   struct Batch {
@@ -53,7 +55,6 @@ class TxnBatcher {
   };
   using Sent = std::list<Batch>::iterator;
 
-  void send_next();
   void start(Batch unsent);
   void on_answers(Batch& batch, std::string_view bytes);
   void on_closed(Sent batch, const CallStatus& status);

@@ -10,6 +10,7 @@
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/client/request_encoding.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::client {
 
@@ -25,6 +26,8 @@ constexpr int kTimesPassedOverMax = 3;
 // of idle waiters have only such watches.
 constexpr Duration kPlainProgressInterval = std::chrono::seconds(4);
 constexpr Duration kFollowerProgressInterval = std::chrono::minutes(1);
+// How long the watches wait for their progress at an endpoint that was taken away. It may hang.
+constexpr Duration kLastProgressTimeout = std::chrono::milliseconds(300);
 
 // conclaved gives the version of a current etcd.
 bool has_sound_progress(std::string_view version) {
@@ -106,6 +109,20 @@ void WatchHub::prepare_move() {
   if (!can_move()) ask_progress();
 }
 
+// The answer about the progress moves the watches. Without it, a quiet watch would resume at a
+// revision that may have been compacted.
+void WatchHub::endpoints_changed() {
+  if (!stream_.is_open() || is_leaving_ || endpoints_->is_in_rotation(stream_.endpoint())) return;
+  executor_->cancel(progress_timer_);
+  progress_timer_ = executor_->run_at(executor_->now() + kLastProgressTimeout, [this] {
+    is_leaving_ = false;
+    schedule_progress();
+    move_to_current_endpoint();
+  });
+  ask_progress();
+  is_leaving_ = true;
+}
+
 // A failed call takes the client to another member. No call would then notice if this one hung.
 bool WatchHub::is_left_behind() const {
   const Endpoints::Index current = endpoints_->current();
@@ -162,6 +179,7 @@ void WatchHub::ask_progress() {
 
 // The question bypasses the Caller, because its failure is no failure of the user's.
 void WatchHub::ask_version() {
+  if (is_leaving_) return;  // a call would make a new connection to that endpoint
   endpoints_->channel(stream_.endpoint())
       .unary(kStatusMethod, {}, stream_.token(), executor_->now() + kPlainProgressInterval,
              [this, same_stream = std::weak_ptr(trusts_progress_)](const CallStatus& status,
@@ -267,6 +285,7 @@ void WatchHub::stream_dropped() {
   early_answers_.clear();
   by_server_id_.clear();
   trusts_progress_.reset();
+  is_leaving_ = false;
   executor_->cancel(std::exchange(progress_timer_, 0));
   executor_->cancel(std::exchange(silence_timer_, 0));
   for (auto& [id, entry] : entries_) {
@@ -541,16 +560,17 @@ void WatchHub::deliver(const Entry& entry, const WatchNotice& notice) {
 void WatchHub::finish(WatchId id, const WatchNotice& notice) {
   const Entry& entry = entries_.at(id);
   const std::shared_ptr<Sink> sink = entry.sink;
-  if (stream_.monitor() != nullptr && notice.kind == WatchNotice::Kind::failed) {
-    const Get range{.key = entry.request.key, .range_end = entry.request.range_end};
-    stream_.monitor()->failed(kRangeMethod, encode_request(range), notice.error);
-  }
+  const Get range{.key = entry.request.key, .range_end = entry.request.range_end};
   // Servers keep a compacted watch until its client cancels it. Until then they answer no request
   // for progress on its stream, and `etcd grpc-proxy` lets new watches join it and get no events.
   if (entry.phase == Phase::standing) cancel_on_stream(entry.server_id);
   entries_.erase(id);
   if (entries_.empty()) stream_.drop();
-  (*sink)(notice);
+  const std::weak_ptr<bool> alive = alive_;
+  if (is_refusal_expected_by([&] { (*sink)(notice); }) || alive.expired()) return;
+  if (stream_.monitor() != nullptr && notice.kind == WatchNotice::Kind::failed) {
+    stream_.monitor()->failed(kRangeMethod, encode_request(range), notice.error);
+  }
 }
 
 void WatchHub::fail_later(WatchId id, Error error) {

@@ -57,6 +57,8 @@ class WatchHub {
   // Makes can_move() true within two round trips, if the server reports its progress.
   void prepare_move();
   void move_to_current_endpoint() { stream_.move_to_current_endpoint(); }
+  // If the stream's endpoint has left the rotation, the watches leave that endpoint.
+  void endpoints_changed();
 
  private:
   using WatchId = std::int64_t;  // chosen by the hub, the same on every stream, never used twice
@@ -148,6 +150,7 @@ class WatchHub {
   std::map<std::int64_t, WatchId> by_server_id_;  // filled only with Numbering::by_server
   Executor::TimerId silence_timer_ = 0;
   Executor::TimerId progress_timer_ = 0;
+  bool is_leaving_ = false;  // the stream's endpoint was removed, and progress_timer_ ends the stay
   Instant progress_asked_at_{};
   Instant caught_up_at_{};  // when the stream opened, or last reported its progress
   // About the server of the present stream. nullopt: it has not told its version yet.

@@ -359,6 +359,12 @@ class GrpcChannel final : public Channel {
     wants_next_address_ = rotates_ = rotation_.has_value();
   }
 
+  void close_connection() override {
+    batcher_.send_next();  // later, it would make a new connection
+    abandoned_.reset();
+    renew();
+  }
+
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
     if (method == api::kTxnPath && deadline > executor_->now() && connected()) {

@@ -10,6 +10,7 @@
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
 #include "conclave/failover/stored/entries.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
@@ -224,6 +225,7 @@ Result<ElectionRead> read_election(Store& store, const std::string& name, bool m
   const election::Keys keys(name);
   const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
   if (!queue) return queue.error();
+  const session::ScopedOptionalRight optional(may_lack_right);
   auto own = session::read(
       store, {.key = keys.root, .range_end = prefix_end(keys.root), .revision = queue->revision});
   if (!own && own.error().code == Errc::compacted)
@@ -328,6 +330,7 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
 // is active if it has a running candidate, or if its failover is paused.
 Result<std::vector<ElectionStatus>> statuses_of(Store& store, const std::set<std::string>& names,
                                                 bool are_active, bool skips_forbidden) {
+  const session::ScopedOptionalRight optional(skips_forbidden);
   std::vector<ElectionStatus> all;
   for (const std::string& name : names) {
     Result<ElectionStatus> one = Election::status(store, name);
@@ -404,7 +407,10 @@ Result<int> Election::force_forget(Store& store, const std::string& name,
 
 Result<std::vector<ElectionStatus>> Election::list_all(Store& store) {
   const std::string zero(1, '\0');
-  auto names = elections_among(store, {.key = zero, .range_end = zero});
+  auto names = [&] {
+    const session::ScopedOptionalRight optional;
+    return elections_among(store, {.key = zero, .range_end = zero});
+  }();
   const bool is_limited = !names && names.error().code == Errc::permission_denied;
   if (is_limited) {
     const std::string root(roots::kElections);

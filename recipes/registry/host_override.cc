@@ -9,6 +9,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
 
@@ -91,6 +92,7 @@ Result<void> undrain_candidates(Store& store, const OverrideEdit& clear,
                                 std::vector<InstanceName>& names) {
   constexpr std::string_view kDrainFolder = "/s/drain/";
   Result<void> edited;
+  const session::ScopedOptionalRight optional;
   const Result<void> read =
       for_each_key(store, std::string(roots::kElections), [&](const KeyValue& kv) {
         const std::size_t folder = kv.key.find(kDrainFolder);

@@ -25,6 +25,7 @@
 #include "conclave/rollout/stored/host_reports.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave {
@@ -183,6 +184,7 @@ Result<void> end_drains(Store& store, const std::string& prefix, const std::stri
 // those in `names`.
 Result<rollout::GroupSurvey> survey_other_plans(Store& store, const std::string& name,
                                                 std::set<std::string> names = {}) {
+  const session::ScopedOptionalRight optional;
   rollout::GroupSurvey survey{.needs_all_guards = false};
   const Result<std::vector<std::string>> all = Rollout::names(store);
   if (!all && all.error().code != Errc::permission_denied) return all.error();
@@ -514,7 +516,10 @@ Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_e
   if (wait.on_note) wait.on_note("watching " + name_);
   EventReader reader(keys);
   const auto count_or_predict = [&] {
-    const Result<void> counted = within_wait([this] { return count_overdue(); });
+    const Result<void> counted = within_wait([this] {
+      const session::ScopedOptionalRight optional;
+      return count_overdue();
+    });
     if (counted) return reader.on_counted();
     if (counted.error().code != Errc::permission_denied) return;
     const Result<Snapshot> snapshot =

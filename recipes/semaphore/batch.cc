@@ -6,6 +6,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/session/fields.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::semaphore {
 
@@ -59,6 +60,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
 
 void Batch::note_refusal() {
   constexpr int kBatchesUntilNextAttempt = 64;
+  expect_refusal();
   was_refused_ = true;
   config_.cache->batches_of_own_waiters = kBatchesUntilNextAttempt;
 }

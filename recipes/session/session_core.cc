@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/store/caller_runs.h"
+#include "conclave/store/expected_refusal.h"
 #include "conclave/store/patience.h"
 
 namespace conclave::session {
@@ -273,6 +274,7 @@ void SessionCore::remove_strays(const Result<LeaseInfo>& lease) {
     }
   } else if (!is_transient(lease.error().code)) {
     // The store lists a lease's keys only to a user who may read them all.
+    expect_refusal();
     for (auto& [key, stray] : std::exchange(possible_strays_, {})) {
       remove_key(std::move(stray), nullptr);
     }

@@ -6,11 +6,22 @@
 #include "conclave/base/timeout.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/session/await.h"
+#include "conclave/session/optional_right.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::session {
 namespace {
 
 thread_local const WaitLimit* scoped_limit = nullptr;
+thread_local bool is_right_optional = false;
+
+template <class T>
+Store::Done<T> expecting_denial(Store::Done<T> done) {
+  return [done = std::move(done)](Result<T> answer) {
+    if (!answer && answer.error().reason == ErrorReason::missing_right) expect_refusal();
+    done(std::move(answer));
+  };
+}
 
 WaitLimit limit_of_call(Store& store, Timeout timeout) {
   WaitLimit limit = scoped_limit != nullptr ? *scoped_limit : WaitLimit();
@@ -24,8 +35,9 @@ Result<GetResult> read(Store& store, Get get, Duration timeout) {
   const WaitLimit limit = limit_of_call(store, timeout);
   return await_inline<Result<GetResult>>(
       store,
-      [&store, deadline = limit.deadline,
+      [&store, deadline = limit.deadline, is_optional = is_right_optional,
        get = std::move(get)](Store::Done<GetResult> done) mutable {
+        if (is_optional) done = expecting_denial<GetResult>(std::move(done));
         store.get(std::move(get), deadline, std::move(done));
       },
       limit);
@@ -36,8 +48,9 @@ Result<TxnResult> commit(Store& store, Txn txn, Duration timeout) {
   limit.is_write = !is_read_only(txn);
   return await_inline<Result<TxnResult>>(
       store,
-      [&store, deadline = limit.deadline,
+      [&store, deadline = limit.deadline, is_optional = is_right_optional,
        txn = std::move(txn)](Store::Done<TxnResult> done) mutable {
+        if (is_optional) done = expecting_denial<TxnResult>(std::move(done));
         machine::send_txn(store, std::move(txn), deadline, std::move(done));
       },
       limit);
@@ -49,6 +62,13 @@ ScopedCallLimit::ScopedCallLimit(std::optional<Instant> deadline, std::stop_toke
 
 ScopedCallLimit::~ScopedCallLimit() {
   scoped_limit = outer_;
+}
+
+ScopedOptionalRight::ScopedOptionalRight(bool is_optional)
+    : outer_(std::exchange(is_right_optional, is_right_optional || is_optional)) {}
+
+ScopedOptionalRight::~ScopedOptionalRight() {
+  is_right_optional = outer_;
 }
 
 }  // namespace conclave::session

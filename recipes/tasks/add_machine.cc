@@ -15,6 +15,7 @@
 #include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::tasks {
 namespace {
@@ -217,6 +218,7 @@ bool AddMachine::goes_on_when_full(const Error& refusal) {
 // The store's --max-txn-ops may be just enough for the tasks, which matter more than their count.
 bool AddMachine::goes_on_with_less() {
   batch_start_.end();
+  if (counts_added_) expect_refusal();
   return std::exchange(counts_added_, false);
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/session/session_machine.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::election {
 
@@ -170,8 +171,14 @@ void CandidateSession::on_txn(Instant now, std::uint64_t request, const Result<T
   const bool may_go_without =
       context_.config.on_refusal == OnRefusal::omit_entry && !writer_->is_answered();
   if (written.error().code != Errc::permission_denied || !may_go_without) {
+    // The candidate ends, and its user's session would try for ever to delete a key that it lacks.
+    const bool ends =
+        context_.config.on_refusal == OnRefusal::end && !context_.config.opens_sessions();
+    if (ends && !writer_->is_answered() && written.error().code == Errc::permission_denied)
+      writer_.reset();
     return context_.on_refused(written.error());
   }
+  expect_refusal();
   is_foreign_ = true;
   writer_.reset();
   context_.reader.do_without_entries();
@@ -182,7 +189,8 @@ void CandidateSession::on_announcement_watch(const WatchNotice& notice) {
   using Kind = WatchNotice::Kind;
   if (!writer_ || notice.kind == Kind::created || notice.kind == Kind::progress) return;
   // If we have permission to write the registry key but not to watch it, go on without the watch.
-  if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code)) return;
+  if (notice.kind == Kind::failed && !machine::is_transient(notice.error.code))
+    return expect_refusal();
   invalidate();
   stop_watch();
 }

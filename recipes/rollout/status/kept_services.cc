@@ -12,6 +12,7 @@
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rules/capacity.h"
 #include "conclave/rollout/stored/drains.h"
+#include "conclave/session/optional_right.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::rollout {
@@ -47,6 +48,7 @@ std::map<std::string, std::string> machines_by_id(const GetResult& keys) {
 
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms) {
+  const session::ScopedOptionalRight optional;
   KeptServices services{.key_namespace = std::string(store.key_namespace())};
   for (const RolloutPlan::KeepUp& term : terms) {
     Txn txn;
@@ -59,6 +61,7 @@ Result<KeptServices> read_kept_services(Store& store,
 }
 
 Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
+  const session::ScopedOptionalRight optional;
   std::set<std::string> machines;
   const Result<GetResult> keys = session::read(store, all_keys_below(registry::registry_prefix()));
   if (!keys && keys.error().code == Errc::permission_denied)

@@ -23,6 +23,7 @@
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::session {
 
@@ -167,6 +168,7 @@ bool TurnMachine::ask_about_election(Instant now, Reads queues) {
 // A user who may not read the election's keys goes on waiting, and `status` names the lock.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
+  if (!answer) expect_refusal();
   const std::string& name = keys_[cleared_names_++].name;
   const auto* records = answer && !answer->results.empty()
                             ? std::get_if<GetResult>(&answer->results.front())

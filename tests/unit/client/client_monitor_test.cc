@@ -9,6 +9,7 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/client.h"
+#include "conclave/store/expected_refusal.h"
 
 #include "tests/support/process.h"
 #include "tests/unit/client/core_fixture.h"
@@ -121,6 +122,21 @@ TEST_F(ClientMonitorTest, ReportsARefusalThatRepeatsOnceInFiveMinutes) {
                                    "denied; the user needs the right to read the key k"));
   refuse(100);
   EXPECT_EQ(messages(EventKind::refused).size(), 2U);
+}
+
+TEST_F(ClientMonitorTest, DoesNotReportARefusalThatItsCallerExpects) {
+  open({"a:1"});
+  for (int i = 0; i < 5; ++i) {
+    core_->get({.key = "k"}, in(kSecond), [](const Result<GetResult>&) { expect_refusal(); });
+    executor_.run();
+    answer(permission_denied());
+  }
+  EXPECT_THAT(messages(EventKind::refused), testing::IsEmpty());
+  for (int i = 0; i < 3; ++i) {
+    get();
+    answer(permission_denied());
+  }
+  EXPECT_EQ(messages(EventKind::refused).size(), 1U);
 }
 
 TEST_F(ClientMonitorTest, RecognizesARetryThatChoosesAnotherKey) {

@@ -209,6 +209,45 @@ TEST_F(EndpointProbeTest, AnOldWatchMovesAlongFromThePresentRevision) {
             91);
 }
 
+TEST_F(EndpointProbeTest, AWatchLeavesARemovedEndpointFromThePresentRevision) {
+  open({"a:1"});
+  const auto watch = watch_key();
+  age_stream("3.7.0");
+  ASSERT_TRUE(core_->set_endpoints({"b:1"}));
+  answer_progress(90);
+  executor_.run();
+  EXPECT_EQ(network_.abandoned("a:1"), 1);
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+  EXPECT_EQ(network_.stream().take<etcdserverpb::WatchRequest>().create_request().start_revision(),
+            91);
+}
+
+TEST_F(EndpointProbeTest, AWatchLeavesARemovedEndpointThatHangs) {
+  open({"a:1"});
+  const auto watch = watch_key();
+  ASSERT_TRUE(core_->set_endpoints({"b:1"}));
+  executor_.advance(std::chrono::milliseconds(400));
+  EXPECT_EQ(network_.stream().endpoint, "b:1");
+  EXPECT_EQ(network_.stream().take<etcdserverpb::WatchRequest>().create_request().start_revision(),
+            41);
+}
+
+TEST_F(EndpointProbeTest, AConnectionThatTheClientHasLeftIsNotCalledBroken) {
+  open({"a:1", "b:1"});
+  network_.require_dials();
+  probe_round({{"a:1", {4}}, {"b:1", {2}}});
+  ASSERT_EQ(write_once(), "b:1");
+  network_.disconnect("b:1");
+  core_->get({.key = "k"}, in(5 * kSecond), [](const Result<GetResult>&) {});
+  executor_.advance(2 * Dialer::kStagger);
+  ASSERT_EQ(network_.dialed(), (std::vector<std::string>{"b:1", "a:1"}));
+  std::vector<std::string> broken;
+  for (const ClientEvent& event : events_) {
+    if (event.kind == ClientEvent::Kind::disconnected) broken.push_back(event.endpoint);
+  }
+  EXPECT_EQ(broken, std::vector<std::string>{"b:1"});
+}
+
 TEST_F(EndpointProbeTest, AWatchFollowsAClientThatAFailedCallHasMoved) {
   open({"a:1", "b:1"});
   const auto watch = watch_key();

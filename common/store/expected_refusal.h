@@ -1,0 +1,15 @@
+#pragma once
+
+#include <functional>
+
+// A recipe may ask for something that it can do without, such as an optional right. The store's
+// refusal is then no fault, and must not become a ClientEvent::Kind::refused.
+namespace conclave {
+
+// Call it while you handle such a refusal, within the Store's callback. Elsewhere it has no effect.
+void expect_refusal();
+
+// For a Store: runs `deliver`, and returns whether that has called expect_refusal().
+bool is_refusal_expected_by(const std::function<void()>& deliver);
+
+}  // namespace conclave
