@@ -1,18 +1,48 @@
 #include "conclave/election/election.h"
 
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <utility>
 
+#include "conclave/base/check.h"
 #include "conclave/election/campaign.h"
+#include "conclave/election/leader_state.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/write_order.h"
 
 namespace conclave {
+namespace {
+
+// What a Leadership needs for its writes: the order of its proclamations, and for its state the
+// claim, which Holding keeps private.
+struct TermWrites : session::WriteOrder {
+  TermWrites(std::weak_ptr<session::Claim> claim, std::int64_t revision)
+      : WriteOrder(revision), turn(std::move(claim)) {}
+
+  std::weak_ptr<session::Claim> turn;
+};
+
+std::shared_ptr<session::Claim> turn_of(const std::shared_ptr<session::WriteOrder>& writes) {
+  auto turn = writes ? std::static_pointer_cast<TermWrites>(writes)->turn.lock() : nullptr;
+  CONCLAVE_CHECK(turn, "publish() of a handle that was moved from");
+  return turn;
+}
+
+}  // namespace
 
 Leadership::Leadership(std::shared_ptr<session::Claim> turn)
-    : Holding(std::move(turn)), proclamations_(std::make_shared<session::WriteOrder>(revision())) {}
+    : Holding(turn), proclamations_(std::make_shared<TermWrites>(std::move(turn), revision())) {}
+
+Result<void> Leadership::publish(std::string state) const {
+  return election::publish(turn_of(proclamations_), std::move(state));
+}
+
+void Leadership::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
+  election::async_publish(turn_of(proclamations_), std::move(state), std::move(options),
+                          std::move(done));
+}
 
 Result<void> Leadership::proclaim(std::string value) {
   GuardedTxn txn = this->txn();

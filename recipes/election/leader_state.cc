@@ -5,19 +5,14 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/election/election.h"
+#include "conclave/election/state_removal.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/store/async_call.h"
 
-namespace conclave {
-namespace election {
+namespace conclave::election {
 namespace {
-
-std::string state_key_of(const Guard& guard) {
-  return state_key(guard.key().substr(0, guard.key().rfind('/')));
-}
 
 // Only counters of one lease are compared, and a lease belongs to one process.
 std::uint64_t next_counter() {
@@ -30,7 +25,7 @@ Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const
   if (done) return Error{Errc::not_held, "the term has ended or is paused; nothing was published"};
   Error error = done.error();
   if (error.reason == ErrorReason::missing_right) {
-    const std::string key = std::string(store.key_namespace()) + state_key_of(guard);
+    const std::string key = std::string(store.key_namespace()) + state_key_of(guard.key());
     error.message += "; the user needs the right to read and write the prefix " +
                      key.substr(0, key.rfind('/') + 1);
   }
@@ -40,7 +35,7 @@ Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const
 }  // namespace
 
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state) {
-  const std::string key = state_key_of(guard);
+  const std::string key = state_key_of(guard.key());
   // The counter is the first field, so the store compares counters when it compares values. It
   // begins with the writer's lease, because a pause can bring the key to another process's lease.
   const std::string writer = session::hex16(static_cast<std::uint64_t>(lease)) + "-";
@@ -77,13 +72,18 @@ std::optional<std::string> state_of(const Leader& leader, std::string_view store
   return is_of_term ? std::optional(fields.text("state")) : std::nullopt;
 }
 
-Result<void> publish(Store& store, const Guard& guard, LeaseId lease, std::string state) {
-  Txn txn = state_write(guard, lease, next_counter(), std::move(state));
-  return outcome_of(session::commit(store, std::move(txn)), store, guard);
+Result<void> publish(const std::shared_ptr<session::Claim>& turn, std::string state) {
+  remove_state_after(turn, state_key_of(turn->key()));
+  Txn txn = state_write(turn->guard(), turn->session().lease(), next_counter(), std::move(state));
+  return outcome_of(session::commit(turn->store(), std::move(txn)), turn->store(), turn->guard());
 }
 
-void async_publish(Store& store, const Guard& guard, LeaseId lease, std::string state,
+void async_publish(const std::shared_ptr<session::Claim>& turn, std::string state,
                    AsyncOptions options, Handler<void> done) {
+  remove_state_after(turn, state_key_of(turn->key()));
+  Store& store = turn->store();
+  const Guard guard = turn->guard();
+  const LeaseId lease = turn->session().lease();
   Executor& executor = store.executor();
   const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
   auto start = [&store, guard, txn = state_write(guard, lease, next_counter(), std::move(state)),
@@ -97,15 +97,4 @@ void async_publish(Store& store, const Guard& guard, LeaseId lease, std::string 
                           std::move(start), std::move(done));
 }
 
-}  // namespace election
-
-Result<void> Leadership::publish(std::string state) const {
-  return election::publish(store(), guard(), lease(), std::move(state));
-}
-
-void Leadership::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
-  election::async_publish(store(), guard(), lease(), std::move(state), std::move(options),
-                          std::move(done));
-}
-
-}  // namespace conclave
+}  // namespace conclave::election

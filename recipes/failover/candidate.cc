@@ -527,14 +527,13 @@ bool Candidate::leads() const {
 Result<void> Candidate::publish(std::string state) const {
   const std::shared_ptr<session::Claim> turn = thread_ ? thread_->turn() : nullptr;
   if (!turn) return election::no_term_error();
-  return election::publish(turn->store(), turn->guard(), turn->session().lease(), std::move(state));
+  return election::publish(turn, std::move(state));
 }
 
 void Candidate::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
   CONCLAVE_CHECK(thread_, "async_publish() of a Candidate that was moved from");
   if (const std::shared_ptr<session::Claim> turn = thread_->turn()) {
-    return election::async_publish(turn->store(), turn->guard(), turn->session().lease(),
-                                   std::move(state), std::move(options), std::move(done));
+    return election::async_publish(turn, std::move(state), std::move(options), std::move(done));
   }
   const auto refuse = [](const Handler<void>& finish) { finish(election::no_term_error()); };
   call_with_handler<void>(thread_->core().executor(), {}, Errc::cancelled, refuse, std::move(done));

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/election/leader_state.h"
+#include "conclave/election/state_removal.h"
 #include "conclave/failover/leftovers.h"
 #include "conclave/session/turn/turn_machine.h"
 
@@ -166,6 +168,7 @@ void CandidateCore::report(Enter enter) {
   waits_ = true;
   leaving_ = false;
   on_turn_lost_.reset();
+  const std::string needed_key = enter.turn.enters_with;
   turn_ = std::make_shared<session::Claim>(session_,
                                            [turn = std::move(enter.turn)](LeaseId, std::uint64_t) {
                                              return std::make_unique<session::TurnMachine>(turn);
@@ -175,6 +178,8 @@ void CandidateCore::report(Enter enter) {
                  self.machine_.on_waiting();
                  self.listener_.waiting(self.turn_->key());
                }));
+  // A turn that resumes a paused term gets that term's state along with its key.
+  if (needed_key == turn_->key()) remove_state_after(turn_, state_key_of(needed_key));
 }
 
 void CandidateCore::on_turn(const Result<void>& granted) {
@@ -210,7 +215,7 @@ void CandidateCore::report(const Finished& finished) {
   stop();
   link_.reset();
   on_turn_lost_.reset();
-  turn_.reset();
+  const std::shared_ptr<session::Claim> turn = std::move(turn_);
   const auto tell = [told = std::exchange(listener_, {}).finished, finished] { told(finished); };
   const std::shared_ptr<session::SessionCore> session = std::move(session_);
   if (!session) return tell();
@@ -223,6 +228,10 @@ void CandidateCore::report(const Finished& finished) {
                           });
   }
   if (!finished.entry_key.empty()) session->remove_key({.key = finished.entry_key}, nullptr);
+  // A leader does not wait long for the deletion of its announcement, and the session lives on.
+  if (!finished.entry_key.empty() && turn && turn->fence().revision != 0) {
+    remove_state_after(turn, Keys(turn->key().substr(0, turn->key().rfind('/'))).ready);
+  }
   tell();
 }
 

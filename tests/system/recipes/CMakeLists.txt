@@ -114,6 +114,15 @@ conclave_test(recipes_library_test
   TIMEOUT 300)
 target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
+# What a long-running program leaves in the store and in its log.
+conclave_test(recipes_leftovers_test
+  SOURCES leftovers_test.cc
+  LINKS conclave_cache conclave_client conclave_lock conclave_election conclave_once conclave_registry conclave_rollout
+        conclave_semaphore conclave_shards conclave_tasks
+  LABELS etcd
+  TIMEOUT 900)
+target_compile_definitions(recipes_leftovers_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+recipe_on_store(leftovers conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 # The recipes and plain watches through `etcd grpc-proxy`, which numbers watches itself and renews leases at its own pace.
 function(behind_etcd_proxy prefix)
   foreach(program IN ITEMS etcd etcd-3.7)

@@ -1,10 +1,12 @@
 #include "conclave/election/leader_cache.h"
 
 #include <atomic>
+#include <functional>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <gtest/gtest.h>
@@ -19,6 +21,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
+bool comes_true(const std::function<bool()>& condition) {
+  for (const Instant end = BootClock::now() + 30s; !condition(); std::this_thread::sleep_for(1ms)) {
+    if (BootClock::now() > end) return false;
+  }
+  return true;
+}
+
 // Can answer a transaction with unknown_outcome, and keep it for the test to send later.
 class DelayingStore final : public Store {
  public:
@@ -27,10 +36,19 @@ class DelayingStore final : public Store {
     EXPECT_EQ(term.publish(std::move(state)).error().code, Errc::unknown_outcome);
     return delayed_;
   }
+  // Runs `cause` as a task, and returns the next transaction that writes.
+  Txn delayed_write(std::function<void()> cause) {
+    has_delayed_ = false;
+    delays_ = true;
+    executor().post(std::move(cause));
+    EXPECT_TRUE(comes_true([this] { return has_delayed_.load(); }));
+    return delayed_;
+  }
 
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
     if (is_read_only(txn) || !delays_.exchange(false)) return inner_.txn(txn, deadline, done);
     delayed_ = std::move(txn);
+    has_delayed_ = true;
     executor().post([done] { done(Error{Errc::unknown_outcome, "no answer"}); });
   }
   Executor& executor() override { return inner_.executor(); }
@@ -58,6 +76,7 @@ class DelayingStore final : public Store {
 
  private:
   std::atomic<bool> delays_ = false;
+  std::atomic<bool> has_delayed_ = false;
   Txn delayed_;
   test::LocalStore inner_;
 };
@@ -85,6 +104,50 @@ TEST(LeaderState, AWriteThatArrivesLateUndoesNothingAndDoesNotOutliveItsTerm) {
   term = election.campaign("me").value();
   ASSERT_TRUE(session::commit(store, last));
   EXPECT_EQ(stored_state(store), std::nullopt);
+}
+
+bool loses_state_key(Store& store) {
+  return comes_true(
+      [&] { return session::read(store, {.key = "+elect/e/state"}).value().kvs.empty(); });
+}
+
+TEST(LeaderState, IsDeletedHoweverTheTermEnds) {
+  test::LocalStore store;
+  Session session = Session::open(store).value();
+  const std::function<void(std::optional<Leadership>&)> ends[] = {
+      [](auto& term) { EXPECT_TRUE(term->resign()); },
+      [](auto& term) { term.reset(); },
+      [](auto& term) { term->heartbeat(1ms); },
+      [](auto& term) { EXPECT_TRUE(term->txn().commit_and_release()); },
+      [&](auto& term) { EXPECT_TRUE(session::commit(store, {.success = {Delete{term->key()}}})); },
+      [&](auto& term) {
+        store.fail_transactions({Errc::unavailable, Errc::unknown_outcome, Errc::unavailable});
+        term->async_release([](const Result<void>&) {});
+      }};
+  for (const auto& end : ends) {
+    std::optional<Leadership> term = Election(session, "e").campaign("me").value();
+    ASSERT_TRUE(term->publish("working"));
+    end(term);
+    EXPECT_TRUE(loses_state_key(store)) << &end - ends;
+  }
+}
+
+TEST(LeaderState, ALateDeletionSparesTheNextTermAndALateWriteBringsNothingBack) {
+  DelayingStore store;
+  Session session = Session::open(store).value();
+  Leadership first = Election(session, "e").campaign("me").value();
+  ASSERT_TRUE(first.publish("first"));
+  const Txn write = store.delayed_publication(first, "late");
+  const Txn deletion = store.delayed_write([&] {
+    store.erase({.key = first.key()}, Instant::max(), [](const Result<DeleteResult>&) {});
+  });
+  ASSERT_TRUE(loses_state_key(store));
+  ASSERT_TRUE(session::commit(store, write));
+  EXPECT_TRUE(loses_state_key(store));
+  const Leadership second = Election(session, "e").campaign("me").value();
+  ASSERT_TRUE(second.publish("second"));
+  ASSERT_TRUE(session::commit(store, deletion));
+  EXPECT_EQ(LeaderCache::open(store, "e").value().view().state, "second");
 }
 
 TEST(LeaderState, MayBeAnyBytesAndIsNoNewsForAnObserver) {

@@ -46,6 +46,10 @@ class CandidateTest : public ::testing::Test {
   static bool comes_to_lead(const Candidate& candidate) {
     return wait_until([&] { return candidate.leads(); });
   }
+  bool loses_state_key() {
+    return wait_until(
+        [&] { return session::read(store_, {.key = "+elect/db/state"}).value().kvs.empty(); });
+  }
 
   test::LocalStore store_;
 };
@@ -89,6 +93,7 @@ TEST_F(CandidateTest, AMastersStateEndsWithItsTermAndItsValueStays) {
   EXPECT_EQ(Election::hand_over(store_, "db", "b").value().former.value, "a");
   EXPECT_EQ(a.publish("late").error().code, Errc::not_held);
   EXPECT_TRUE(sees("b", std::nullopt));
+  EXPECT_TRUE(loses_state_key());
   EXPECT_EQ(follows, 1) << "a state is no news for a follower";
   for (const Candidate* one : {&a, &b}) {
     std::promise<bool> published;
@@ -120,6 +125,26 @@ TEST_F(CandidateTest, APausedLeadersStateOutlastsItsProcess) {
   EXPECT_EQ(state(), "before");
   EXPECT_TRUE(second.publish("after"));
   EXPECT_EQ(state(), "after");
+}
+
+TEST_F(CandidateTest, AStateThatHasOutlastedAPauseIsDeletedWhenItsTermEnds) {
+  for (const bool restarts : {false, true}) {
+    Candidate leader = stand("a", {.service_outlives_process = true});
+    ASSERT_TRUE(comes_to_lead(leader));
+    ASSERT_TRUE(leader.publish("ready"));
+    ASSERT_TRUE(Election::pause(store_, "db"));
+    if (restarts) {
+      ASSERT_TRUE(leader.close());
+      leader = stand("a", {.service_outlives_process = true});
+      ASSERT_TRUE(
+          wait_until([&] { return Election::status(store_, "db")->pause.value().leader_runs; }));
+    }
+    ASSERT_TRUE(Election::resume(store_, "db"));
+    ASSERT_TRUE(comes_to_lead(leader));
+    EXPECT_EQ(LeaderCache::open(store_, "db").value().view().state, "ready");
+    leader.set_healthy(false);
+    EXPECT_TRUE(loses_state_key());
+  }
 }
 
 TEST_F(CandidateTest, AHandOverGoesPastThoseAheadAndIsToldToTheFormerLeader) {

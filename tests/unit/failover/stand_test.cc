@@ -5,8 +5,10 @@
 
 #include "conclave/election/election.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/session/store_calls.h"
 
 #include "tests/support/local_store.h"
+#include "tests/support/process.h"
 
 namespace conclave {
 namespace {
@@ -30,6 +32,21 @@ TEST(Election, StandsOnALastingSessionOnlyAfterAPauseIfTheStoreWasRestored) {
   EXPECT_GE(store.executor().now() - restored_at, session::requeue_delay(2s));
   EXPECT_TRUE(term.valid());
   EXPECT_FALSE(former.valid());
+}
+
+TEST(Election, ATermThatEndsDuringAnOutageLeavesNoKeyOnItsSession) {
+  test::LocalStore store;
+  Session session = Session::open(store, {.ttl = 10min}).value();
+  const auto keys = [&] {
+    return session::read(store, {.key = "+", .range_end = "z"}).value().kvs.size();
+  };
+  Leadership term = Election(session, "e").stand("me").value();
+  ASSERT_TRUE(term.publish("working"));
+  ASSERT_TRUE(test::wait_until([&] { return keys() == 4; }));
+  store.set_away(true);
+  EXPECT_FALSE(term.resign(1min));
+  store.set_away(false);
+  EXPECT_TRUE(test::wait_until([&] { return keys() == 0; }));
 }
 
 }  // namespace

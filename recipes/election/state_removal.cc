@@ -1,0 +1,135 @@
+#include "conclave/election/state_removal.h"
+
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "conclave/machine/driver.h"
+#include "conclave/session/fields.h"
+#include "conclave/store/expected_refusal.h"
+
+namespace conclave::election {
+namespace {
+
+// Deletes a term's state. It first reads that the term's key is gone, because no write of the state
+// can succeed from then on. The deletion requires that the state is unchanged since that read, so
+// it spares the next leader's state, however late it arrives.
+class StateRemoval {
+ public:
+  struct Finished {};
+  using Action = std::variant<machine::SendTxn, Finished>;
+
+  StateRemoval(std::string key, std::string state_key, LeaseId lease)
+      : key_(std::move(key)), state_key_(std::move(state_key)), lease_(lease) {}
+
+  void on_timer(Instant now) { send(now, {.success = {Get{.key = key_}, Get{.key = state_key_}}}); }
+
+  void on_txn(Instant now, std::uint64_t /*request*/, const Result<TxnResult>& answer) {
+    if (!answer) return on_error(now, answer.error());
+    if (!answer->succeeded) return try_later(now);
+    is_deleting_ ? finish() : on_read(now, *answer);
+  }
+
+  Instant timer() const { return retry_at_; }
+  std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
+
+ private:
+  void on_read(Instant now, const TxnResult& answer) {
+    const std::vector<KeyValue>& own = std::get<GetResult>(answer.results.at(0)).kvs;
+    const std::vector<KeyValue>& state = std::get<GetResult>(answer.results.at(1)).kvs;
+    // Our key is still being deleted, unless a pause has moved it to another lease.
+    if (!own.empty()) return own.front().lease == lease_ ? try_later(now) : finish();
+    if (state.empty() || session::Fields::of(state.front().value).text("key") != key_) {
+      return finish();
+    }
+    send(now, {.compares = {modified_at(state_key_, state.front().mod_revision),
+                            value_is(state_key_, state.front().value)},
+               .success = {Delete{state_key_}}});
+  }
+
+  void on_error(Instant now, const Error& error) {
+    if (machine::is_transient(error.code) || machine::is_store_full(error)) return try_later(now);
+    // Whoever may not delete the state has probably not been allowed to publish it.
+    expect_refusal();
+    finish();
+  }
+
+  void send(Instant now, Txn txn) {
+    retry_at_ = Instant::max();
+    is_deleting_ = !is_read_only(txn);
+    actions_.emplace_back(machine::SendTxn{0, std::move(txn), now + machine::kRequestTimeout});
+  }
+  void try_later(Instant now) { retry_at_ = now + backoff_.next(); }
+  void finish() { actions_.emplace_back(Finished{}); }
+
+  std::string key_;
+  std::string state_key_;
+  LeaseId lease_;
+  bool is_deleting_ = false;
+  Instant retry_at_ = Instant::max();
+  Backoff backoff_ = machine::kRetryBackoff;
+  std::vector<Action> actions_;
+};
+
+// Runs a StateRemoval when a turn has ended. The session owns it, as one of its companions.
+class StateRemover final : public machine::Driver<StateRemover>, public session::SessionMember {
+ public:
+  static void follow(const std::shared_ptr<session::Claim>& turn, const std::string& state_key) {
+    session::SessionCore& session = turn->session();
+    if (session.is_lost()) return;
+    const std::string name = state_key + "/" + turn->key();
+    std::shared_ptr<SessionMember>& companion = session.companions()[name];
+    if (const auto former = std::static_pointer_cast<StateRemover>(companion)) {
+      if (former->turn_.lock() == turn) return;
+      former->stop();  // the term goes on after a pause, with another turn
+    }
+    const auto remover = std::make_shared<StateRemover>(turn, state_key, name);
+    companion = remover;
+    // A claim cancels its waits when it has ended.
+    turn->add_wait({.attempt = [] { return false; },
+                    .fail = machine::if_alive(
+                        *remover, [self = remover.get()](const Error&) { self->start(); })});
+  }
+
+  StateRemover(const std::shared_ptr<session::Claim>& turn, std::string state_key, std::string name)
+      : Driver(turn->store()),
+        session_(turn->session()),
+        turn_(turn),
+        name_(std::move(name)),
+        removal_(turn->key(), std::move(state_key), session_.lease()) {}
+
+  // The state goes with the lease.
+  void on_session_lost(const Error& /*reason*/) override { stop(); }
+
+ private:
+  friend Driver;
+
+  void start() {
+    if (stopped() || executor().shutdown_token().stop_requested()) return;
+    removal_.on_timer(executor().now());
+    run();
+  }
+  StateRemoval& machine() { return removal_; }
+  void report(StateRemoval::Finished) {
+    stop();
+    session_.companions().erase(name_);
+  }
+
+  session::SessionCore& session_;
+  std::weak_ptr<session::Claim> turn_;
+  std::string name_;
+  StateRemoval removal_;
+};
+
+}  // namespace
+
+void remove_state_after(std::shared_ptr<session::Claim> turn, std::string state_key) {
+  Executor& executor = turn->executor();
+  if (!executor.runs_here()) return;
+  executor.post(
+      [turn = std::move(turn), key = std::move(state_key)] { StateRemover::follow(turn, key); });
+}
+
+}  // namespace conclave::election
