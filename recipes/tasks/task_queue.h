@@ -29,7 +29,8 @@ struct AddOptions {
   // queue remembers an id for a day, unless 100,000 more tasks finish sooner. While it has workers,
   // it forgets the id after twice that.
   bool skip_done = false;
-  // Add nothing beyond this many tasks in the queue, including running and failed ones.
+  // Add nothing beyond this many tasks in the queue, including running and failed ones. If the
+  // store is restored during a call, the tasks that come back may not be counted.
   std::int64_t max_backlog = 1'000'000;
   std::stop_token stop{};
   Timeout timeout = Task::kTimeout;  // the call gives up after this long without progress

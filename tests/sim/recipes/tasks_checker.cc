@@ -118,10 +118,11 @@ void TasksChecker::on_arrival(const std::string& id, std::int64_t revision) {
   offer.was_stored = true;
   ledger_.payloads[id] = payload->value;
   last_queued_[id] = Instant::max();
-  // A producer may have counted the tasks before a restore, and write after it. No compare can
-  // notice that, because a finish leaves no key that the producer could name.
-  if (call.began <= restored_at_) {
-    ledger_.stale_add_revision = revision;
+  // A producer may have counted the tasks before a restore, and write after it; see docs/tasks.md.
+  if (call.began <= restored_at_ &&
+      first_writes_.try_emplace(offer.call, revision).first->second == revision) {
+    const KeyValue* start = find(keys_.batch() + "start");
+    if (start != nullptr && start->mod_revision == revision) ledger_.stale_start = revision;
     return;
   }
   if (std::ssize(ledger_.payloads) > rules_.max_backlog) fail("the backlog is beyond its limit");
@@ -320,7 +321,7 @@ void TasksChecker::check_batch() {
   const GetResult counts = *simulation_.server.store().get(tasks::read_prefix(keys_.batch()));
   const KeyValue* tail = find(keys_.tail());
   const KeyValue* start = find(keys_.batch() + "start");
-  if (start != nullptr && start->mod_revision <= ledger_.stale_add_revision) return;
+  if (start != nullptr && start->mod_revision == ledger_.stale_start) return;
   const std::int64_t earlier =
       start != nullptr ? session::Fields::of(start->value).number("finished").value_or(0) : 0;
   if (earlier > 0) simulation_.count("new batch");
@@ -333,6 +334,7 @@ void TasksChecker::check_batch() {
 void TasksChecker::restored(bool same_id) {
   ledger_ = backup_;
   restored_at_ = now();
+  first_writes_.clear();
   for (History& history : ledger_.histories | std::views::values) {
     for (Run& run : history.runs) run.is_restored = true;
   }

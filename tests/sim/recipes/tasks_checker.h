@@ -113,8 +113,8 @@ class TasksChecker {
     std::map<std::string, std::string> claims;   // the payload, by key
     std::map<std::string, Instant> finished_at;  // by id, if the queue has to remember that
     std::int64_t last_start = 0;
-    std::int64_t stale_add_revision = 0;  // of the last add that was planned before a restore
-    std::int64_t departures = 0;          // tasks that have finished or were removed
+    std::int64_t stale_start = 0;  // the revision of a batch/start that was read before a restore
+    std::int64_t departures = 0;   // tasks that have finished or were removed
   };
 
   // An attempt, as its worker has seen it.
@@ -179,7 +179,8 @@ class TasksChecker {
   bool is_operating_ = false;
   bool was_full_ = false;
   Instant restored_at_ = Instant::min();
-  Instant last_empty_ = Instant::max();  // max: no task is unfinished now
+  std::map<std::size_t, std::int64_t> first_writes_;  // since then, by call
+  Instant last_empty_ = Instant::max();               // max: no task is unfinished now
 
   std::vector<Call> calls_;
   std::map<std::string, Offer> offers_;         // by payload
