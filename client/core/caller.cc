@@ -47,7 +47,7 @@ bool is_unanswered_login(const Error& error) {
 std::string describe(const CallStatus& status, const std::string& endpoint,
                      const std::string& method) {
   if (judge(status).reason == ErrorReason::too_many_operations) {
-    return status.message + "; the members' --max-txn-ops sets that limit";
+    return status.message + "; check the members' --max-txn-ops";
   }
   if (status.message.starts_with("etcdserver: ")) return status.message;
   // gRPC's text for this does not say what the call has waited for.

@@ -117,7 +117,10 @@ void WatchHub::endpoints_changed() {
   progress_timer_ = executor_->run_at(executor_->now() + kLastProgressTimeout, [this] {
     is_leaving_ = false;
     schedule_progress();
-    move_to_current_endpoint();
+    // A server that never tells the progress keeps the plain watches for as long as it answers.
+    const bool never_tells = numbering_ == Numbering::by_server || *trusts_progress_ == false;
+    const auto is_plain = [](const auto& one) { return one.second.request.seen_revision == 0; };
+    if (!never_tells || std::ranges::none_of(entries_, is_plain)) move_to_current_endpoint();
   });
   ask_progress();
   is_leaving_ = true;

@@ -50,9 +50,11 @@ class StateRemoval {
   }
 
   void on_error(Instant now, const Error& error) {
-    if (machine::is_transient(error.code) || machine::is_store_full(error)) return try_later(now);
+    const bool may_end = machine::is_transient(error.code) || machine::is_store_full(error) ||
+                         error.reason == ErrorReason::login_refused;
+    if (may_end) return try_later(now);
     // Whoever may not delete the state has probably not been allowed to publish it.
-    expect_refusal();
+    if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "conclave/store/expected_refusal.h"
+
 namespace conclave::session {
 namespace {
 
@@ -36,7 +38,10 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
   if (!answer) {
     // Whoever may not delete the key has probably not been allowed to create it.
     const bool is_only_suspected = what_.uncertain && what_.create_revision == 0;
-    if (is_only_suspected && answer.error().code == Errc::permission_denied) return finish();
+    if (is_only_suspected && answer.error().code == Errc::permission_denied) {
+      expect_refusal();
+      return finish();
+    }
     if (answer.error().code != Errc::unavailable) maybe_removed_ = true;
     retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
     return;

@@ -222,6 +222,15 @@ TEST_F(EndpointProbeTest, AWatchLeavesARemovedEndpointFromThePresentRevision) {
             91);
 }
 
+TEST_F(EndpointProbeTest, APlainWatchStaysAtARemovedEndpointThatNeverTellsItsProgress) {
+  open({"a:1"});
+  const auto watch = watch_key();
+  age_stream("3.4.23");
+  ASSERT_TRUE(core_->set_endpoints({"b:1"}));
+  executor_.advance(std::chrono::milliseconds(400));
+  EXPECT_EQ(network_.stream().endpoint, "a:1");
+}
+
 TEST_F(EndpointProbeTest, AWatchLeavesARemovedEndpointThatHangs) {
   open({"a:1"});
   const auto watch = watch_key();
