@@ -42,9 +42,10 @@ class [[nodiscard]] Task {
  public:
   static constexpr std::size_t kLargestPayload = std::size_t{64} * 1024;
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
-  static constexpr std::size_t kLargestOutput = 2048;
   // How long a call that writes tries again by default while the cluster is unreachable.
   static constexpr std::chrono::seconds kTimeout{30};
+  // See fail_with_output().
+  static constexpr std::size_t kLargestOutput = 2048;
 
   Task(Task&&) noexcept = default;
   Task& operator=(Task&& other) noexcept;
