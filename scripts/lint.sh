@@ -9,6 +9,8 @@ cd "$(dirname "$0")/.."
 release=0f885f3
 # Git does not recognize a file that was both rewritten and moved, so moves are also followed from this commit on.
 before_moves=ce914dc2
+# Nor does it recognize a moved file that has grown much since, so what it recognized at this commit stays old.
+before_growth=c354b23e
 
 files=("$@")
 if [ $# -eq 0 ]; then
@@ -24,6 +26,9 @@ if [ $# -eq 0 ]; then
   while IFS= read -rd '' _ && IFS= read -rd '' from && IFS= read -rd '' to; do
     if git cat-file -e "$release:$from" 2> /dev/null; then is_old[$to]=1; fi
   done < <(git diff -z --name-status --find-renames -l0 --diff-filter=R "$before_moves")
+  while IFS= read -rd '' to; do
+    is_old[$to]=1
+  done < <(git diff -z --name-only --find-renames=30% -l0 --diff-filter=R "$release" "$before_growth")
   for i in "${!files[@]}"; do
     if [ -n "${is_old[${files[i]}]:-}" ]; then unset 'files[i]'; fi
   done

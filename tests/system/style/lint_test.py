@@ -27,7 +27,7 @@ class NewFiles(unittest.TestCase):
         self.call("git", "init")
         self.call("git", "add", ".")
         self.call("git", "-c", "user.name=a", "-c", "user.email=a@example.com", "commit", "-m", "release")
-        self.write("scripts/lint.sh", re.sub(r"(\nrelease|\nbefore_moves)=\w+", r"\1=HEAD", (ROOT / "scripts/lint.sh").read_text()))
+        self.write("scripts/lint.sh", re.sub(r"(\nrelease|\nbefore_\w+)=\w+", r"\1=HEAD", (ROOT / "scripts/lint.sh").read_text()))
 
     def write(self, name: str, text: str) -> None:
         path = self.tree / name
