@@ -36,7 +36,7 @@ class LeftoversTest : public ::testing::Test {
   void SetUp() override {
     if (test::etcd_binary(CONCLAVE_PEERS_DIR).empty()) GTEST_SKIP() << "no etcd";
   }
-  void start(std::vector<std::string> flags = {}) {
+  void start(const std::vector<std::string>& flags = {}) {
     cluster_ = std::make_unique<test::EtcdCluster>(test::etcd_binary(CONCLAVE_PEERS_DIR), 1, flags);
     Client client = Client::connect({.endpoints = {address()}}).value();
     ASSERT_TRUE(wait_until([&] { return client.get("ready").has_value(); }));
@@ -213,6 +213,7 @@ TEST_F(LeftoversTest, OnlyARefusalThatARecipeCannotDoWithoutIsReported) {
 
 std::vector<NewTask> full_batch() {
   std::vector<NewTask> tasks;
+  tasks.reserve(32);
   for (int i = 0; i < 32; ++i) tasks.push_back({std::to_string(i), "payload"});
   return tasks;
 }

@@ -52,7 +52,8 @@ Client& Calls::reader() {
     guide_reader();
   }
   // The files with the certificates may be gone by now.
-  return *reader_ ? **reader_ : client_;
+  Client* const reader = started_reader();
+  return reader != nullptr ? *reader : client_;
 }
 
 ClientCounters Calls::counters() const {

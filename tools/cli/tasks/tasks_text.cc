@@ -164,7 +164,7 @@ Json details_json(const TaskDetails& task) {
 
 std::string task_queue_line(const std::string& name, const TaskQueueStatus& status) {
   std::string line = printable(name) + ": " + task_counts_text(status);
-  if (status.finished > 0)
+  if (status.finished && *status.finished > 0)
     line += "; " + std::to_string(*status.finished) + " finished in this batch";
   if (!status.finished && status.unfinished() > 0) line += "; unknown how many have finished";
   return line + "\n";

@@ -87,10 +87,12 @@ Result<void> check_placeholder(const std::vector<std::string>& command,
     const Interpreter* const interpreter = interpreter_named(command[i]);
     if (!interpreter || !has_in_code(Words(command).subspan(i + 1), *interpreter, placeholder))
       continue;
-    return refusal(word + " is inside the code that " + command[i] +
-                   " runs, where an id would become code; pass it as an argument, as in sh -c '… "
-                   "\"$1\"' sh " +
-                   word);
+    return refusal(std::string(word)
+                       .append(" is inside the code that ")
+                       .append(command[i])
+                       .append(" runs, where an id would become code; pass it as an argument, ")
+                       .append("as in sh -c '… \"$1\"' sh ")
+                       .append(word));
   }
   return {};
 }
