@@ -95,7 +95,8 @@ Finding Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) c
 }
 
 std::optional<Finding> Search::forget_old_ids(const GetResult& state) const {
-  const KeyValue& generation = key_in(state, keys_.generation());
+  const std::string generation_key = keys_.generation();
+  const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t starts = key_in(state, keys_.head()).version;
   const std::size_t blank = generation.value.find(' ');
   const auto began_at = leading_integer<std::int64_t>(generation.value.substr(blank + 1));
