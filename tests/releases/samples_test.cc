@@ -59,6 +59,15 @@ void expect_has_all_of(const json& recorded, const json& now, const std::set<std
   }
 }
 
+// The samples of 0.8 have a lease of 10 s without keys, which rightly expires during a slow test.
+void leave_out_short_lease(json& leases) {
+  json others = json::array();
+  for (const json& lease : leases) {
+    if (lease.value("id_hex", "") != "041ca9c8ce33b0a2") others.push_back(lease);
+  }
+  leases = others;
+}
+
 // The parameters name a release, and a data directory of its samples or their snapshot.
 class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::string>> {
  protected:
@@ -140,7 +149,12 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
         recorded.erase("obstacles");
         recorded.erase("also_admissible");
       }
-      expect_has_all_of(recorded, json::parse(ended.output), varying, line + ": ");
+      json now = json::parse(ended.output);
+      if (line == "lease list") {
+        leave_out_short_lease(recorded["leases"]);
+        leave_out_short_lease(now["leases"]);
+      }
+      expect_has_all_of(recorded, now, varying, line + ": ");
       ++compared;
     }
     EXPECT_EQ(compared, releases_since(release()).at(0).answers);

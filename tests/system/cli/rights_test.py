@@ -60,7 +60,8 @@ class OnConclaved(Rig):
         for command, more in {
                 "lock deploy": "-- true", "elect db": "a -- true", "semaphore jobs": "--limit 1 -- true",
                 "once report": "--every 1h -- true", "rollout run upgrades": "--state-dir state --drain -- true",
-                "tasks add videos": "a", "tasks work videos": f"--limit 1 --until-empty -- {BIN}/conclave checkpoint put 1",
+                "tasks add videos": "ID", "tasks show videos ID": "",
+                "tasks work videos": f"--limit 1 --until-empty -- {BIN}/conclave checkpoint put 1",
                 "tasks wait videos": "", "tasks list videos": "",
                 "rollout status upgrades": "", "override web": "a --weight 5", "override --host 10.0.0.7": "--weight 7",
                 "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --drain 0 -- sleep 1"}.items():
