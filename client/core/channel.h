@@ -58,6 +58,8 @@ class Channel {
   virtual void abandon_connection() {}
   // The same for an endpoint that is no longer wanted, so the channel keeps no old connection.
   virtual void close_connection() { abandon_connection(); }
+  // Whether the server has refused a batch of transactions (api/txn_batch.h) as unknown.
+  virtual bool lacks_batches() const { return false; }
 
   using UnaryDone = std::function<void(const CallStatus& status, std::string_view reply)>;
   virtual void unary(std::string_view method, std::string request, std::string_view auth_token,

@@ -69,6 +69,9 @@ class StoreCore final : public Store {
   std::string_view key_namespace() const override {
     return namespace_ ? std::string_view(namespace_->prefix()) : std::string_view();
   }
+  bool lacks_batches() const override {
+    return endpoints_ && endpoints_->channel(endpoints_->current()).lacks_batches();
+  }
   // As Client::set_endpoints(). Returns whether the given endpoints have changed.
   Result<bool> set_endpoints(const std::vector<std::string>& names);
   // From any thread.

@@ -179,6 +179,7 @@ class NamespaceChannel final : public Channel {
   void connect(ConnectDone done) override { inner_->connect(std::move(done)); }
   void abandon_connection() override { inner_->abandon_connection(); }
   void close_connection() override { inner_->close_connection(); }
+  bool lacks_batches() const override { return inner_->lacks_batches(); }
 
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {

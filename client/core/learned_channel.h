@@ -27,6 +27,7 @@ class LearnedChannel final : public Channel {
   void connect(ConnectDone done) override;
   void abandon_connection() override;
   void close_connection() override;
+  bool lacks_batches() const override { return inner_ && inner_->lacks_batches(); }
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
     inner_->unary(method, std::move(request), auth_token, deadline, std::move(done));

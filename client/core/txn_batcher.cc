@@ -92,6 +92,7 @@ void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
   // An earlier release may have taken the server's place.
   const bool is_unknown = status.code == grpc::StatusCode::UNIMPLEMENTED;
   if (batch->txns.empty() || is_unknown) is_served_ = status.code == 0;
+  if (is_served_ || is_unknown) is_unknown_to_server_ = is_unknown;
   for (Txn& txn : batch->txns) {
     if (!txn.done) continue;
     if (is_unknown) {

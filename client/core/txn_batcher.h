@@ -44,6 +44,7 @@ class TxnBatcher {
   void add(Txn txn);
   // Sends the transactions that are waiting for more to join them.
   void send_next();
+  bool is_unknown_to_server() const { return is_unknown_to_server_; }
 
  private:
   struct Batch {
@@ -66,6 +67,7 @@ class TxnBatcher {
   Channel& channel_;
   SendAlone send_alone_;
   bool is_served_ = false;  // the server has accepted an empty batch
+  bool is_unknown_to_server_ = false;
   Instant probe_at_ = Instant::min();
   Batch next_;
   std::list<Batch> sent_;

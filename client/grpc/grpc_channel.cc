@@ -365,6 +365,8 @@ class GrpcChannel final : public Channel {
     renew();
   }
 
+  bool lacks_batches() const override { return batcher_.is_unknown_to_server(); }
+
   void unary(std::string_view method, std::string request, std::string_view auth_token,
              Instant deadline, UnaryDone done) override {
     if (method == api::kTxnPath && deadline > executor_->now() && connected()) {

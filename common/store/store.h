@@ -132,6 +132,10 @@ class Store {
   // They need it only to name local files, and to name a key's full name in a message. It never
   // changes, so any thread may ask. A Store that wraps another one should pass this call on.
   virtual std::string_view key_namespace() const CONCLAVE_LIFETIME_BOUND { return {}; }
+
+  // Whether the server is known to need a call of its own for each transaction, as etcd does. A
+  // session with many locks then merges their transactions.
+  virtual bool lacks_batches() const { return false; }
 };
 
 }  // namespace conclave

@@ -24,6 +24,9 @@ struct SendTxn {
   std::uint64_t request = 0;
   Txn txn;
   Instant deadline;
+  // If set, the transaction only creates or deletes a key in the lock's queue with this prefix, and
+  // may be merged with others; see session/turn/txn_merger.h.
+  std::string queue{};
 };
 
 struct SendGrant {

@@ -136,6 +136,10 @@ class Driver : public std::enable_shared_from_this<Host> {
   // Before and after the actions that follow from one input.
   void before_actions() {}
   void after_actions() {}
+  // Hands a transaction of the machine to the store.
+  void transmit(SendTxn send, Store::Done<TxnResult> done) {
+    send_txn(store_, std::move(send.txn), send.deadline, std::move(done));
+  }
 
  private:
   Host& host() { return static_cast<Host&>(*this); }
@@ -158,10 +162,11 @@ class Driver : public std::enable_shared_from_this<Host> {
                }));
   }
   void carry_out(SendTxn& send) {
-    send_txn(store_, std::move(send.txn), extended(send.deadline),
-             to_machine([request = send.request](Host& host, const Result<TxnResult>& answer) {
-               host.machine().on_txn(host.present(), request, answer);
-             }));
+    send.deadline = extended(send.deadline);
+    auto done = to_machine([request = send.request](Host& host, const Result<TxnResult>& answer) {
+      host.machine().on_txn(host.present(), request, answer);
+    });
+    host().transmit(std::move(send), std::move(done));
   }
   void carry_out(SendGrant& send) {
     store_.grant(send.ttl, send.id, extended(send.deadline),

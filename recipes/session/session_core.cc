@@ -251,7 +251,7 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> remove
     removers_.erase(id);
   });
   const auto remover =
-      std::make_shared<KeyRemover>(store(), std::move(what), std::move(removed), std::move(done));
+      std::make_shared<KeyRemover>(merger_, std::move(what), std::move(removed), std::move(done));
   removers_.emplace(id, remover);
   remover->start();
 }

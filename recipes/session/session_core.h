@@ -124,6 +124,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   // Like add_wait(), but also attempts the wait when the session falls into jeopardy.
   void add_state_wait(machine::ChangeWait wait);
   EntryGate& gate() { return gate_; }
+  const std::shared_ptr<TxnMerger>& merger() const { return merger_; }
   KeptWatches& watches() { return watches_; }
   // Objects that recipes keep from one claim to the next, each under a key prefix of its recipe.
   // The session tells them when it ends, and then drops them.
@@ -177,6 +178,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::uint64_t last_remover_ = 0;
   std::vector<std::shared_ptr<SessionMember>> members_;  // in the order in which they began
   EntryGate gate_;
+  std::shared_ptr<TxnMerger> merger_ = std::make_shared<TxnMerger>(store());
   KeptWatches watches_;
   Companions companions_;
   std::vector<std::uint64_t> spare_nonces_;

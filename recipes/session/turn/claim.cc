@@ -50,7 +50,7 @@ void Claim::start(Done done, std::function<void()> waiting) {
   started_at_ = executor().now();
   wait_done_ = std::move(done);
   waiting_ = std::move(waiting);
-  nonce_ = returns_nonce_ ? session_->borrow_nonce() : session_->draw_nonce();
+  if (!has_nonce_) nonce_ = returns_nonce_ ? session_->borrow_nonce() : session_->draw_nonce();
   machine_ = make_machine_(session_->lease(), nonce_);
   set_need(RenewalNeed::full);
   key_ = machine_->key();
@@ -226,7 +226,8 @@ void Claim::remove_key(RemoveKey remove) {
   if (!remove.outlives_session) {
     return session_->remove_key(std::move(remove), std::move(removed));
   }
-  remover_ = std::make_shared<KeyRemover>(store(), std::move(remove), std::move(removed), [] {});
+  remover_ = std::make_shared<KeyRemover>(session_->merger(), std::move(remove), std::move(removed),
+                                          [] {});
   remover_->start();
 }
 

@@ -45,6 +45,12 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   // claim of the session, whose keys were each created and deleted at the first attempt.
   Claim(std::shared_ptr<SessionCore> session, MakeMachine make_machine, bool reuses_keys = false);
 
+  // Makes start() use a nonce that the caller has borrowed from the session.
+  void use_nonce(std::uint64_t nonce) {
+    nonce_ = nonce;
+    has_nonce_ = true;
+  }
+
   // Lets the user call commit_and_release(). Call it before the user gets the claim. If `resign` is
   // set, the transaction deletes nothing, and `resign` has to end the hold after it.
   void allow_last_commit(std::function<void()> resign = nullptr) {
@@ -93,6 +99,9 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Moment present() const { return session_->moment(); }
   void before_answer() { session_->check_cluster(); }
   void after_actions();
+  void transmit(SendTxn send, Store::Done<TxnResult> done) {
+    session_->merger()->send(std::move(send), std::move(done));
+  }
 
   void report(RemoveKey remove);
   void report(Follow follow);
@@ -119,6 +128,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   MakeMachine make_machine_;
   std::unique_ptr<ClaimMachine> machine_;  // created by start()
   std::uint64_t nonce_ = 0;
+  bool has_nonce_ = false;  // before start()
   Instant started_at_;
   std::optional<Instant> held_since_;  // set while the store's Monitor has a hold to count
   bool returns_nonce_;

@@ -10,10 +10,11 @@ Error malformed_answer() {
   return {Errc::refused, "the server's answer does not match the request"};
 }
 
-void ClaimMachine::send(Instant now, Txn txn) {
+void ClaimMachine::send(Instant now, Txn txn, std::string queue) {
   retry_at_ = Instant::max();
   pending_ = true;
-  actions_.emplace_back(SendTxn{++request_, std::move(txn), now + kRequestTimeout});
+  actions_.emplace_back(
+      SendTxn{++request_, std::move(txn), now + kRequestTimeout, std::move(queue)});
 }
 
 void ClaimMachine::on_txn(Moment moment, std::uint64_t request, const Result<TxnResult>& answer) {

@@ -47,6 +47,7 @@ struct RemoveKey {
   // A key without which no delayed request can create `key`. The same transaction deletes it,
   // whether `key` exists or not.
   std::string prerequisite{};
+  std::string queue{};  // the prefix of the lock's queue, if the key is a lock's
 };
 
 // A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more
@@ -141,7 +142,7 @@ class ClaimMachine {
   virtual void leave(Error error) = 0;
 
   bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
-  void send(Instant now, Txn txn);
+  void send(Instant now, Txn txn, std::string queue = {});  // as in SendTxn
   void retry(Instant now, const Error& error);
   // The error of a wait that has reached its deadline.
   Error timeout_error() const;

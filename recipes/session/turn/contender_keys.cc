@@ -68,6 +68,11 @@ Txn ContenderKeys::create_txn(bool needs_empty_queue) const {
   return txn;
 }
 
+std::string ContenderKeys::queue_to_merge(bool needs_empty_queue) const {
+  const bool may_fail = needs_empty_queue || is_uncertain() || !config_.enters_with.empty();
+  return config_.is_lock() && size() == 1 && !may_fail ? front().prefix : std::string();
+}
+
 void ContenderKeys::note_create_answer(const TxnResult& answer) {
   create_revision_ = answer.succeeded ? answer.revision : 0;
   for (const OpResult& own_key : answer.succeeded ? Reads() : reads_at(answer, 0)) {
@@ -207,9 +212,10 @@ Error ContenderKeys::note_loss(OwnKey& own, KeyLoss loss) {
 
 void ContenderKeys::remove() {
   for (const OwnKey& own : keys_) {
-    if (own.state != OwnKey::State::lost) {
-      actions_.emplace_back(RemoveKey{own.key, create_revision_, is_uncertain()});
-    }
+    if (own.state == OwnKey::State::lost) continue;
+    RemoveKey removal{own.key, create_revision_, is_uncertain()};
+    if (config_.is_lock()) removal.queue = own.prefix;
+    actions_.emplace_back(std::move(removal));
   }
 }
 

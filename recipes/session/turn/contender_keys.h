@@ -60,6 +60,9 @@ class ContenderKeys {
   // Returns a transaction that reads the queues and creates our keys. If our keys already exist, it
   // only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
+  // The `queue` of SendTxn for that transaction. It is empty if a compare is likely to fail, which
+  // would cost all merged requests a second call.
+  std::string queue_to_merge(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }

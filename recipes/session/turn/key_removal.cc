@@ -30,7 +30,10 @@ void KeyRemoval::start(Instant now) {
 void KeyRemoval::remove(Instant now) {
   retry_at_ = Instant::max();
   ++request_;
-  actions_.emplace_back(SendTxn{request_, removal_of(what_), now + kRequestTimeout});
+  SendTxn send{request_, removal_of(what_), now + kRequestTimeout};
+  // Otherwise the key may well be gone, and the compare would fail for all merged requests.
+  if (request_ == 1 && !what_.uncertain) send.queue = what_.queue;
+  actions_.emplace_back(std::move(send));
 }
 
 void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
@@ -104,9 +107,10 @@ std::vector<KeyRemovalAction> KeyRemoval::take_actions() {
   return std::exchange(actions_, {});
 }
 
-KeyRemover::KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
-                       std::function<void()> done)
-    : Driver(store),
+KeyRemover::KeyRemover(const std::shared_ptr<TxnMerger>& merger, RemoveKey what,
+                       std::function<void(Removed)> removed, std::function<void()> done)
+    : Driver(merger->store()),
+      merger_(merger),
       removal_(std::move(what)),
       removed_(std::move(removed)),
       done_(std::move(done)) {}

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <variant>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/txn_merger.h"
 #include "conclave/store/lasting_refusal.h"
 #include "conclave/store/store.h"
 
@@ -73,8 +75,8 @@ class KeyRemover final : public machine::Driver<KeyRemover> {
  public:
   // The remover calls `removed` (may be empty) once, when the store acknowledges the deletion. It
   // calls `done` when it has nothing left to do.
-  KeyRemover(Store& store, RemoveKey what, std::function<void(Removed)> removed,
-             std::function<void()> done);
+  KeyRemover(const std::shared_ptr<TxnMerger>& merger, RemoveKey what,
+             std::function<void(Removed)> removed, std::function<void()> done);
 
   void start();
   using Driver::stop;
@@ -84,7 +86,11 @@ class KeyRemover final : public machine::Driver<KeyRemover> {
   KeyRemoval& machine() { return removal_; }
   void report(const Removed& removed) { outcome_ = removed; }
   void after_actions();
+  void transmit(SendTxn send, Store::Done<TxnResult> done) {
+    merger_->send(std::move(send), std::move(done));
+  }
 
+  std::shared_ptr<TxnMerger> merger_;
   KeyRemoval removal_;
   std::function<void(Removed)> removed_;
   std::function<void()> done_;

@@ -32,7 +32,9 @@ class TurnMachine final : public ClaimMachine {
   bool ended_cleanly() const override { return phase_ == Phase::ended && keys_.are_reusable(); }
 
  private:
-  void create_key(Instant now) { send(now, keys_.create_txn(needs_empty_queue_)); }
+  void create_key(Instant now) {
+    send(now, keys_.create_txn(needs_empty_queue_), keys_.queue_to_merge(needs_empty_queue_));
+  }
   void on_answer(Moment moment, const Result<TxnResult>& answer) override;
   void on_key_created(Moment moment, const TxnResult& answer);
   void watch_own_key(std::int64_t revision);

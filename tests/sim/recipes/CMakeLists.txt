@@ -5,7 +5,7 @@ conclave_test_library(recipe_process
 
 conclave_use_planted_copies()
 conclave_test(recipes_sim_test
-  SOURCES checker.cc handover_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
+  SOURCES checker.cc handover_test.cc lock_crowd_sim_test.cc lock_modes_sim_test.cc lock_sim_test.cc process.cc shards_restore_test.cc shards_sim_test.cc
           no_origin.cc registry_checker.cc registry_process.cc registry_sim_test.cc ../../support/registry_lines.cc
           late_writes_sim_test.cc semaphore_process.cc semaphore_sim_test.cc service_sim_test.cc ../../support/semaphore_checker.cc
   LINKS bug_switches recipe_process conclave_plain_election
@@ -40,6 +40,9 @@ plant_bugs(shards machine/*.cc shards/assignment.cc shards/shards_*.cc shards/sh
 add_test(NAME recipes_sim_long COMMAND recipes_sim_test --gtest_filter=LockSimulation.Holds*)
 set_tests_properties(recipes_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=50000")
+add_test(NAME lock_crowd_sim_long COMMAND recipes_sim_test --gtest_filter=LockCrowdSimulation.Holds*)
+set_tests_properties(lock_crowd_sim_long PROPERTIES TIMEOUT 3600 LABELS long
+  ENVIRONMENT "CONCLAVE_SIM_SEEDS=5000")
 add_test(NAME semaphore_sim_long COMMAND recipes_sim_test --gtest_filter=SemaphoreSimulation.Holds*)
 set_tests_properties(semaphore_sim_long PROPERTIES TIMEOUT 3600 LABELS long
   ENVIRONMENT "CONCLAVE_SIM_SEEDS=30000")
@@ -58,7 +61,7 @@ conclave_test(tasks_sim_test
   SOURCES tasks_checker.cc tasks_process.cc tasks_sim_test.cc ${tasks_sources}
   LINKS bug_switches recipe_process
   LABELS sim core
-  TIMEOUT 300)
+  TIMEOUT 900)
 if(CONCLAVE_SANITIZE)
   set_tests_properties(tasks_sim_test PROPERTIES
     ENVIRONMENT "CONCLAVE_SIM_SEEDS=100;GTEST_FILTER=-*.FindsEachPlantedBug")

@@ -206,6 +206,7 @@ void ModelClient::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   ++(mutation ? server_.traffic.writes : server_.traffic.reads);
   const auto at_server = [this, mutation, txn = std::move(txn)]() -> Result<TxnResult> {
     if (mutation && server_.refusal) return *server_.refusal;
+    if (mutation && server_.on_write) return server_.on_write(txn);
     if (weather_.slow == 0 || !is_serializable(txn)) return server_.store().txn(txn);
     const auto lag = static_cast<std::int64_t>(server_.world().random().below(4));
     return read_with_lag(server_.store(), txn, lag);

@@ -70,6 +70,10 @@ class ModelServer {
   Duration sync_time{};
   // If set, each transaction with a write is refused so.
   std::optional<Error> refusal;
+  // If set, it gets each transaction with a write in place of the store, and may pass it on.
+  std::function<Result<TxnResult>(const Txn&)> on_write;
+  // As etcd, so that crowded sessions merge their transactions.
+  bool lacks_batches = false;
 
   // Calls `apply` when a write that arrives now is on disk.
   void after_sync(std::function<void()> apply);
@@ -111,6 +115,7 @@ class ModelClient final : public Store {
   // Only on a server with a sync_time.
   Duration write_timeout() const override { return write_timeout_.length(executor_.now()); }
   std::uint64_t cluster_id() const override { return heard_.cluster_id; }
+  bool lacks_batches() const override { return server_.lacks_batches; }
   void get(Get get, Instant deadline, Done<GetResult> done) override;
   void put(Put put, Instant deadline, Done<PutResult> done) override;
   void erase(Delete erase, Instant deadline, Done<DeleteResult> done) override;

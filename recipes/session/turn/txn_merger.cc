@@ -1,0 +1,106 @@
+#include "conclave/session/turn/txn_merger.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "conclave/machine/driver.h"
+#include "conclave/machine/store_timer.h"
+#include "conclave/store/expected_refusal.h"
+
+namespace conclave::session {
+namespace {
+
+// With no more unanswered requests than this, merging would cost more than it saves.
+constexpr std::size_t kUncrowdedParts = 8;
+// A transaction may have 128 operations, and a part has two at most.
+constexpr std::size_t kMostParts = 64;
+// The answer to a merged transaction brings many new requests, so the next one waits for it.
+constexpr Duration kLingerBehindMerge = std::chrono::milliseconds(1);
+constexpr Duration kLingerOfFirstMerge = std::chrono::microseconds(100);
+// A missing right, or a low limit of operations, would cause the same refusal again.
+constexpr Duration kPauseAfterRefusal = std::chrono::minutes(1);
+
+}  // namespace
+
+void TxnMerger::send(machine::SendTxn request, Store::Done<TxnResult> done) {
+  if (request.queue.empty() || !store_.lacks_batches()) {
+    send_gathered();  // or a try could overtake the release of its own lock
+    return machine::send_txn(store_, std::move(request.txn), request.deadline, std::move(done));
+  }
+  Part part{std::move(request), std::move(done)};
+  const Instant now = store_.executor().now();
+  const bool is_crowded = ++unanswered_parts_ > kUncrowdedParts;
+  if (!is_crowded || now < paused_until_ || overlaps_gathered(part.request.queue)) {
+    send_gathered();
+    return send_alone(std::move(part));
+  }
+  gathered_.push_back(std::move(part));
+  if (gathered_.size() == kMostParts) return send_gathered();
+  if (linger_timer_ != 0) return;
+  const Duration linger = unanswered_merges_ > 0 ? kLingerBehindMerge : kLingerOfFirstMerge;
+  linger_timer_ =
+      store_.executor().run_at(now + linger, machine::if_alive(*this, [this] { send_gathered(); }));
+}
+
+bool TxnMerger::overlaps_gathered(const std::string& queue) const {
+  return std::ranges::any_of(gathered_, [&queue](const Part& other) {
+    return queue.starts_with(other.request.queue) || other.request.queue.starts_with(queue);
+  });
+}
+
+void TxnMerger::send_alone(Part part) {
+  store_.txn(std::move(part.request.txn), part.request.deadline,
+             [self = shared_from_this(), done = std::move(part.done)](Result<TxnResult> answer) {
+               --self->unanswered_parts_;
+               done(std::move(answer));
+             });
+}
+
+// The operations are not nested, because etcd 3.4 does not check the rights of nested ones.
+void TxnMerger::send_gathered() {
+  if (gathered_.empty()) return;
+  store_.executor().cancel(std::exchange(linger_timer_, 0));
+  std::vector<Part> parts = std::exchange(gathered_, {});
+  if (parts.size() == 1) return send_alone(std::move(parts.front()));
+  Txn merged;
+  Instant deadline = Instant::max();
+  for (const Part& part : parts) {
+    std::ranges::copy(part.request.txn.compares, std::back_inserter(merged.compares));
+    std::ranges::copy(part.request.txn.success, std::back_inserter(merged.success));
+    deadline = std::min(deadline, part.request.deadline);
+  }
+  ++unanswered_merges_;
+  store_.txn(
+      std::move(merged), deadline,
+      [self = shared_from_this(), parts = std::move(parts)](Result<TxnResult> answer) mutable {
+        --self->unanswered_merges_;
+        self->on_answer(parts, std::move(answer));
+      });
+}
+
+void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
+  const bool is_refused = !answer && !machine::is_transient(answer.error().code);
+  if (is_refused) paused_until_ = store_.executor().now() + kPauseAfterRefusal;
+  // etcd carries out the write that fills its database, although it refuses it.
+  if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
+    expect_refusal();  // the part that is to blame gets a refusal of its own
+    for (Part& part : parts) send_alone(std::move(part));
+    return send_gathered();
+  }
+  send_gathered();
+  unanswered_parts_ -= parts.size();
+  std::size_t next = 0;
+  for (Part& part : parts) {
+    Result<TxnResult> own = TxnResult{answer ? answer->revision : 0, true, {}};
+    if (!answer) own = answer.error();
+    const std::size_t end = next + part.request.txn.success.size();
+    for (; own && next < std::min(end, answer->results.size()); ++next) {
+      own->results.push_back(std::move(answer->results[next]));
+    }
+    part.done(std::move(own));
+  }
+}
+
+}  // namespace conclave::session
