@@ -23,6 +23,19 @@ constexpr std::size_t kMostMoves = 40;
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
 
+// The version of `state/head` from which the generation's first attempts are counted.
+std::int64_t start_of(const KeyValue& generation) {
+  return leading_integer<std::int64_t>(generation.value.substr(generation.value.find(' ') + 1));
+}
+
+Put put_generation(const Keys& keys, std::int64_t folder, std::int64_t start) {
+  return {keys.generation(), std::to_string(folder) + " " + std::to_string(start)};
+}
+
+Compare unchanged(const GetResult& state, const std::string& key) {
+  return modified_at(key, key_in(state, key).mod_revision);
+}
+
 }  // namespace
 
 Txn Search::request(std::int64_t wall_ms) {
@@ -35,12 +48,13 @@ Txn Search::request(std::int64_t wall_ms) {
   const std::string end = prefix_end(keys_.retry());
   const std::string window_end =
       reads_all_ ? prefix_end(keys_.waiting()) : keys_.waiting(hex16(window_begin_ + hints_.width));
+  Get waiting = first_of(keys_.waiting(hex16(window_begin_)), window_end);
+  if (!hints_.group_nonces.empty()) waiting.limit = kLargestGroup;
   return {.success = {
               read_prefix(keys_.state()), read_slots(keys_.started()), read_slots(keys_.claim()),
               first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due)),
               // No pause is this long, so one of the two clocks is wrong. Such a task is due.
-              first_of(keys_.retry(not_due + 2 * kLongestPause.count()), end),
-              first_of(keys_.waiting(hex16(window_begin_)), window_end)}};
+              first_of(keys_.retry(not_due + 2 * kLongestPause.count()), end), std::move(waiting)}};
 }
 
 Finding Search::read(const TxnResult& answer, std::int64_t wall_ms) {
@@ -62,14 +76,19 @@ Finding Search::read(const TxnResult& answer, std::int64_t wall_ms) {
 
   const KeyValue& retry = key_at(answer, kRetries);
   const std::int64_t pause_ms = Record::of(retry).due_ms() - std::max(wall_ms, kDueAtOnce);
-  const KeyValue* next =
-      retry.version != 0 && pause_ms <= 0 ? &retry : &key_at(answer, kFarRetries);
-  if (next->version == 0) {
+  std::span<const KeyValue> places =
+      read_at(answer, retry.version != 0 && pause_ms <= 0 ? kRetries : kFarRetries).kvs;
+  if (places.empty()) {
     move_window(state, read_at(answer, kWaiting), has_read_all);
     if (window_begin_ > hints_.head) return {Kind::read_again};
-    next = &key_at(answer, kWaiting);
+    places = read_at(answer, kWaiting).kvs;
   }
-  if (next->version != 0) return may_start ? start(*next, state) : Finding{Kind::wait};
+  if (!places.empty()) {
+    if (!may_start) return {Kind::wait};
+    std::size_t others = std::min(places.size() - 1, hints_.group_nonces.size());
+    if (limit > 0) others = std::min(others, static_cast<std::size_t>(limit - running - 1));
+    return start(places.first(1 + others), state);
+  }
 
   if (!has_read_all) {
     reads_all_ = window_begin_ == hints_.head;
@@ -98,18 +117,15 @@ std::optional<Finding> Search::forget_old_ids(const GetResult& state) const {
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t starts = key_in(state, keys_.head()).version;
-  const std::size_t blank = generation.value.find(' ');
-  const auto began_at = leading_integer<std::int64_t>(generation.value.substr(blank + 1));
+  const std::int64_t began_at = start_of(generation);
   const bool is_young = key_in(state, keys_.timer()).version != 0;
   if (is_young && generation.version != 0 && starts - bounds_.tasks < began_at) return std::nullopt;
   const int folder = number_in(generation) == 0 ? 1 : 0;
   const std::string done = keys_.done(folder);
-  return Finding{
-      Kind::tidy,
-      {.compares = {modified_at(keys_.generation(), generation.mod_revision)},
-       .success = {Delete{done, prefix_end(done)},
-                   Put{keys_.generation(), std::to_string(folder) + " " + std::to_string(starts)},
-                   machine::start_timer(keys_.timer(), bounds_.age)}}};
+  return Finding{Kind::tidy,
+                 {.compares = {modified_at(keys_.generation(), generation.mod_revision)},
+                  .success = {Delete{done, prefix_end(done)}, put_generation(keys_, folder, starts),
+                              machine::start_timer(keys_.timer(), bounds_.age)}}};
 }
 
 // Places the next window. It widens whenever it has missed the first waiting task.
@@ -126,24 +142,48 @@ void Search::move_window(const GetResult& state, const GetResult& waiting, bool 
   hints_.head = head;
 }
 
-Finding Search::start(const KeyValue& place, const GetResult& state) const {
-  Finding finding{.kind = Kind::start, .task = Record::of(place)};
-  finding.task.place = place.key.substr(keys_.root().size());
-  const auto unchanged = [&state](const std::string& key) {
-    return modified_at(key, key_in(state, key).mod_revision);
-  };
-  finding.txn.compares = {modified_at(place.key, place.mod_revision), unchanged(keys_.limit()),
-                          unchanged(keys_.paused())};
-  if (finding.task.state() != TaskState::waiting) return finding;
+// `places` has one task, or else waiting tasks in their order.
+Finding Search::start(std::span<const KeyValue> places, const GetResult& state) {
+  Finding finding{.kind = Kind::start};
+  std::vector<Compare>& compares = finding.txn.compares;
+  for (const KeyValue& place : places) {
+    Record task = Record::of(place);
+    task.place = place.key.substr(keys_.root().size());
+    if (!finding.tasks.empty()) {
+      // A task that yields is ordered by its fence, so it must not share that.
+      if (task.quick_put_backs > 0 || finding.tasks.front().quick_put_backs > 0) break;
+      // The head will pass this gap, so a slow producer must not have added a task there.
+      compares.push_back(none_between(keys_.root() + finding.tasks.back().place + '\0', place.key));
+    }
+    compares.push_back(modified_at(place.key, place.mod_revision));
+    finding.tasks.push_back(std::move(task));
+  }
+  compares.insert(compares.end(),
+                  {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
   // The head's version counts first attempts, and a task that has yielded may come back very often.
-  if (finding.task.quick_put_backs > 0) return finding;
-  finding.txn.compares.push_back(unchanged(keys_.head()));
-  // A slow producer may have added a task with a lower number since the read.
-  const auto number = leading_integer<std::uint64_t>(place.key.substr(keys_.waiting().size()), 16);
-  finding.txn.success.emplace_back(
-      Txn{.compares = {none_between(keys_.waiting(hex16(hints_.head)), place.key)},
-          .success = {Put{keys_.head(), hex16(number)}}});
+  const Record& first = finding.tasks.front();
+  if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(finding, state);
   return finding;
+}
+
+void Search::raise_head(Finding& finding, const GetResult& state) {
+  Txn& txn = finding.txn;
+  txn.compares.push_back(unchanged(state, keys_.head()));
+  // A slow producer may have added a task with a lower number since the read.
+  const std::string first_place = keys_.root() + finding.tasks.front().place;
+  const auto number = leading_integer<std::uint64_t>(finding.tasks.back().order, 16);
+  txn.success.emplace_back(
+      Txn{.compares = {none_between(keys_.waiting(hex16(hints_.head)), first_place)},
+          .success = {Put{keys_.head(), hex16(number)}}});
+  if (finding.tasks.size() == 1) return;
+  hints_.head = number;
+  // The head's version counts only one of the tasks, so the generation's start makes up for the
+  // others.
+  const std::string generation_key = keys_.generation();
+  const KeyValue& generation = key_in(state, generation_key);
+  const std::int64_t start = start_of(generation) - (std::ssize(finding.tasks) - 1);
+  txn.compares.push_back(unchanged(state, generation_key));
+  txn.success.emplace_back(put_generation(keys_, number_in(generation), start));
 }
 
 }  // namespace conclave::tasks

@@ -1,20 +1,31 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
+#include "conclave/base/clock.h"
 #include "conclave/tasks/entries.h"
 
 namespace conclave::tasks {
 
-// What a worker's searches have learnt. It only saves requests.
+// The most tasks that one transaction starts. Each needs 9 of its 128 operations.
+constexpr std::size_t kLargestGroup = 13;
+
+// What the takes of one worker tell each other.
 struct Hints {
+  // These only save requests.
   std::uint64_t head = 0;     // the number at which to look for waiting tasks
   std::uint64_t width = 16;   // how many numbers one read covers
   std::int64_t revision = 0;  // the highest one seen
+  // For TaskWorkerOptions::group_starts.
+  std::vector<std::uint64_t> group_nonces{};  // one for each take that waits outside the lock
+  Instant no_groups_until = Instant::min();   // after the store has refused a group
+  std::optional<Error> outage{};  // why the latest request got no answer, if it got none
 };
 
 // A generation of `done/` ends after this many first attempts, or after this time.
@@ -27,13 +38,13 @@ struct Finding {
   enum class Kind : std::uint8_t {
     read_again,
     tidy,   // `txn` moves the tasks of dead workers, or forgets old ids
-    start,  // `task` may start, if the compares of `txn` hold and its operations are carried out
+    start,  // `tasks` may start, if the compares of `txn` hold and its operations are carried out
     wait,   // for a change, or for `pause`
     empty,  // no task waits, runs or pauses
   };
   Kind kind = Kind::read_again;
   Txn txn{};
-  Record task{};
+  std::vector<Record> tasks{};
   std::optional<std::chrono::milliseconds> pause{};
 };
 
@@ -53,7 +64,8 @@ class Search {
   Finding move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
   std::optional<Finding> forget_old_ids(const GetResult& state) const;
   void move_window(const GetResult& state, const GetResult& waiting, bool has_read_all);
-  Finding start(const KeyValue& place, const GetResult& state) const;
+  Finding start(std::span<const KeyValue> places, const GetResult& state);
+  void raise_head(Finding& finding, const GetResult& state);
 
   Keys keys_;
   Hints& hints_;

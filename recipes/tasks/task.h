@@ -63,8 +63,10 @@ class [[nodiscard]] Task {
   const std::optional<std::string>& checkpoint() const CONCLAVE_LIFETIME_BOUND;
 
   // These work as those of a lock; see session/holding.h. The fence is higher than that of every
-  // earlier attempt. The handle is also lost if an operator removes the task, or the store is
-  // restored. An overdue heartbeat counts as the worker's death, and so uses the attempt.
+  // earlier attempt. Attempts at different tasks share a fence only if they have started together;
+  // see TaskWorkerOptions::group_starts. The handle is also lost if an operator removes the task,
+  // or the store is restored. An overdue heartbeat counts as the worker's death, and so uses the
+  // attempt.
   Fence fence() const;
   bool valid() const;
   Instant valid_until() const;

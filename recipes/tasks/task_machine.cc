@@ -10,17 +10,22 @@
 // the limit holds. A dead worker's claim goes with its lease. More tasks are then started than
 // claimed, and step 2 makes those free again.
 //
+// With TaskWorkerOptions::group_starts, one take leads a group of the worker's takes. It alone does
+// steps 1 to 3, and its step 3 also starts the next waiting tasks, for the group's other members.
+//
 // These steps come first in this file, and the handling of failures follows.
 
 #include "conclave/tasks/task_machine.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 #include <variant>
 
 #include "conclave/base/bytes.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/store/expected_refusal.h"
 
 namespace conclave::tasks {
 namespace {
@@ -31,8 +36,10 @@ using Kind = Finding::Kind;
 // Our watches have ids from here on, and the lock has the lower ones.
 constexpr std::uint32_t kFirstWatch = 2;
 constexpr std::uint32_t kWatches = 4;
-// Both branches of step 3 end with this many reads.
-constexpr std::size_t kReadsOfStart = 5;
+// Both branches of step 3 end with these reads for each task.
+enum ReadOfTask : std::uint8_t { kReadClaim, kReadPlace, kReadTask, kReadPayload, kReadCheckpoint };
+constexpr std::size_t kReadsOfStart = kReadCheckpoint + 1;
+constexpr Duration kPauseAfterRefusedGroup = std::chrono::minutes(1);
 constexpr Duration kLookOfTry = std::chrono::milliseconds(50);
 constexpr Duration kLookUntilEmpty = std::chrono::milliseconds(500);
 
@@ -71,6 +78,12 @@ TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<T
 // Step 1: take the lock. Its machine runs inside this one.
 void TaskMachine::start(Moment moment) {
   phase_ = Phase::waiting;
+  if (const std::optional<StartOutcome>& outcome = terms_->start) {
+    step_ = Step::start;
+    is_start_in_doubt_ = outcome->is_in_doubt;
+    lock_fence_ = outcome->lock_fence;
+    return on_started(moment, outcome->reads);
+  }
   if (!moment.session_valid()) return leave({Errc::session_lost, "the session is lost"});
   look_at_ = next_look(moment.now);
   lock_.start(for_lock(moment));
@@ -107,6 +120,10 @@ void TaskMachine::follow_lock(Moment moment) {
 }
 
 void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
+  if (!take_.only_if_free) {
+    const bool is_outage = !answer && machine::is_transient(answer.error().code);
+    hints_->outage = is_outage ? std::optional(answer.error()) : std::nullopt;
+  }
   if (const std::uint64_t request = std::exchange(lock_request_, 0)) {
     answered_ = answer.has_value();
     if (!answer) last_error_ = answer.error();
@@ -129,7 +146,7 @@ void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
     case Step::tidy:
       return search(moment);
     case Step::start:
-      return on_started(moment, *answer);
+      return on_start_answered(moment, *answer);
     case Step::hold:
       if (key_at(*answer, 0).create_revision != terms_->fence.revision)
         return on_claim_gone(moment);
@@ -202,44 +219,71 @@ void TaskMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
 void TaskMachine::start_task(Moment moment, Finding finding) {
   if (!moment.session_valid())
     return leave({Errc::session_lost, "the session ran out while waiting"});
-  Record& task = finding.task;
-  ++task.attempts;
-  task.slot = terms_->slot;
-  task.worker = worker_.owner;
-  task.worker.since_ms = moment.wall_clock_ms;
-  task.retries = worker_.options.retries;
-  task.retry_pause = worker_.options.retry_pause;
-  terms_->record = task;
-
-  const std::string place = keys_.started(task.slot);
-  const std::vector<Op> reads{Get{claim_key_}, Get{place}, Get{keys_.task(task.id)},
-                              Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}};
   // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
   Txn& txn = start_txn_ = {.compares = std::move(finding.txn.compares),
                            .success = {Delete{lock_.key()}},
                            .failure = {Delete{lock_.key()}}};
   txn.compares.push_back(created_at(lock_.key(), lock_fence_.revision));
-  txn.compares.push_back(absent(place));
   append(txn.success, std::move(finding.txn.success));
-  append(txn.success, move_to(keys_, task, place));
-  txn.success.emplace_back(Put{.key = claim_key_, .value = task.id, .lease = lease_});
-  append(txn.success, reads);
-  append(txn.failure, reads);
+  add_to_start(moment, *terms_, std::move(finding.tasks.front()));
+  for (Record& task : std::span(finding.tasks).subspan(1)) {
+    const GroupMember member{hints_->group_nonces.back(), std::make_shared<Terms>(keys_)};
+    hints_->group_nonces.pop_back();
+    member.terms->slot = slot_of(lease_, member.nonce);
+    member.terms->lock_key = lock_.key();
+    add_to_start(moment, *member.terms, std::move(task));
+    terms_->group.push_back(member);
+  }
+  txn.success.insert(txn.success.end(), txn.failure.begin() + 1, txn.failure.end());  // the reads
   stop_watches();
   step_ = Step::start;
   look_at_ = Instant::max();
   send(moment.now, txn);
 }
 
-void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
+// The operations are not nested, because etcd 3.4 does not check the rights of nested ones.
+void TaskMachine::add_to_start(Moment moment, Terms& terms, Record task) {
+  ++task.attempts;
+  task.slot = terms.slot;
+  task.worker = worker_.owner;
+  task.worker.since_ms = moment.wall_clock_ms;
+  task.retries = worker_.options.retries;
+  task.retry_pause = worker_.options.retry_pause;
+  terms.record = task;
+
+  const std::string place = keys_.started(task.slot);
+  const std::string claim = keys_.claim(task.slot);
+  start_txn_.compares.push_back(absent(place));
+  append(start_txn_.success, move_to(keys_, task, place));
+  start_txn_.success.emplace_back(Put{.key = claim, .value = task.id, .lease = lease_});
+  append(start_txn_.failure, {Get{claim}, Get{place}, Get{keys_.task(task.id)},
+                              Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}});
+}
+
+// Gives each task its own reads.
+void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
   // A key that a late request may create once more needs the session to watch for it.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
   lock_removal_.reset();
-  const std::size_t first = answer.results.size() - kReadsOfStart;
-  const KeyValue& claim = key_at(answer, first);
-  const KeyValue& place = key_at(answer, first + 1);
-  const KeyValue& task = key_at(answer, first + 2);
-  const KeyValue& checkpoint = key_at(answer, first + 4);
+  std::size_t next = answer.results.size() - (1 + terms_->group.size()) * kReadsOfStart;
+  const auto next_reads = [&answer, &next] {
+    TxnResult reads{answer.revision, answer.succeeded, {}};
+    while (reads.results.size() < kReadsOfStart)
+      reads.results.emplace_back(read_at(answer, next++));
+    return reads;
+  };
+  const TxnResult own_reads = next_reads();
+  for (const GroupMember& member : terms_->group) {
+    member.terms->start = {next_reads(), is_start_in_doubt_, lock_fence_};
+  }
+  on_started(moment, own_reads);
+}
+
+void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
+  const KeyValue& claim = key_at(answer, kReadClaim);
+  const KeyValue& place = key_at(answer, kReadPlace);
+  const KeyValue& task = key_at(answer, kReadTask);
+  const KeyValue& checkpoint = key_at(answer, kReadCheckpoint);
   const bool is_ours =
       answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
   // Only a restore brings back the task of a slot whose attempt has ended.
@@ -253,7 +297,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   terms_->record = Record::of(task);
   terms_->record_revision = task.mod_revision;
   terms_->added_revision = task.create_revision;
-  terms_->payload = key_at(answer, first + 3).value;
+  terms_->payload = key_at(answer, kReadPayload).value;
   if (checkpoint.version != 0) terms_->checkpoint = checkpoint.value;
   terms_->fence = {claim.create_revision};
   terms_->granted_at = moment.now;
@@ -427,6 +471,12 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
     is_start_in_doubt_ = true;
   }
   if (is_transient || step_ == Step::hold) return retry(now, error);
+  // The store may allow fewer operations than a group needs.
+  if (!is_full && !terms_->group.empty()) {
+    expect_refusal();
+    hints_->no_groups_until = now + kPauseAfterRefusedGroup;
+    return take_again(error);
+  }
   if (is_full) return take_again(error);
   leave(error.code == Errc::not_found ? Error{Errc::session_lost, error.message} : error);
 }
@@ -492,7 +542,12 @@ void TaskMachine::take_again(Error error) {
 }
 
 void TaskMachine::leave(Error error) {
-  if (step_ == Step::start && (pending_ || is_start_in_doubt_)) terms_->owes_give_back = true;
+  if (step_ == Step::start && (pending_ || is_start_in_doubt_)) {
+    terms_->owes_give_back = true;
+    for (const GroupMember& member : terms_->group) {
+      if (!member.terms->start) member.terms->owes_give_back = true;
+    }
+  }
   lock_.cancel();
   stop_lock();
   if (auto removal = std::exchange(lock_removal_, std::nullopt))
@@ -525,7 +580,7 @@ void TaskMachine::stop_watches() {
 bool TaskMachine::ended_cleanly() const {
   const bool is_slot_free = step_ == Step::hold ? terms_->has_ended.load() : step_ != Step::start;
   return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ && !terms_->takes_again &&
-         !terms_->owes_give_back && lock_.ended_cleanly();
+         !terms_->owes_give_back && (terms_->start || lock_.ended_cleanly());
 }
 
 }  // namespace conclave::tasks

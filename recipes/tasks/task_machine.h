@@ -31,6 +31,21 @@ struct TakeConfig {
   bool until_empty = false;
 };
 
+// What the answer to step 3 says about one task.
+struct StartOutcome {
+  TxnResult reads{};  // the answer, with only the reads of this task
+  bool is_in_doubt = false;
+  Fence lock_fence{};
+};
+
+struct Terms;
+
+// A further task that step 3 starts, for another take of the worker. The host passes it on.
+struct GroupMember {
+  std::uint64_t nonce = 0;  // of its slot
+  std::shared_ptr<Terms> terms{};
+};
+
 // What the machines of one attempt share with each other and with their host.
 struct Terms {
   explicit Terms(Keys queue) : keys(std::move(queue)) {}
@@ -46,6 +61,10 @@ struct Terms {
   std::int64_t record_revision = 0;
   Fence fence{};
   Instant granted_at{};
+
+  std::vector<GroupMember> group{};
+  // Set for a member of a group, whose TaskMachine then begins at the end of step 3.
+  std::optional<StartOutcome> start{};
 
   std::atomic<bool> is_ending = false;  // step 4 may have been carried out
   std::atomic<bool> has_ended = false;  // it has
@@ -82,6 +101,8 @@ class TaskMachine final : public session::ClaimMachine {
   void on_searched(Moment moment, const TxnResult& answer);
   void wait_for_change(Moment moment, std::int64_t revision, const Finding& finding);
   void start_task(Moment moment, Finding finding);
+  void add_to_start(Moment moment, Terms& terms, Record task);
+  void on_start_answered(Moment moment, const TxnResult& answer);
   void on_started(Moment moment, const TxnResult& answer);
 
   bool leaves_without_task(const Finding& finding);

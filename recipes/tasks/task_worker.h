@@ -31,6 +31,11 @@ struct TaskWorkerOptions {
   // The pause after the first failure. It doubles with each attempt, but not beyond an hour.
   std::chrono::milliseconds retry_pause{5000};
   std::string label{};  // TaskQueue::list() shows it
+  // Lets one transaction start tasks for up to 13 takes that wait at the same time. If many threads
+  // share this worker and tasks are short, that is several times as fast. Caveat: tasks that start
+  // together have the same fence, so do not use a fence alone as a name. A later attempt at a task
+  // still has a higher fence than the earlier attempts at that task.
+  bool group_starts = false;
 };
 
 struct TakeOptions {

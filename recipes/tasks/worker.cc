@@ -1,6 +1,8 @@
 #include "conclave/tasks/worker.h"
 
 #include <algorithm>
+#include <array>
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -52,14 +54,17 @@ Error cancelled() {
 }  // namespace
 
 struct Worker::Take {
+  bool leads_group() const { return claim && !config.only_if_free; }
+
   Core session;
   TakeConfig config;
   Taken done;
   Instant began_at;
-  std::shared_ptr<session::Claim> claim{};  // null while it waits for the lock's lease
+  std::shared_ptr<session::Claim> claim{};  // null while it waits for a group or a lease
   Core lock_session{};                      // of `claim`
   std::shared_ptr<const Terms> terms{};     // likewise
   std::int64_t began_after_revision = 0;    // likewise
+  Instant queued_at{};                      // likewise
   bool is_cancelled = false;
   Executor::TimerId deadline_timer = 0;
   std::optional<std::stop_callback<Executor::Task>> on_stop{};
@@ -111,20 +116,64 @@ void Worker::on_session_lost(const Error&) {
 // Starts or ends the takes that have no claim.
 void Worker::advance() {
   const Instant now = store_.executor().now();
-  for (const std::shared_ptr<Take>& take : std::vector(takes_)) {
+  const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
+  std::vector<std::shared_ptr<Take>> takes = takes_;
+  // By `until_empty`: whether a take is in the lock's queue, so that the others can wait for it.
+  std::array<bool, 2> has_leader{};
+  if (has_groups) {
+    for (const auto& take : takes) has_leader[take->config.until_empty] |= take->leads_group();
+    // The place in the lock's queue ends with its take, so the take with the most time leads.
+    std::ranges::stable_sort(takes, std::greater(),
+                             [](auto& take) { return take->config.deadline; });
+  }
+  std::size_t group_size = 0;
+  for (const std::shared_ptr<Take>& take : takes) {
     if (take->claim || !take->done) continue;
     if (const std::optional<Error> loss = take->session->why_lost()) {
       finish(take, *loss);
     } else if (now >= take->config.deadline) {
-      finish(take, session::error_of_wait(last_error_, now - take->began_at));
+      const bool is_in_group = config_.options.group_starts && is_registered_ && pause_timer_ == 0;
+      finish(take, is_in_group ? timeout_of(*take)
+                               : session::error_of_wait(last_error_, now - take->began_at));
     } else if (pause_timer_ != 0 || give_backs_ > 0 || is_closed_) {
       // The queue may look empty until the attempt is given back.
     } else if (!lock_session_) {
       open_lock_session();
+    } else if (has_leader[take->config.until_empty] && !take->config.only_if_free) {
+      group_size = std::min(group_size + 1, kLargestGroup - 1);
     } else if (is_registered_) {
       start(take);
+      has_leader[take->config.until_empty] |= has_groups && take->leads_group();
     }
   }
+  if (!hints_) return;
+  std::vector<std::uint64_t>& nonces = hints_->group_nonces;
+  for (; nonces.size() > group_size; nonces.pop_back()) session_->return_nonce(nonces.back());
+  while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
+}
+
+// A take that waits for a group sends no request, so those of the others tell about the cluster.
+Error Worker::timeout_of(const Take& take) const {
+  const std::optional<Error>& outage = hints_->outage;
+  if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
+  return session::error_of_wait({Errc::unavailable, outage->message, outage->reason},
+                                store_.executor().now() - take.began_at);
+}
+
+// Gives a task of a group to the first waiting take. If that has left, the task is given back.
+void Worker::pass_on(const Core& session, const GroupMember& member) {
+  if (!member.terms->start) return clean_up(session, member.terms);
+  const auto waiting = std::ranges::find_if(
+      takes_, [&session](const auto& take) { return !take->claim && take->session == session; });
+  if (waiting != takes_.end()) return start(std::shared_ptr(*waiting), &member);
+  const auto stand_in = std::make_shared<Take>();
+  stand_in->session = session;
+  stand_in->done = [now = store_.executor().now()](const Result<std::shared_ptr<Attempt>>& taken) {
+    if (taken)
+      (*taken)->drop(
+          now, [] {}, /*is_unused=*/true);
+  };
+  start(stand_in, &member);
 }
 
 // A frozen worker keeps the lock for as long as this lease lives, so it is shorter than a task's.
@@ -240,19 +289,23 @@ void Worker::close_session(const Core& session, const Error& reason) {
   });
 }
 
-void Worker::start(const std::shared_ptr<Take>& take) {
-  const auto terms = std::make_shared<Terms>(Keys(config_.name));
+void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member) {
+  const auto terms = member ? member->terms : std::make_shared<Terms>(Keys(config_.name));
+  // A member's machine gets a lock key that never exists, since the leader's may be in use again.
+  const LeaseId lock_lease = member ? 0 : lock_session_->lease();
   const auto claim = std::make_shared<session::Claim>(
       take->session,
-      [worker = config_, config = take->config, terms, hints = hints_,
-       lock_lease = lock_session_->lease()](LeaseId lease, std::uint64_t nonce) {
+      [worker = config_, config = take->config, terms, hints = hints_, lock_lease](
+          LeaseId lease, std::uint64_t nonce) {
         return std::make_unique<TaskMachine>(worker, config, terms, hints, lease, lock_lease,
                                              nonce);
       },
       /*reuses_keys=*/true);
+  if (member) claim->use_nonce(member->nonce);
   take->claim = claim;
   take->lock_session = lock_session_;
   take->terms = terms;
+  take->queued_at = store_.executor().now();
   take->began_after_revision = hints_->revision;
   claim->start([self = shared_from_this(), take,
                 terms](const Result<void>& granted) { self->on_taken(take, terms, granted); },
@@ -261,15 +314,23 @@ void Worker::start(const std::shared_ptr<Take>& take) {
 
 void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<Terms>& terms,
                       const Result<void>& granted) {
+  // The group comes first. Once this take has no claim, a waiting take would queue for the lock.
+  for (const GroupMember& member : std::exchange(terms->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (granted) {
     // A claim cancels its waits when it has ended.
     claim->add_wait({.attempt = [] { return false; },
                      .fail = [self = shared_from_this(), session = take->session,
                               terms](const Error&) { self->clean_up(session, terms); }});
-    return finish(take, std::make_shared<Attempt>(claim, terms));
+    finish(take, std::make_shared<Attempt>(claim, terms));
+    if (config_.options.group_starts && !terms->start) advance();
+    return;
   }
   Error error = granted.error();
+  // The take may have waited for a group much longer than its claim has known the cluster.
+  if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
+    error = timeout_of(*take);
+  }
   // Only close_lock_session() cancels a claim without the user's wish.
   const bool takes_again = terms->takes_again || error.code == Errc::cancelled;
   if (take->config.only_if_free && error.code == Errc::timed_out) {
@@ -279,6 +340,13 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<T
   // The user may take again at once, so the give-back has to be under way by then.
   clean_up(take->session, terms);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
+  if (config_.options.group_starts && error.code == Errc::not_found) {
+    // The queue was also empty during the wait of the takes that had begun before this search.
+    for (const std::shared_ptr<Take>& other : std::vector(takes_)) {
+      if (!other->claim && other->config.until_empty && other->began_at <= take->queued_at)
+        finish(other, error);
+    }
+  }
   if (terms->has_lost_lease && take->lock_session == lock_session_) close_lock_session();
   advance();
 }
@@ -287,6 +355,7 @@ void Worker::cancel(const std::shared_ptr<Take>& take) {
   take->is_cancelled = true;
   if (const auto claim = take->claim) return claim->cancel();
   finish(take, cancelled());
+  if (config_.options.group_starts) advance();
 }
 
 void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<Attempt>> result) {

@@ -80,7 +80,9 @@ class Worker final : public session::SessionMember, public std::enable_shared_fr
   void on_setback(const Error& error);
   void close_lock_session();
   void close_session(const Core& session, const Error& reason);
-  void start(const std::shared_ptr<Take>& take);
+  Error timeout_of(const Take& take) const;
+  void pass_on(const Core& session, const GroupMember& member);
+  void start(const std::shared_ptr<Take>& take, const GroupMember* member = nullptr);
   void on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<Terms>& terms,
                 const Result<void>& granted);
   void cancel(const std::shared_ptr<Take>& take);

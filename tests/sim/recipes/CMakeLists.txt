@@ -58,7 +58,7 @@ set_tests_properties(shards_sim_long PROPERTIES TIMEOUT 3600 LABELS long
 
 file(GLOB tasks_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/recipes/tasks/*.cc)
 conclave_test(tasks_sim_test
-  SOURCES tasks_checker.cc tasks_process.cc tasks_sim_test.cc ${tasks_sources}
+  SOURCES tasks_checker.cc tasks_group_test.cc tasks_process.cc tasks_sim_test.cc ${tasks_sources}
   LINKS bug_switches recipe_process
   LABELS sim core
   TIMEOUT 900)

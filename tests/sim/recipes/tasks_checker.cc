@@ -97,6 +97,7 @@ void TasksChecker::changed(const std::vector<Event>& events) {
   each(put, keys_.claim(), [&](Text, const KeyValue& kv) { on_start(kv); });
   each(put, keys_.task(), [&](Text id, const KeyValue& kv) { on_record(id, kv); });
   if (simulation_.failed()) return;
+  check_group(events);
   check_keys();
   check_batch();
   last_empty_ = unfinished_task() ? std::min(last_empty_, now()) : Instant::max();
@@ -189,6 +190,9 @@ void TasksChecker::on_claim_gone(const std::string& claim, const std::vector<Eve
     run.fate = Fate::removed;
   } else if (task == nullptr) {
     run.fate = Fate::expired;
+    const bool has_lease = simulation_.server.store().leases().contains(run.lease);
+    if (has_lease && !use.is_granted)
+      fail(history.id + " has used an attempt that no take has got");
   } else if (task->type == Event::Type::erase) {
     run.fate = Fate::finished;
   } else if (tasks::Record::of(task->kv).attempts < ledger_.records.at(history.id).attempts) {
@@ -255,7 +259,6 @@ void TasksChecker::on_start(const KeyValue& claim) {
   history.is_hurried = false;
   uses_[run] = {.incarnation = simulation_.server.identity().incarnation};
   ledger_.claims[claim.key] = ledger_.payloads.at(id);
-  ledger_.last_start = claim.create_revision;
   simulation_.count("started");
 }
 
@@ -291,6 +294,26 @@ void TasksChecker::check_pause(const History& history, std::int64_t used) {
   simulation_.count(last.fate == Fate::failed ? "paused after a failure" : "paused after a death");
 }
 
+// Checks the tasks that one revision has started.
+void TasksChecker::check_group(const std::vector<Event>& events) {
+  if (event_for(events, keys_.timer()) != nullptr) ledger_.generation_starts = 0;
+  std::vector<KeyValue> claims;
+  for (const Event& event : events) {
+    if (event.type == Event::Type::put && event.kv.key.starts_with(keys_.claim()))
+      claims.push_back(event.kv);
+  }
+  if (claims.empty()) return;
+  ledger_.last_start = claims.front().create_revision;
+  if (event_for(events, keys_.head()) != nullptr) {
+    if (ledger_.generation_starts >= rules_.done_bounds.tasks)
+      fail("a generation of finished ids has outgrown its bound");
+    ledger_.generation_starts += std::ssize(claims);
+  }
+  if (claims.size() == 1) return;
+  simulation_.count("started in a group");
+  if (!grouping_leases_.contains(claims.front().lease)) fail("two tasks share a fence");
+}
+
 // Each task has exactly one place, and nothing else has one.
 void TasksChecker::check_keys() {
   const std::map<std::string, KeyValue>& all = simulation_.server.store().keys();
@@ -313,6 +336,10 @@ void TasksChecker::check_keys() {
     if (record.has_output && (output == nullptr || output->value != "log of " + record.reason))
       fail(id + " has the output of another failure");
   }
+  const KeyValue* head = find(keys_.head());
+  if (head != nullptr &&
+      all.lower_bound(keys_.waiting()) != all.lower_bound(keys_.waiting(head->value)))
+    fail("a waiting task is hidden below the head");
   if (count_in("checkpoint") != checkpoints) fail("a checkpoint is lost, or was left behind");
 }
 
@@ -417,6 +444,8 @@ void TasksChecker::granted(const std::shared_ptr<tasks::Attempt>& attempt,
   const tasks::Terms& terms = attempt->terms();
   const std::string& id = terms.record.id;
   const Run* run = find_run(*attempt);
+  if (const auto use = uses_.find(id_of(*attempt)); use != uses_.end())
+    use->second.is_granted = true;
   const bool has_claim = run != nullptr && run->fate == Fate::running;
   handles_.push_back(
       {attempt, &process, has_claim ? Instant::max() : now() + rules_.loss_noticed_within});

@@ -28,6 +28,7 @@ struct QueueRules {
   Duration clock_error_max{};  // of each wall clock, in either direction
   // How long a handle may stay valid without its claim. A watch may break several times in a row.
   Duration loss_noticed_within = std::chrono::seconds(20);
+  bool has_groups = false;  // some workers have TaskWorkerOptions::group_starts
 };
 
 // Checks the promises of a task queue. It compares each revision of the store, read as KEYS.md
@@ -54,7 +55,10 @@ class TasksChecker {
   void added(std::size_t call, const AddReport& report);
 
   // Workers. A worker is named by the executor of its process.
-  void works_under(LeaseId lease, const SimExecutor& process) { owners_[lease] = &process; }
+  void works_under(LeaseId lease, const SimExecutor& process, bool group_starts) {
+    owners_[lease] = &process;
+    if (group_starts) grouping_leases_.insert(lease);
+  }
   void dies(const SimExecutor& process);
   void found_empty(Instant asked_at);
   void granted(const std::shared_ptr<tasks::Attempt>& attempt, const SimExecutor& process);
@@ -112,7 +116,8 @@ class TasksChecker {
     std::map<std::string, tasks::Record> records;
     std::map<std::string, std::string> claims;   // the payload, by key
     std::map<std::string, Instant> finished_at;  // by id, if the queue has to remember that
-    std::int64_t last_start = 0;
+    std::int64_t last_start = 0;         // the revision of the last start before this revision
+    std::int64_t generation_starts = 0;  // the starts that the generation of done/ has to count
     std::int64_t stale_start = 0;  // the revision of a batch/start that was read before a restore
     std::int64_t departures = 0;   // tasks that have finished or were removed
   };
@@ -121,6 +126,7 @@ class TasksChecker {
   struct Use {
     std::optional<tasks::End> end{};  // of the latest call, unless that has written nothing
     Instant first_end_at = Instant::max();
+    bool is_granted = false;
     bool is_death = false;
     bool may_count = false;
     bool has_finished = false;
@@ -167,6 +173,7 @@ class TasksChecker {
   void on_start(const KeyValue& claim);
   void check_turn(const std::string& id);
   void check_pause(const History& history, std::int64_t used);
+  void check_group(const std::vector<Event>& events);
   void check_keys();
   void check_batch();
   void on_yield(History& history);
@@ -187,6 +194,7 @@ class TasksChecker {
   std::map<std::string, Instant> last_queued_;  // by id; max: it is in the queue now
   std::set<std::string> finished_ids_;
   std::map<LeaseId, const SimExecutor*> owners_;
+  std::set<LeaseId> grouping_leases_;
   std::set<const SimExecutor*> dead_;
   std::map<RunId, Use> uses_;
   std::vector<Handle> handles_;

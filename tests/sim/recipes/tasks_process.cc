@@ -26,7 +26,8 @@ void narrate(const World& world, const tasks::Attempt& attempt, const std::strin
 
 }  // namespace
 
-TasksProcess::TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t threads)
+TasksProcess::TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t threads,
+                           bool group_starts)
     : RecipeProcess(setting.simulation.server, weather, setting.is_calm, setting.sessions_lost),
       setting_(setting),
       checker_(setting.checker),
@@ -34,10 +35,11 @@ TasksProcess::TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t
   const QueueRules& rules = checker_.rules();
   executor_.set_wall_clock_error(world_.between(-rules.clock_error_max, rules.clock_error_max));
   worker_ = std::make_shared<tasks::Worker>(
-      client_,
-      tasks::WorkerConfig{.name = rules.name,
-                          .options = {.retries = rules.retries, .retry_pause = rules.retry_pause},
-                          .done_bounds = rules.done_bounds});
+      client_, tasks::WorkerConfig{.name = rules.name,
+                                   .options = {.retries = rules.retries,
+                                               .retry_pause = rules.retry_pause,
+                                               .group_starts = group_starts},
+                                   .done_bounds = rules.done_bounds});
   for (Thread& thread : threads_) rest(thread);
 }
 
@@ -113,9 +115,10 @@ void TasksProcess::take(Thread& thread) {
     return;
   }
   if (!has_session()) return rest(thread);
-  checker_.works_under(session_->lease(), executor_);
-  const std::uint64_t kind =
+  checker_.works_under(session_->lease(), executor_, worker_->config().options.group_starts);
+  std::uint64_t kind =
       setting_.is_calm || setting_.simulation.ending ? 9 : world_.random().below(10);
+  if (setting_.is_calm && checker_.rules().has_groups && world_.chance(1, 4)) kind = 2;
   tasks::TakeConfig config{.only_if_free = kind == 0, .until_empty = kind == 1};
   if (kind == 0) config.deadline = executor_.now() + 5s;
   if (kind == 2) config.deadline = executor_.now() + world_.between(1ms, 2s);
@@ -142,7 +145,8 @@ void TasksProcess::on_no_task(const Error& error, const tasks::TakeConfig& confi
                               Instant asked_at) {
   const Errc code = error.code;
   if (code == Errc::not_found && config.until_empty) return checker_.found_empty(asked_at);
-  const bool is_over = code == Errc::timed_out || code == Errc::unavailable;
+  if (code == Errc::permission_denied && setting_.may_lack_right) return;
+  const bool is_over = code == Errc::timed_out || (code == Errc::unavailable && !setting_.is_calm);
   if (code == Errc::cancelled || code == Errc::session_lost ||
       (is_over && config.deadline != Instant::max()) ||
       (code == Errc::would_block && config.only_if_free))

@@ -22,6 +22,7 @@ struct TasksSetting {
   TasksChecker& checker;
   // No call gives up, and no worker hangs.
   bool is_calm = false;
+  bool may_lack_right = false;
   std::function<void()> on_exit{};
   int sessions_lost = 0;
   int payloads = 0;
@@ -31,7 +32,8 @@ struct TasksSetting {
 // does: most succeed in the end, some always fail, and some kill the process.
 class TasksProcess final : public RecipeProcess {
  public:
-  TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t threads);
+  TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t threads,
+               bool group_starts = false);
 
   // `kind` is "good", "fails" or "kills".
   NewTask make_task(const std::string& id, const std::string& kind);

@@ -1,7 +1,11 @@
 #include <algorithm>
 #include <iostream>
 #include <list>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -21,8 +25,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-QueueRules draw_rules(World& world, bool is_calm) {
-  QueueRules rules;
+QueueRules draw_rules(World& world, bool is_calm, bool has_groups) {
+  QueueRules rules{.has_groups = has_groups};
   rules.retries = static_cast<std::int64_t>(world.random().below(4));
   rules.retry_pause = world.chance(1, 2) ? 100ms : 1s;
   if (world.chance(1, 4)) rules.max_backlog = 12;
@@ -35,9 +39,9 @@ QueueRules draw_rules(World& world, bool is_calm) {
 // Producers, workers and an operator share one queue. A process that exits is started again.
 class QueueSimulation : public Simulation {
  public:
-  QueueSimulation(std::uint64_t seed, bool is_calm)
+  QueueSimulation(std::uint64_t seed, bool is_calm, bool has_groups)
       : Simulation(seed),
-        checker_(*this, draw_rules(world, is_calm)),
+        checker_(*this, draw_rules(world, is_calm, has_groups)),
         setting_{*this, checker_, is_calm},
         weather_(is_calm ? Weather() : draw_weather(world)) {
     server.on_change = [this](const std::vector<Event>& events) {
@@ -48,7 +52,13 @@ class QueueSimulation : public Simulation {
   }
 
  protected:
-  void add_process() { processes_.emplace_back(setting_, weather_, 1 + below(3)); }
+  void add_process() {
+    if (checker_.rules().has_groups && world.chance(3, 4)) {
+      processes_.emplace_back(setting_, weather_, 2 + below(7), /*group_starts=*/true);
+    } else {
+      processes_.emplace_back(setting_, weather_, 1 + below(3));
+    }
+  }
 
   TasksProcess& any_process() {
     TasksProcess* process = &any_of(processes_);
@@ -59,7 +69,8 @@ class QueueSimulation : public Simulation {
   void add_tasks() {
     TasksProcess& producer = any_process();
     // Few calls need more than one transaction.
-    std::vector<NewTask> tasks(!setting_.is_calm && world.chance(1, 150) ? 50 : 1 + below(3));
+    const std::uint64_t most = checker_.rules().has_groups ? 6 : 3;
+    std::vector<NewTask> tasks(!setting_.is_calm && world.chance(1, 150) ? 50 : 1 + below(most));
     for (NewTask& task : tasks) {
       const std::uint64_t kind = below(setting_.is_calm ? 29 : 30);
       const std::uint64_t id = world.chance(1, 2) ? below(8) : 8 + below(1000);
@@ -125,7 +136,13 @@ class QueueSimulation : public Simulation {
 // Everything fails that can.
 class StormyQueue final : public QueueSimulation {
  public:
-  explicit StormyQueue(std::uint64_t seed) : QueueSimulation(seed, /*is_calm=*/false) {}
+  StormyQueue(std::uint64_t seed, bool has_groups)
+      : QueueSimulation(seed, /*is_calm=*/false, has_groups) {
+    if (!has_groups) return;
+    refuses_groups_ = world.chance(1, 8);
+    setting_.may_lack_right = world.chance(1, 4);
+    server.on_write = [this](const Txn& txn) { return on_write(txn); };
+  }
 
   SimReport run() {
     for (std::uint64_t i = 2 + below(3); i > 0; --i) add_process();
@@ -140,6 +157,35 @@ class StormyQueue final : public QueueSimulation {
 
  private:
   void check() override { checker_.check_handles(); }
+
+  // Adds the faults that strike a start: a limit of operations, a missing right, and a full store.
+  Result<TxnResult> on_write(const Txn& txn) {
+    const std::string prefix = checker_.keys().claim();
+    const std::ptrdiff_t claims = checked_puts(txn, prefix);
+    if (claims > 1 && refuses_groups_) {
+      count("group refused");
+      if (++refused_groups_[std::get<Delete>(txn.success.front()).key.substr(0, kLockLeaseEnd)] >
+          20)
+        fail("a worker keeps sending groups that the store refuses");
+      return too_many_operations();
+    }
+    const bool lacks_right =
+        setting_.may_lack_right && !ending && world.now().time_since_epoch() % 10s < 2s;
+    if (claims > 0 && lacks_right) {
+      count("right missing");
+      return missing_right();
+    }
+    if (claims > 1 && fills_ && !ending && world.chance(1, 20)) {
+      checker_.filled();
+      count("filled by a group");
+      return fill_store_with(server, txn, world.between(100ms, 4s));
+    }
+    const int starts = report.counts["started"];
+    Result<TxnResult> answer = server.store().txn(txn);
+    if (lacks_right && report.counts["started"] > starts)
+      fail("a task has started without the right");
+    return answer;
+  }
 
   void fault() {
     switch (below(11)) {
@@ -180,12 +226,17 @@ class StormyQueue final : public QueueSimulation {
   const bool fills_ = world.chance(1, 3);
   const bool restores_ = world.chance(1, 3);
   const bool keeps_id_ = world.chance(1, 3);  // a restored store has the id of the former one
+  bool refuses_groups_ = false;
+  // A key of the lock has the worker's lease in these first bytes.
+  static constexpr std::size_t kLockLeaseEnd = std::string_view("+tasks/q/lock/").size() + 12;
+  std::map<std::string, int> refused_groups_;
 };
 
 // Nothing fails, so no task may wait while a worker waits too.
 class CalmQueue final : public QueueSimulation {
  public:
-  explicit CalmQueue(std::uint64_t seed) : QueueSimulation(seed, /*is_calm=*/true) {}
+  explicit CalmQueue(std::uint64_t seed, bool has_groups = false)
+      : QueueSimulation(seed, /*is_calm=*/true, has_groups) {}
 
   SimReport run() {
     for (int i = 0; i < 3; ++i) add_process();
@@ -201,26 +252,25 @@ class CalmQueue final : public QueueSimulation {
   // A producer's write arrives after the workers have passed the place that it has read.
   SimReport run_with_slow_producer() {
     add_process();
-    TasksProcess& process = processes_.front();
-    const std::vector slow{process.make_task("slow", "good")};
-    const std::size_t call = checker_.adds(slow, /*skip_done=*/false);
-    tasks::AddMachine producer(checker_.rules().name, slow, {}, world.now(), world.random().next());
-    producer.start({world.now()});
-    for (bool has_waited = false;;) {
-      const auto action = producer.take_actions().at(0);
-      if (const auto* ended = std::get_if<machine::Ended<AddReport>>(&action)) {
-        checker_.added(call, *ended->result);
-        break;
-      }
-      const Txn& txn = std::get<machine::SendTxn>(action).txn;
-      if (!is_read_only(txn) && !std::exchange(has_waited, true)) {
-        for (const char* id : {"a", "b", "c"}) {
-          process.add({process.make_task(id, "good")});
-          advance(3s);
-        }
-      }
-      producer.on_txn({world.now()}, 0, server.store().txn(txn));
-    }
+    const Txn late_write = begin_slow_add();
+    add_one_by_one({"a", "b", "c"});
+    end_slow_add(late_write);
+    drain();
+    return report;
+  }
+
+  // A producer's write arrives between the search and the start of a group, and among its tasks.
+  SimReport run_with_slow_producer_and_group() {
+    processes_.emplace_back(setting_, weather_, 8, /*group_starts=*/true);
+    set(checker_.keys().paused(), 1);
+    add_one_by_one({"a"});
+    std::optional<Txn> late_write = begin_slow_add();
+    add_one_by_one({"b", "c"});
+    server.on_write = [this, &late_write](const Txn& txn) {
+      if (late_write && checked_puts(txn, checker_.keys().claim()) > 1)
+        end_slow_add(*std::exchange(late_write, std::nullopt));
+      return server.store().txn(txn);
+    };
     drain();
     return report;
   }
@@ -240,6 +290,37 @@ class CalmQueue final : public QueueSimulation {
   }
 
  private:
+  void add_one_by_one(const std::vector<std::string>& ids) {
+    for (const std::string& id : ids) {
+      processes_.front().add({processes_.front().make_task(id, "good")});
+      advance(3s);
+    }
+  }
+
+  // Lets a producer read the queue, and returns the write that it sends then.
+  Txn begin_slow_add() {
+    const std::vector slow{processes_.front().make_task("slow", "good")};
+    slow_call_ = checker_.adds(slow, /*skip_done=*/false);
+    slow_producer_ = std::make_unique<tasks::AddMachine>(checker_.rules().name, slow, AddOptions(),
+                                                         world.now(), world.random().next());
+    slow_producer_->start({world.now()});
+    for (;;) {
+      Txn txn = std::get<machine::SendTxn>(slow_producer_->take_actions().at(0)).txn;
+      if (!is_read_only(txn)) return txn;
+      slow_producer_->on_txn({world.now()}, 0, server.store().txn(txn));
+    }
+  }
+
+  void end_slow_add(Txn txn) {
+    for (;;) {
+      slow_producer_->on_txn({world.now()}, 0, server.store().txn(txn));
+      const auto action = slow_producer_->take_actions().at(0);
+      if (const auto* ended = std::get_if<machine::Ended<AddReport>>(&action))
+        return checker_.added(slow_call_, *ended->result);
+      txn = std::get<machine::SendTxn>(action).txn;
+    }
+  }
+
   void check() override {
     checker_.check_handles();
     const bool is_stalled =
@@ -251,12 +332,22 @@ class CalmQueue final : public QueueSimulation {
     if (world.now() - 200ms > stalled_since_) fail("a worker sleeps although a task could start");
   }
 
+  std::unique_ptr<tasks::AddMachine> slow_producer_;
+  std::size_t slow_call_ = 0;
   int starts_ = 0;
   Instant stalled_since_ = Instant::max();
 };
 
 SimReport run_stormy(std::uint64_t seed) {
-  return StormyQueue(seed).run();
+  return StormyQueue(seed, /*has_groups=*/false).run();
+}
+
+SimReport run_stormy_groups(std::uint64_t seed) {
+  return StormyQueue(seed, /*has_groups=*/true).run();
+}
+
+SimReport run_calm_groups(std::uint64_t seed) {
+  return CalmQueue(seed, /*has_groups=*/true).run();
 }
 
 SimReport run_calm(std::uint64_t seed) {
@@ -295,6 +386,35 @@ TEST(TasksSimulation, NobodyOversleeps) {
   expect_no_violation(50, run_calm, {"finished", "paused after a failure", "stopped"});
 }
 
+TEST(TasksSimulation, HoldsWithGroups) {
+  expect_no_violation(60, run_stormy_groups,
+                      {"started in a group", "group refused", "right missing", "filled by a group",
+                       "given back", "yielded", "sessions lost", "restored"});
+}
+
+TEST(TasksSimulation, NobodyInAGroupOversleeps) {
+  expect_no_violation(30, run_calm_groups, {"started in a group", "stopped"});
+}
+
+TEST(TasksGroupSimulation, FindsEachPlantedBug) {
+  expect_bugs_found(300, run_stormy_groups,
+                    {{PLANTED_BUG(tasks, group_without_option), "share a fence"},
+                     {PLANTED_BUG(tasks, group_beyond_limit), "beyond the limit"},
+                     {PLANTED_BUG(tasks, count_group_once), "outgrown"},
+                     {PLANTED_BUG(tasks, nest_claims), "without the right"},
+                     {PLANTED_BUG(tasks, group_after_refusal), "keeps sending"},
+                     {PLANTED_BUG(tasks, forget_unanswered_group), "survived an outage"},
+                     {PLANTED_BUG(tasks, drop_task_without_take), "no take has got"}});
+  expect_bugs_found(
+      20,
+      [](std::uint64_t seed) {
+        return CalmQueue(seed, /*has_groups=*/true).run_with_slow_producer_and_group();
+      },
+      {{PLANTED_BUG(tasks, group_passes_slow_add), "hidden below the head"}});
+  expect_bugs_found(30, run_calm_groups,
+                    {{PLANTED_BUG(tasks, group_blames_cluster), "a take has"}});
+}
+
 TEST(TasksSimulation, FindsEachPlantedBug) {
   expect_bugs_found(600, run_stormy,
                     {{PLANTED_BUG(tasks, acknowledge_lost_add), "never stored"},
@@ -326,7 +446,7 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
                     {{PLANTED_BUG(tasks, keep_lost_handle), "outlasts"},
                      {PLANTED_BUG(tasks, sleep_through_new_task), "sleeps"}});
   expect_bugs_found(20, [](std::uint64_t seed) { return CalmQueue(seed).run_with_slow_producer(); },
-                    {{PLANTED_BUG(tasks, hide_slow_add), "sleeps"}});
+                    {{PLANTED_BUG(tasks, hide_slow_add), "hidden below the head"}});
 }
 
 TEST(TasksCost, ANewTaskWakesOneIdleWorker) {

@@ -123,6 +123,13 @@ conclave_test(recipes_leftovers_test
   TIMEOUT 900)
 target_compile_definitions(recipes_leftovers_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 recipe_on_store(leftovers conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
+conclave_test(recipes_crowd_test
+  SOURCES crowded_session_test.cc
+  LINKS conclave_client conclave_lock conclave_tasks
+  LABELS etcd
+  TIMEOUT 300)
+target_compile_definitions(recipes_crowd_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
+recipe_on_store(crowd conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 # The recipes and plain watches through `etcd grpc-proxy`, which numbers watches itself and renews leases at its own pace.
 function(behind_etcd_proxy prefix)
   foreach(program IN ITEMS etcd etcd-3.7)

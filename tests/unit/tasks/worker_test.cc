@@ -259,6 +259,21 @@ TEST_F(Work, ARestoreFreesTheTaskOfALeaseThatHasSurvivedIt) {
   EXPECT_EQ(host.take().id(), "t0");
 }
 
+// Two such tasks with one fence would get the same place when they yield again.
+TEST_F(Work, TasksThatYieldNeverStartInAGroup) {
+  add(numbered(2));
+  TaskHost host(store_, {.group_starts = true});
+  for (int i = 0; i < 1000 && (i < 2 || status().waiting < 2); ++i)
+    ASSERT_TRUE(host.take().put_back());
+  ASSERT_TRUE(queue_.pause());
+  auto first = take_later(host);
+  test::Completion<Result<Task>> second;
+  host.worker.async_take({}, [&second](Result<Task> task) { second.set(std::move(task)); });
+  ASSERT_TRUE(queue_.resume());
+  const Task one = first.get().value();
+  EXPECT_NE(one.fence(), second.wait().value().fence());
+}
+
 TEST_F(Work, BadOptionsAndTokensAreRefused) {
   EXPECT_EQ(TaskHost(store_, {.retries = -1}).worker.take().error().code, Errc::invalid_argument);
   EXPECT_EQ(Task::read_checkpoint(store_, "task/1").error().code, Errc::invalid_argument);
