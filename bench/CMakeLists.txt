@@ -3,7 +3,7 @@ set_source_files_properties(workloads/catalog_workload.cc workloads/election_wor
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_source_files_properties(workloads/rollout_workload.cc workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 conclave_batch(locks conclave_bench_locks locks/load_run.cc locks/lock_command.cc locks/lock_rows.cc locks/lock_workloads.cc locks/zookeeper.cc
-  tasks/task_workload.cc zones/delay_thread.cc zones/relay.cc zones/slow_disk.cc)
+  tasks/postgresql.cc tasks/task_workload.cc zones/delay_thread.cc zones/relay.cc zones/slow_disk.cc)
 set_source_files_properties(workloads/console_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 conclave_room(bench

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the twins of lock-load and task-load: FOLDER/lock-load-go, FOLDER/task-load-go, and Curator's with ZooKeeper's server in
-# FOLDER/../share/zookeeper. It also gets kazoo, for the twin in Python. The benchmark leaves out one that cannot be built.
+# Builds the twins of lock-load and task-load: FOLDER/lock-load-go, FOLDER/task-load-go, FOLDER/task-load-river, and Curator's with
+# ZooKeeper's server in FOLDER/../share/zookeeper. It also gets kazoo, for the twin in Python. The benchmark leaves out one that cannot be built.
 #
 #   scripts/build_lock_peers.sh FOLDER ETCD_VERSION
 set -euo pipefail
@@ -8,6 +8,7 @@ sources=$(cd "$(dirname "$0")/.." && pwd)/bench
 mkdir -p "$1"
 programs=$(cd "$1" && pwd)
 etcd_version=$2
+river_version=0.51.3
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -15,6 +16,12 @@ build_go() {
   cp -r "$sources/locks/go" lock-load-go && cp -r "$sources/tasks/go" task-load-go &&
     go mod init twins && go get "go.etcd.io/etcd/client/v3@v$etcd_version" &&
     CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$programs/" ./...
+}
+
+build_river() {
+  cp "$sources"/tasks/river/* . && go mod init task-load-river &&
+    go get github.com/riverqueue/river{,/riverdriver/riverpgxv5}"@v$river_version" &&
+    CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$programs/" .
 }
 
 build_curator() {
@@ -51,5 +58,6 @@ build() {
 }
 
 build go "$programs/task-load-go" go
+build river "$programs/task-load-river" go
 build curator "$programs/../share/zookeeper/TaskLoad.class" java javac mvn
 build python "$programs/../share/kazoo" python3

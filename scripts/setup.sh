@@ -11,7 +11,7 @@
 #   scripts/setup.sh releases   what the tests need, and Gunicorn for those of the last release
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh wheel    packages for the build and `make wheel`
-#   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd and, with Java and Maven, ZooKeeper
+#   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd, with Go River, and with Java and Maven ZooKeeper
 #   scripts/setup.sh bench-failover   packages for the build, PostgreSQL and Patroni
 #   scripts/setup.sh lint     packages for the build and `make lint`
 #   scripts/setup.sh tidy     packages for the build and `make tidy`

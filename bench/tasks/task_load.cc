@@ -1,5 +1,5 @@
-// Adds and takes tasks through the library, as a user's program does. Each worker is a thread. go/
-// and curator/ have twins with the same arguments and output.
+// Adds and takes tasks through the library, as a user's program does. Each worker is a thread. go/,
+// curator/ and river/ have twins with the same arguments and output.
 #include <algorithm>
 #include <atomic>
 #include <chrono>

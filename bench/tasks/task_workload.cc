@@ -3,6 +3,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <cstdio>
 #include <list>
 #include <optional>
 #include <string>
@@ -13,11 +14,14 @@
 #include "conclave/bench/locks/lock_rows.h"
 #include "conclave/bench/locks/lock_workloads.h"
 #include "conclave/bench/locks/zookeeper.h"
+#include "conclave/bench/tasks/postgresql.h"
 
 #include "tests/support/http_connection.h"
 
 namespace conclave::bench {
 namespace {
+
+constexpr char kRiver[] = "River on PostgreSQL";
 
 // One round of one system, and its runs.
 struct TaskRuns {
@@ -34,35 +38,44 @@ struct TaskRuns {
   double rate() const { return spread_of(all("rate")).median; }
 };
 
+// What a row compares its own runs with.
+struct Baseline {
+  const char* ratio = nullptr;  // the name of the metric
+  const char* name = "";        // empty for another round of the library
+  const TaskRuns* runs = nullptr;
+  const char* spread = kSpread;  // the name of the ratio's spread
+};
+
 struct TaskRow {
   std::string name;
   std::string title;
   const TaskRuns* ours = nullptr;
-  const char* ratio = nullptr;  // the metric that compares `ours` with `other`
-  const TaskRuns* other = nullptr;
-  const char* other_name = "";
+  std::vector<Baseline> baselines{};
 };
+
+void add_comparison(Row& row, const TaskRuns& ours, const Baseline& baseline) {
+  const std::string other = baseline.name;
+  if (baseline.runs->figures.empty()) {
+    row.title += " (left out: " + other + ")";
+    return;
+  }
+  if (!other.empty()) {
+    row.metrics.push_back({other + ": " + kRate, "tasks/s", baseline.runs->rate(), Better::higher,
+                           /*is_context=*/true});
+  }
+  const Ratio ratio = ratio_of(ours.all("rate"), baseline.runs->all("rate"));
+  row.metrics.push_back({baseline.ratio, "", ratio.value});
+  if (std::isfinite(ratio.spread)) {
+    row.metrics.push_back({baseline.spread, "of the ratio", ratio.spread, Better::lower});
+  }
+}
 
 Row task_row_of(const TaskRow& plan) {
   Row row{"W36/" + plan.name, plan.title, {{kRate, "tasks/s", plan.ours->rate()}}};
-  if (plan.other == nullptr) {
+  if (plan.baselines.empty()) {
     row.metrics.push_back({kSlowestShare, "", spread_of(plan.ours->all("slowest")).min});
-    return row;
   }
-  const std::string other = plan.other_name;
-  if (plan.other->figures.empty()) {
-    row.title += " (left out: " + other + ")";
-    return row;
-  }
-  if (!other.empty()) {
-    row.metrics.push_back(
-        {other + ": " + kRate, "tasks/s", plan.other->rate(), Better::higher, /*is_context=*/true});
-  }
-  const Ratio ratio = ratio_of(plan.ours->all("rate"), plan.other->all("rate"));
-  row.metrics.push_back({plan.ratio, "", ratio.value});
-  if (std::isfinite(ratio.spread)) {
-    row.metrics.push_back({kSpread, "of the ratio", ratio.spread, Better::lower});
-  }
+  for (const Baseline& baseline : plan.baselines) add_comparison(row, *plan.ours, baseline);
   return row;
 }
 
@@ -82,6 +95,7 @@ class TaskComparison {
 
   Result<std::vector<Row>> run() {
     Result<void> done = peers_.etcd ? start_curator() : Result<void>();
+    if (done && peers_.etcd) done = start_river();
     if (!done) return done.error();
     plan_library("", "", conclaved_, {.ratio = kTimesCurator, .name = kCurator}, curator_);
     if (peers_.etcd) done = start_etcd(peers_.etcd.value());
@@ -123,23 +137,30 @@ class TaskComparison {
     return &runs_.emplace_back(process, std::move(round));
   }
 
+  void plan_threads(LoadRun* process) {
+    const std::string round = "threads:16:" + number("w36-backlog");
+    const Baseline curator{kTimesCurator, kCurator, plan_runs(curator_, round)};
+    const TaskRuns* ours = plan_runs(process, round);
+    const Baseline river{kTimesRiver, kRiver, plan_runs(river_, round), "spread against River"};
+    plan_.push_back({"threads", "16 threads of one client", ours, {curator, river}});
+  }
+
   void plan_library(const std::string& prefix, const std::string& place, const LockServers& servers,
                     const Peer& peer, LoadRun* peer_process) {
     LoadRun* const process = start(library(servers));
-    const auto compare = [&](const char* name, const std::string& title, const std::string& round) {
-      const TaskRuns* theirs = plan_runs(peer_process, round);
-      plan_.push_back(
-          {prefix + name, place + title, plan_runs(process, round), peer.ratio, theirs, peer.name});
-    };
     const std::string backlog = number("w36-backlog");
     plan_.push_back({prefix + "add", place + "16 producers", plan_runs(process, "add:16")});
     // In Go, the goroutines of one client would do the same as those of many.
-    if (prefix.empty()) compare("threads", "16 threads of one client", "threads:16:" + backlog);
-    compare("work", "16 workers, a backlog of " + backlog, work_round());
-    const TaskRuns* plain = plan_.back().ours;
+    if (prefix.empty()) plan_threads(process);
+    const Baseline theirs{peer.ratio, peer.name, plan_runs(peer_process, work_round())};
+    const TaskRuns* plain = plan_runs(process, work_round());
+    plan_.push_back(
+        {prefix + "work", place + "16 workers, a backlog of " + backlog, plain, {theirs}});
     const auto vary = [&](const char* name, const std::string& title, const std::string& round) {
-      plan_.push_back(
-          {prefix + name, place + title, plan_runs(process, round), kShareOfPlainRate, plain});
+      plan_.push_back({prefix + name,
+                       place + title,
+                       plan_runs(process, round),
+                       {{kShareOfPlainRate, "", plain}}});
     };
     const std::string workers = number("w36-workers-many");
     const std::string running = number("w36-running");
@@ -177,6 +198,19 @@ class TaskComparison {
     while (Clock::now() < end) {
       if (const auto ran = curator_->run(work_round()); !ran) return ran.error();
     }
+    return {};
+  }
+
+  Result<void> start_river() {
+    const std::filesystem::path twin = peers_.peers_dir / "task-load-river";
+    if (!std::filesystem::exists(twin)) return {};
+    PostgresqlServer& server = postgresql_.emplace(peers_.data_dir);
+    if (const std::optional<std::string> obstacle = server.obstacle()) {
+      std::fprintf(stderr, " River is left out: %s ...", obstacle->c_str());
+      return {};
+    }
+    if (Result<void> serving = server.start(); !serving) return serving;
+    river_ = start({kRiver, server.client_command(twin), {.ports = {server.port()}, .pids = {}}});
     return {};
   }
 
@@ -247,8 +281,10 @@ class TaskComparison {
   const LockServers conclaved_;
   std::optional<ServerCluster> etcd_;
   std::optional<ZooKeeperCluster> zookeeper_;
+  std::optional<PostgresqlServer> postgresql_;
   std::list<LoadRun> processes_;
   LoadRun* curator_ = nullptr;
+  LoadRun* river_ = nullptr;
   std::list<TaskRuns> runs_;  // in the order of the next turn
   std::vector<TaskRow> plan_;
 };

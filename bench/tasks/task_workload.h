@@ -6,6 +6,7 @@
 
 namespace conclave::bench {
 
+inline constexpr char kTimesRiver[] = "times River";
 inline constexpr char kShareOfPlainRate[] = "share of the plain rate";
 // The tasks that the slowest producer has added, divided by the mean of all producers.
 inline constexpr char kSlowestShare[] = "share of the slowest";
@@ -13,7 +14,7 @@ inline constexpr char kSlowestShare[] = "share of the slowest";
 inline constexpr char kMemoryGrowth[] = "growth of memory";
 inline constexpr char kTrafficGrowth[] = "growth of traffic";
 
-// W36: the task queue through the library, beside etcd's own queue and Curator's.
+// W36: the task queue through the library, beside etcd's own queue, Curator's and River.
 Result<std::vector<Row>> run_tasks(Rig& rig);
 
 }  // namespace conclave::bench
