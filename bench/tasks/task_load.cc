@@ -36,6 +36,7 @@ it up to a backlog of B tasks. These are the rounds:
 
   work:W:B        W workers, each with its own client, take tasks and finish them at once
   threads:W:B     the same, but the workers share one client
+  grouped:W:B     as threads, with the option group_starts
   running:W:B:N   as work, while another client holds N tasks
   retrying:W:B:N  as work, while N tasks pause before a retry
   wake:W          W workers are idle, and one task after another is added
@@ -64,6 +65,7 @@ struct Settings {
   std::string queue;
   Seconds length{};
   Seconds warm_up{};
+  bool group_starts = false;
 };
 
 conclave::Client connect(const Settings& settings) {
@@ -74,7 +76,8 @@ struct Worker {
   explicit Worker(const Settings& settings)
       : client(connect(settings)),
         session(checked(conclave::Session::open(client))),
-        tasks(session, settings.queue, {.retry_pause = std::chrono::hours(1)}) {}
+        tasks(session, settings.queue,
+              {.retry_pause = std::chrono::hours(1), .group_starts = settings.group_starts}) {}
 
   conclave::Client client;
   conclave::Session session;
@@ -278,8 +281,9 @@ std::string run_round(Settings settings, const std::string& round,
   settings.queue += "-" + round;
   if (is("add", 1)) return run_producers(settings, numbers[0]);
   if (is("wake", 1)) return wake_workers(settings, numbers[0]);
-  if (is("work", 2) || is("threads", 2)) {
-    return run_workers(settings, numbers[0], kind == "threads", numbers[1], 0);
+  if (is("work", 2) || is("threads", 2) || is("grouped", 2)) {
+    settings.group_starts = kind == "grouped";
+    return run_workers(settings, numbers[0], /*share_client=*/kind != "work", numbers[1], 0);
   }
   if (!is("running", 3) && !is("retrying", 3)) give_up("'" + round + "' is no round");
   bystanders.try_emplace(round, settings, numbers[2], kind == "running");

@@ -140,9 +140,12 @@ class TaskComparison {
   void plan_threads(LoadRun* process) {
     const std::string round = "threads:16:" + number("w36-backlog");
     const Baseline curator{kTimesCurator, kCurator, plan_runs(curator_, round)};
-    const TaskRuns* ours = plan_runs(process, round);
+    const TaskRuns* plain = plan_runs(process, round);
+    const TaskRuns* grouped = plan_runs(process, "grouped:16:" + number("w36-backlog"));
     const Baseline river{kTimesRiver, kRiver, plan_runs(river_, round), "spread against River"};
-    plan_.push_back({"threads", "16 threads of one client", ours, {curator, river}});
+    plan_.push_back({"threads", "16 threads of one client", plain, {curator, river}});
+    plan_.push_back(
+        {"grouped", "16 threads of one client, with group_starts", grouped, {curator, river}});
   }
 
   void plan_library(const std::string& prefix, const std::string& place, const LockServers& servers,
