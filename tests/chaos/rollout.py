@@ -15,12 +15,13 @@ DEGRADED = "/var/lib/degraded"
 
 
 def packaged_units(release: Release, timing_flags: str, timer_s: float) -> dict[str, Unit]:
-    """The release's services for both timers. Their arguments are those of its manual and its package, except for the times."""
+    """The release's services for both timers. Their arguments are those of its manual and its package, except for the times
+    and the upgrade script."""
     def text(name: str) -> str:
         return (release.source / "packaging/systemd" / name).read_text()
 
     upgrades = variables_in(release.manual.block("rollout.md", "/etc/conclave/rollout-upgrades"))
-    upgrades["ARGUMENTS"] = f"{timing_flags} {upgrades['ARGUMENTS']}"
+    upgrades["ARGUMENTS"] = f"{timing_flags} {upgrades['ARGUMENTS'].partition(' -- ')[0]} -- /usr/local/sbin/upgrade.sh"
     reboots = variables_in(text("conclave-reboot.default"))
     reboots["OPTIONS"] += f" {timing_flags}"
     return {"rollout": unit_of(f"conclave-rollout@{UPGRADES}", text("conclave-rollout@.service"), upgrades, timer_s),

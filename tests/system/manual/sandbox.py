@@ -69,6 +69,7 @@ class Sandbox:
         text = SYSTEM_FOLDER.sub(lambda folder: f"{self.root}{folder[0]}", ADDRESS.sub(self.free_address, text))
         text = re.sub(rf"(?<![\w/])(?:/usr)?/s?bin/({'|'.join(SUCCEEDING)}|nginx|conclave|sudo)\b",
                       rf"{self.bin}/\1", text)
+        text = text.replace("/usr/share/conclave/hooks/apt/upgrade", str(self.bin / "apt-get"))
         return re.sub(r"\bPATH=/", f"PATH={self.bin}:/", text)
 
     def start(self, command: str, in_background: bool) -> "Job":

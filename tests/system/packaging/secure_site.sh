@@ -45,8 +45,8 @@ for machine in 1 2 3; do
 done
 conclave rollout start upgrades --version 1 --fleet 6 --limit 50% --deadline 1h
 for machine in 1 2 3 7 8 9; do
-  example rollout.md /etc/conclave/rollout-upgrades | on $machine 'cat > /etc/conclave/rollout-upgrades; cd /usr/local/sbin
-    cp /bin/true healthy.sh; printf "#!/bin/sh\ntouch /run/reboot-required\n" | install /dev/stdin upgrade.sh
+  example rollout.md /etc/conclave/rollout-upgrades | on $machine 'cat > /etc/conclave/rollout-upgrades
+    cp /bin/true /usr/local/sbin/healthy.sh; rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*; touch /run/reboot-required
     systemctl enable --now conclave-rollout@upgrades.timer'
 done
 reboots=0

@@ -1,0 +1,182 @@
+"""hooks/apt/upgrade with the real apt and dpkg. They work in a directory of the test, so it needs no root."""
+import fcntl
+import hashlib
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+from rig import BIN, Process, Rig
+
+UPGRADE = pathlib.Path(__file__).resolve().parents[3] / "hooks/apt/upgrade"
+# A package's script stays here for as long as the file `slow` exists.
+SLOW = 'touch "$HOME/reached"; while [ -e "$HOME/slow" ]; do sleep 0.05; done'
+
+
+class AptUpgrade(Rig):
+    def setUp(self) -> None:
+        super().setUp()
+        if not shutil.which("apt-get"):
+            self.skipTest("there is no apt-get")
+        self.root, self.mirror = self.folder / "root", self.folder / "mirror"
+        self.mirror.mkdir()
+        self.published: dict[str, str] = {}
+        for name in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/dpkg", "var/lib/apt/lists/partial",
+                     "var/cache/apt/archives/partial", "var/log/apt"):
+            (self.root / name).mkdir(parents=True)
+        (self.root / "var/lib/dpkg/status").touch()
+        (self.root / "etc/apt/sources.list").write_text(f"deb [trusted=yes] copy:{self.mirror} ./\n")
+        (self.folder / "apt.conf").write_text(
+            f'Dir "{self.root}/"; Dir::State::status "{self.root}/var/lib/dpkg/status"; APT::Sandbox::User root;\n'
+            'Acquire::Retries 0; DPkg::Path "/usr/sbin:/usr/bin:/sbin:/bin";\n')
+        # A machine for builds may have told dpkg to keep edited files, which a user's machine has not.
+        (self.folder / ".dpkg.cfg").write_text(f"root {self.root}\nrefuse-confold\nrefuse-confdef\nforce-not-root\n"
+                                               "force-script-chrootless\nforce-unsafe-io\nlog /dev/null\n")
+        # The PATH is cron's.
+        self.host = [shutil.which("env"), "-i", "PATH=/usr/bin:/bin", f"HOME={self.folder}", f"DPKG_ROOT={self.root}",
+                     f"APT_CONFIG={self.folder}/apt.conf", "LANG=C.UTF-8", "LANGUAGE=de"]
+        self.publish("app", 1)
+        self.succeed("apt-get", "update")
+        self.succeed("apt-get", "-y", "install", "app")
+
+    def publish(self, name: str, version: int, fields: str = "", **scripts: str) -> None:
+        """The package has one configuration file, which changes with each version."""
+        tree, file = self.folder / f"{name}_{version}", self.mirror / f"{name}_{version}.deb"
+        control = f"Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: nobody\nDescription: a test\n{fields}"
+        files = {"DEBIAN/control": control, "DEBIAN/conffiles": f"/etc/{name}.conf\n", f"etc/{name}.conf": f"port {version}\n"}
+        for path, text in (files | {f"DEBIAN/{script}": f"#!/bin/sh -e\n{line}\n" for script, line in scripts.items()}).items():
+            (tree / path).parent.mkdir(parents=True, exist_ok=True)
+            (tree / path).parent.chmod(0o755)
+            (tree / path).write_text(text)
+            (tree / path).chmod(0o755)
+        self.succeed("dpkg-deb", "-Znone", "--root-owner-group", "--build", tree, file)
+        self.published[file.name] = (f"{control}Filename: {file.name}\nSize: {file.stat().st_size}\n"
+                                     f"SHA256: {hashlib.sha256(file.read_bytes()).hexdigest()}\n")
+        (self.mirror / "Packages").write_text("\n".join(self.published.values()))
+        # apt takes a list with the same time for the same list.
+        os.utime(self.mirror / "Packages", (len(self.published) * 1000,) * 2)
+
+    def succeed(self, *words: object) -> None:
+        self.assertEqual(self.start(*self.host, *words).wait(), 0, self.recent())
+
+    def installed(self) -> list[str]:
+        query = self.start(*self.host, "dpkg-query", "-Wf", r"${Package} ${Version} ${db:Status-Status}\n", output="installed")
+        self.assertEqual(query.wait(), 0, self.recent())
+        return (self.folder / "installed").read_text().replace(" installed", "").splitlines()
+
+    def start_until_slow_script(self, *words: object) -> Process:
+        (self.folder / "slow").touch()
+        process = self.start(*self.host, *words)
+        self.until("the package's script", (self.folder / "reached").exists)
+        return process
+
+    def cut_the_power_in_slow_script(self) -> None:
+        upgrade = self.start_until_slow_script(UPGRADE)
+        # A parent dies before its children, so that it cannot record their end.
+        doomed = [upgrade.pid]
+        for pid in doomed:
+            try:
+                doomed += map(int, subprocess.run(["pgrep", "-P", str(pid)], capture_output=True).stdout.split())
+                os.kill(pid, signal.SIGKILL)
+            except ProcessLookupError:
+                continue
+        upgrade.wait()
+        (self.folder / "slow").unlink()
+
+    def test_a_rollout_installs_an_update_that_is_not_in_the_hosts_lists_yet(self) -> None:
+        self.publish("app", 2)
+        self.start_store(BIN / "conclaved")
+        self.do("rollout", "start", "upgrades", "--version", "2", "--fleet", "1")
+        self.succeed(BIN / "conclave", "--endpoints", self.endpoints, "rollout", "run", "upgrades", "--state-dir", "state", "--", UPGRADE)
+        self.assertIn("1 of 1 done", self.output("rollout", "status", "upgrades"))
+        self.assertEqual(self.installed(), ["app 2"])
+        self.assertEqual((self.root / "etc/app.conf").read_text(), "port 2\n")
+
+    def test_it_fails_if_one_list_cannot_be_fetched(self) -> None:
+        self.publish("app", 2)
+        with open(self.root / "etc/apt/sources.list", "a") as sources:
+            sources.write(f"deb [trusted=yes] http://127.0.0.1:{self.port()}/security ./\n")
+        self.assertEqual(self.start(*self.host, UPGRADE).wait(), 100)
+        self.assertIn("E: Failed to fetch", self.recent())
+        self.assertEqual(self.installed(), ["app 1"])
+
+    def test_it_keeps_an_edited_file_and_asks_nothing(self) -> None:
+        (self.root / "etc/app.conf").write_text("mine\n")
+        self.publish("app", 2, postinst='[ "$DEBIAN_FRONTEND" = noninteractive ]')
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 2"])
+        self.assertEqual((self.root / "etc/app.conf").read_text(), "mine\n")
+
+    def test_it_waits_for_each_lock(self) -> None:
+        locks = "lib/dpkg/lock-frontend", "lib/dpkg/lock", "lib/apt/lists/lock", "cache/apt/archives/lock"
+        for version, name in enumerate(locks, 2):
+            self.publish("app", version)
+            self.log.truncate(0)
+            with open(self.root / "var" / name, "w") as lock:
+                fcntl.lockf(lock, fcntl.LOCK_EX)
+                upgrade = self.start(*self.host, UPGRADE)
+                self.until(f"a wait for {name}", lambda: "waiting for that lock" in self.recent())
+            self.assertEqual(upgrade.wait(), 0, self.recent())
+            self.assertEqual(self.installed(), [f"app {version}"])
+
+    def test_it_installs_a_new_dependency_and_respects_a_hold(self) -> None:
+        self.publish("kernel", 1)
+        self.succeed(UPGRADE, "kernel")
+        self.succeed("apt-mark", "hold", "app")
+        self.publish("app", 2)
+        self.publish("image", 2)
+        self.publish("kernel", 2, "Depends: image\n")
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 1", "image 2", "kernel 2"])
+
+    def test_arguments_choose_a_version_and_go_back(self) -> None:
+        for version in 2, 3:
+            self.publish("app", version)
+        for version in 2, 1:
+            self.succeed(UPGRADE, "--allow-downgrades", f"app={version}")
+            self.assertEqual(self.installed(), [f"app {version}"])
+
+    def test_a_broken_package_fails_every_run_until_a_newer_one_mends_it(self) -> None:
+        self.publish("app", 2, postinst="false")
+        for _ in range(2):
+            self.assertEqual(self.start(*self.host, UPGRADE).wait(), 100, self.recent())
+        self.publish("app", 3)
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 3"])
+
+    def test_it_finishes_after_a_power_cut_while_configuring(self) -> None:
+        self.publish("library", 2, postinst=SLOW)
+        self.publish("app", 2, "Depends: library\n")
+        (self.root / "etc/app.conf").write_text("mine\n")
+        self.cut_the_power_in_slow_script()
+        self.assertEqual(self.installed(), ["app 2 unpacked", "library 2 half-configured"])
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 2", "library 2"])
+        self.assertEqual((self.root / "etc/app.conf").read_text(), "mine\n")
+
+    def test_it_finishes_after_a_power_cut_while_unpacking(self) -> None:
+        self.publish("library", 1)
+        self.succeed(UPGRADE, "library")
+        # Whichever package comes second is interrupted, and the first then lacks its dependency.
+        second_is_slow = f'if ! mkdir "$HOME/first"; then {SLOW}; fi'
+        self.publish("library", 2, "Depends: app (= 2)\n", preinst=second_is_slow)
+        self.publish("app", 2, "Depends: library (= 2)\n", preinst=second_is_slow)
+        self.cut_the_power_in_slow_script()
+        self.assertCountEqual([line.split()[-1] for line in self.installed()], ["unpacked", "half-installed"])
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 2", "library 2"])
+
+    def test_stopping_conclave_lets_dpkg_finish(self) -> None:
+        # The package's script goes on for longer than conclave spares the processes that a command has left behind.
+        self.publish("app", 2, postinst=f"{SLOW}; sleep 2")
+        self.start_store(BIN / "conclaved")
+        self.do("rollout", "start", "upgrades", "--version", "2", "--fleet", "1")
+        run = BIN / "conclave", "--endpoints", self.endpoints, "rollout", "run", "upgrades", "--state-dir", "state", "--", UPGRADE
+        host = self.start_until_slow_script(*run)
+        host.terminate()
+        (self.folder / "slow").unlink()
+        host.wait()
+        self.assertEqual(self.installed(), ["app 2"], self.recent())
+        self.succeed(*run)
+        self.assertIn("1 of 1 done", self.output("rollout", "status", "upgrades"))
