@@ -34,6 +34,7 @@
 #include "conclave/conclaved/service_manager.h"
 #include "conclave/conclaved/waiting_handler.h"
 #include "conclave/front/front.h"
+#include "conclave/node/data_directory.h"
 #include "conclave/node/node.h"
 #include "conclave/proxy/proxy.h"
 #include "conclave/tls/self_signed.h"
@@ -470,5 +471,6 @@ int main(int argc, char** argv, char** envp) {
     std::fputs(line->text.c_str(), stdout);
     return kStopped;
   }
+  const AsDataOwner as_owner(line->config->node.data_dir);
   return serve(*std::move(line->config), signal_fd);
 }

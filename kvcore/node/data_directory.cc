@@ -7,6 +7,11 @@
 #include <system_error>
 
 #include <errno.h>
+#include <linux/capability.h>
+#include <linux/securebits.h>
+#include <pwd.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -367,6 +372,30 @@ Result<std::string> DataDirectory::put_aside() const {
   if (Result<void> synced = wal::PosixDisk().sync_directory(path_); !synced) return synced.error();
   if (Result<void> removed = remove_durably(damaged()); !removed) return removed.error();
   return aside;
+}
+
+AsDataOwner::AsDataOwner(const std::string& path) {
+  if (::geteuid() != 0 || ::prctl(PR_CAPBSET_READ, CAP_DAC_OVERRIDE) != 1) return;
+  struct stat found {};
+  if (::stat((path + "/member").c_str(), &found) != 0 && ::stat(path.c_str(), &found) != 0) {
+    // A new directory goes to its parent's owner only if that is the user of the systemd unit.
+    const passwd* service = ::getpwnam("conclave");  // NOLINT(concurrency-mt-unsafe): at the start
+    const fs::path parent = fs::path(path + "/..").lexically_normal();
+    if (!service || ::stat(parent.c_str(), &found) != 0 || found.st_uid != service->pw_uid) return;
+  }
+  // Without this bit, root would lose its right to read keys and snapshots that only root may read.
+  const int bits = ::prctl(PR_GET_SECUREBITS);
+  if (found.st_uid == 0 || ::prctl(PR_SET_SECUREBITS, bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
+  former_securebits_ = bits;
+  ::setfsgid(found.st_gid);
+  ::setfsuid(found.st_uid);
+}
+
+AsDataOwner::~AsDataOwner() {
+  if (former_securebits_ < 0) return;
+  ::setfsuid(0);
+  ::setfsgid(::getegid());
+  ::prctl(PR_SET_SECUREBITS, former_securebits_);
 }
 
 }  // namespace conclave::server

@@ -120,4 +120,17 @@ class DataDirectory {
   const std::string path_;
 };
 
+// While this object lives, the files that root makes belong to the owner of the data at `path`,
+// whose server must open them later. Root keeps its rights. This holds for the calling thread and
+// for the threads that it starts. It does nothing for other users, or where the system forbids it.
+class AsDataOwner {
+ public:
+  explicit AsDataOwner(const std::string& path);
+  AsDataOwner(const AsDataOwner&) = delete;
+  ~AsDataOwner();
+
+ private:
+  int former_securebits_ = -1;  // -1: nothing was changed
+};
+
 }  // namespace conclave::server

@@ -10,6 +10,7 @@ add_dependencies(release_samples_test conclaved conclave)
 
 conclave_python_test(release_transcripts processes transcripts_test)
 conclave_python_test(release_site processes sample_site_test)
+conclave_python_test(release_root_server processes root_server_test)
 conclave_python_test(release_python processes python_test)
 conclave_python_test(release_declarations processes declarations_test)
 conclave_python_test(release_hooks long hooks_of_release_test)

@@ -12,6 +12,7 @@ target_compile_definitions(conclaved_test PRIVATE OPENSSL_PROBE="$<TARGET_FILE:o
   CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 conclave_python_test(server_rollback processes rollback_test.RolledBackDisk)
+conclave_python_test(server_data_owner processes data_owner_test)
 conclave_python_test(server_revocation processes revocation_test.OneMember revocation_test.ThreeMembers)
 conclave_python_test(release_mixed_revocation long revocation_test.BesideFormerRelease)
 set_property(TEST release_mixed_revocation APPEND PROPERTY ENVIRONMENT

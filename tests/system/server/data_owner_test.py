@@ -1,0 +1,49 @@
+"""What root's programs make in another user's data directory belongs to that user."""
+import os
+import pathlib
+import unittest
+
+from rig import BIN, Process, Rig, get
+
+OWNER = (65534, 65533)
+
+
+@unittest.skipUnless(os.geteuid() == 0, "this needs root")
+class RootInAnotherUsersDirectory(Rig):
+    def directory_of_owner(self, name: str) -> pathlib.Path:
+        (self.folder / name).mkdir(0o700)
+        os.chown(self.folder / name, *OWNER)
+        return self.folder / name
+
+    def serve(self, *flags: object) -> Process:
+        port = self.port()
+        self.endpoints = f"127.0.0.1:{port}"
+        server = self.start(BIN / "conclaved", "--listen-client-urls", f"http://{self.endpoints}", *flags)
+        self.until("the server", lambda: get(port, "/readyz")[0] == 200)
+        return server
+
+    def owners(self, directory: pathlib.Path) -> set[tuple[int, int]]:
+        return {(path.lstat().st_uid, path.lstat().st_gid) for path in [directory, *directory.rglob("*")]}
+
+    def test_a_start_and_a_force_that_are_killed(self) -> None:
+        data = self.directory_of_owner("data")
+        for flags in ["--peer-auto-tls"], ["--force-new-cluster"]:
+            server = self.serve("--data-dir", data, "--wal-dir", "wal", *flags)
+            self.do("put", "greeting", "hello")
+            self.do("defrag")
+            server.kill()
+            server.wait()
+            self.assertEqual(self.owners(data) | self.owners(self.folder / "wal"), {OWNER})
+        self.assertTrue((data / "alone").exists())
+
+    def test_a_restore_of_a_snapshot_that_only_root_may_read(self) -> None:
+        self.serve("--data-dir", "source")
+        self.do("snapshot", "save", "backup.db")
+        data = self.directory_of_owner("data")
+        self.do("snapshot", "restore", "backup.db", "--data-dir", data)
+        self.assertTrue((data / "member").exists())
+        self.assertEqual(self.owners(data), {OWNER})
+        # Somebody who only owns the parent, such as a home directory, does not get to read the data.
+        copy = self.directory_of_owner("home") / "copy"
+        self.do("snapshot", "restore", "backup.db", "--data-dir", copy)
+        self.assertEqual(self.owners(copy), {(0, os.getegid())})
