@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# bad_day.sh BUILD: follows recovery.md through a drill, failed and interrupted restores, new addresses, a second restore, a theft and
-# a replaced member. All the while, a client without rights tries to write to every member, and fences must only rise.
+# bad_day.sh BUILD: follows recovery.md through a drill, failed and interrupted restores, new addresses, a second restore, a theft, a
+# replaced member, a look into a backup, and forced members. All the while, a client without rights tries to write to every member, and fences must only rise.
 # shellcheck source-path=SCRIPTDIR
 . "${0%/*}/machines.sh"
-declare -A names=([1]=a [2]=b [3]=c [4]=a [5]=b [6]=c [7]=app [8]=guest [100]=workstation)
+declare -A names=([1]=a [2]=b [3]=c [4]=a [5]=b [6]=c [7]=app [8]=guest [9]=a [100]=workstation)
 snapshot=/var/backups/restore.db
 fence=0
 
@@ -60,7 +60,7 @@ says 'Nothing to do' install_bundle 7 app
 on 8 'cat > try.sh; systemd-run -q bash /opt/try.sh' << 'END_OF_SCRIPT'
 set -a; . /etc/conclave/connection.conf
 while sleep 0.3; do
-  for member in 1 2 3 4 5 6; do
+  for member in 1 2 3 4 5 6 9; do
     conclave --endpoints https://10.0.0.$member:2379 --command-timeout 500ms put saved guest >> /run/attempts 2>&1 && touch /run/has-written &
   done
   wait
@@ -126,7 +126,7 @@ on 7 'cp -r /etc/conclave stolen'
 as_thief() { on 7 "conclave --endpoints https://10.0.0.$1:2379 --cacert stolen/ca.pem --cert stolen/client.pem --key stolen/client.key put deploy/x y"; }
 as_thief 4
 conclave del deploy/x
-on 100 "$(example security.md 'setup revoke app'); conclave setup client app --for 'lock deploy'"
+on 100 "$(example revocation.md 'setup revoke app'); conclave setup client app --for 'lock deploy'"
 install_bundle 7 app
 for machine in 4 5 6; do refuses 'refused the certificate' as_thief $machine; done
 check older
@@ -141,4 +141,62 @@ on 100 "$(example production.md 'replaces c' | grep -v ^scp | sed s/10.0.0.3/10.
 says 'is healthy' install_bundle 6 c
 refuses 'refused the certificate' as_thief 6
 check older
+
+echo "$SECONDS s: a deleted key is read from the daily backup"
+conclave put greeting hello
+conclave setup admin
+install_bundle 4 root
+on 4 'systemctl enable --now conclave-backup.timer'
+eventually on 4 'journalctl -u conclave-backup | grep checksum'
+conclave del greeting
+says '^hello$' on 4 "$(example recovery.md 'data-dir copy' | sed 's/10.0.0.1/10.0.0.4/; s/day-3/day-?/')"
+on 4 'test ! -e copy'
+check older
+
+echo "$SECONDS s: a majority is lost"
+# force MACHINE: the manual's lines return once the member serves alone, and leave no flag.
+force() {
+  on "$1" "$(example server.md set-environment)"
+  on "$1" "grep -c FORCE /proc/\$(systemctl show --value -p MainPID conclaved)/environ | grep -qx 0"
+}
+# replace MACHINE: gives the machine a new member in place of its former one.
+replace() {
+  on "$1" "rm -rf /var/lib/conclave/lost; $(example production.md /var/lib/conclave/lost)"
+  conclave setup member "${names[$1]}=10.0.0.$1" --replaces "${names[$1]}"
+  says 'is healthy' install_bundle "$1" "${names[$1]}"
+}
+for machine in 5 6; do on $machine 'systemctl stop conclaved'; done
+force 4
+for machine in 5 6; do replace $machine; done
+on 4 'systemctl restart conclaved'
+check older
+
+echo "$SECONDS s: the last member moves to a new machine, and root copies its files"
+for machine in 4 5 6; do on $machine 'systemctl stop conclaved'; done
+on 4 'tar -C / -c var/lib/conclave etc/conclave etc/default/conclaved' > /run/member.tar
+power_off 4
+add_machine 9 '{,d}'
+moved() { example server.md "$1" | grep -v ^scp | sed 's/10.0.0.4/10.0.0.9/; s/10.0.0.1:/10.0.0.4:/'; }
+on 9 'systemctl stop conclaved; rm -r /var/lib/conclave; tar -C / -x --no-same-owner' < /run/member.tar
+on 9 "$(moved 'sed -i')"
+force 9
+on 100 "$(moved for-restore)"
+says 'is healthy' install_bundle 9 a
+for machine in 5 6; do replace $machine; done
+for machine in 7 8; do
+  conclave setup client "${names[$machine]}"
+  on 100 "cat ~/conclave-ca/${names[$machine]}.bundle" | on $machine 'cat > bundle; conclave setup install bundle --force'
+done
+check older
+
+echo "$SECONDS s: root forces and restores by hand, and the unit opens the files"
+for machine in 5 6; do on $machine 'systemctl stop conclaved'; done
+on 9 'systemctl stop conclaved; systemd-run -q -u by-hand -p Type=notify -p EnvironmentFile=/etc/default/conclaved conclaved --force-new-cluster'
+on 9 'systemctl kill -s KILL by-hand; systemctl stop by-hand; systemctl start conclaved'
+check older
+on 100 'cat newer' | on 9 "cat > $snapshot"
+on 9 "$(example production.md /var/lib/conclave/lost)"
+on 9 "conclave snapshot restore $snapshot --name a --initial-advertise-peer-urls https://10.0.0.9:2380 --data-dir /var/lib/conclave/data"
+on 9 'systemctl start conclaved'
+check newer
 echo "all is well"
