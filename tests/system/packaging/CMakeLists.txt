@@ -7,5 +7,7 @@ if(NOT CONCLAVE_SANITIZE)
   add_test(NAME packaging_from_patroni COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/from_patroni.sh ${CMAKE_BINARY_DIR})
   add_test(NAME packaging_secure_site COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/secure_site.sh ${CMAKE_BINARY_DIR})
   add_test(NAME packaging_bad_day COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bad_day.sh ${CMAKE_BINARY_DIR})
-  set_tests_properties(packaging_bad_day packaging_secure_site packaging_debian packaging_from_patroni PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  add_test(NAME packaging_patch_day COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/patch_day.sh ${CMAKE_BINARY_DIR})
+  set_tests_properties(packaging_bad_day packaging_patch_day packaging_secure_site packaging_debian packaging_from_patroni
+    PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
 endif()

@@ -16,6 +16,7 @@ make_image() {
   # shellcheck disable=SC2016  # The inner shell expands it.
   "$tree/tests/system/platforms/in_system.sh" "$image" root 'export DEBIAN_FRONTEND=noninteractive; cd /opt && apt-get update -qq &&
     apt-get install -qq --no-install-recommends postgresql patroni python3-etcd ./conclave/conclave{,d}_*.deb &&
+    apt-get install -qq --no-install-recommends --download-only nginx needrestart unattended-upgrades &&
     dpkg --purge conclave conclaved && rm -f postgresql-*.deb && apt-get download "postgresql-$(ls /usr/lib/postgresql)"' > /dev/null
   rm "$image/usr/sbin/policy-rc.d"
   : > "$image/etc/machine-id"
