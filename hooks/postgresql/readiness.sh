@@ -34,6 +34,40 @@ READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_num
   current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
   current_setting('recovery_min_apply_delay'), $FREE_TEXTS FROM pg_stat_get_archiver()"
 
+# A failover reloads the files, but logins test only what the server has loaded. The columns are the settings that a reload would change, the last
+# reload's time, whether the rules parse, hashes of the hooks' own rule, of each rule for replication and of all rules, and the rules' files.
+print_reload_query() {
+  echo "WITH rules AS (SELECT *, row_number() OVER () place, hashtext(concat(type, database, user_name, address, netmask, auth_method, options,
+      ARRAY(SELECT (sys_name, pg_username) FROM pg_ident_file_mappings WHERE 'map=' || map_name = ANY (options)))) hash FROM pg_hba_file_rules),
+    files AS (SELECT DISTINCT ON (1) lower(name) AS name, setting AS wanted FROM pg_file_settings WHERE error IS NULL ORDER BY 1, seqno DESC)
+  SELECT (SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings LEFT JOIN files USING (name) WHERE source <> 'command line'
+      AND name ~ '^(synchronous_standby_names|restore_command|recovery_end_command|ssl|ssl_.*_file)\$' AND setting <> coalesce(wanted, boot_val)
+      AND CASE name WHEN 'ssl' THEN setting::bool <> coalesce(wanted, boot_val)::bool ELSE true END), extract(epoch FROM pg_conf_load_time()),
+    count(type) = count(*), (array_agg(hash ORDER BY place) FILTER (WHERE type = 'local' AND database && '{all,postgres}'
+      AND user_name && ARRAY['all', user::text]))[1], string_agg(hash || ',', '' ORDER BY place) FILTER (WHERE type <> 'local'
+      AND 'replication' = ANY (database) AND (user_name && ARRAY['all', '${PGUSER//\'/\'\'}'] OR user_name::text ~ '[+/]')
+      AND (concat(address) NOT IN ('127.0.0.1', '::1') OR '${CONCLAVE_VALUE:+${CONCLAVE_VALUE//\'/}}' ~ '^(localhost|127[.]|.::1])')), sum(hash * place),
+    concat_ws('|', current_setting('hba_file'), current_setting('ident_file'), string_agg(DISTINCT to_jsonb(rules) ->> 'file_name', '|')) FROM rules"
+}
+
+# $1 is the answer to that query, if the caller has it. PostgreSQL does not show the rules that it has loaded, so the hooks note those
+# of the files while no file is newer than the last reload. A rule for replication that follows the noted ones takes no login away.
+test_reload() {
+  local row=${1:-} settings time parses own others all files noted_time='' noted_own='' noted_others='' noted_all=''
+  [[ -n $row ]] || row=$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null) || return 0
+  IFS='|' read -r settings time parses own others all files <<< "$row"
+  [[ -z $settings ]] || finding 5 "a failover would load an untested change of $settings; reload PostgreSQL there now [unloaded_settings]"
+  [[ $parses == t ]] && IFS='|' read -ra files <<< "$files" || return 0
+  { IFS='|' read -r noted_time noted_own noted_others noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own
+  if [[ $time != "$noted_time" && -z $(run find -L "${files[@]}" -newerct "@$time" ! -newerct now 2> /dev/null) ]]; then
+    write_file "$state/loaded-rules" <<< "$time|$own|$others|$all" 2> /dev/null || true
+  elif [[ $own != "$noted_own" || $others != "$noted_others"* || (-z $noted_time$others && ${#peers[@]} != 0) ]]; then
+    finding 5 "a failover would load untested rules for replication or the hooks from pg_hba.conf or pg_ident.conf; reload PostgreSQL there now [unloaded_rules]"
+  elif [[ $all != "$noted_all" ]]; then
+    finding 0 "note: pg_hba.conf or pg_ident.conf has changed since the last reload; reload PostgreSQL there, or a failover will [unloaded_files]"
+  fi
+}
+
 test_primary() {
   local copies named_replicas row mark stranded slots=("$data"/pg_replslot/*)
   count_copies "${commit_level:-}" "${standby_names:-}"
@@ -101,8 +135,8 @@ test_peer() {
   [[ -z $failover_slots ]] || test_slot_copies "$1"
 }
 
-# Starting psql costs as much as a login, so one psql visits all servers while nothing is wrong. Sets `row` to this server's answer,
-# and `answers` to those of the peers. If this fails, separate logins find the cause.
+# Starting psql costs as much as a login, so one psql visits all servers while nothing is wrong. Sets `row` and `reload_row` to this server's
+# answers, and `answers` to those of the peers. If this fails, separate logins find the cause.
 ask_all_servers() {
   local each lines options=${connection_options//\\/\\\\} commands=()
   ((${#found_since[@]} == 0)) || return 1
@@ -111,11 +145,11 @@ ask_all_servers() {
     commands+=("\\connect -reuse-previous=off 'host=$value_host port=$value_port ${options//\'/\'\'} $AS_RECEIVER'"
       'SHOW archive_mode' 'SHOW synchronous_standby_names')
   done
-  each=$(PGAPPNAME=conclave sql "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1
+  each=$(PGAPPNAME=conclave sql "$(print_reload_query)" "$READINESS_QUERY" "${commands[@]}" '\echo end' 2> /dev/null) || return 1
   mapfile -t lines <<< "$each"
-  ((${#lines[@]} == 2 * ${#peers[@]} + 2)) || return 1
-  row=${lines[0]}
-  for each in "${!peers[@]}"; do answers+=("${lines[*]:2*each+1:2}"); done
+  ((${#lines[@]} == 2 * ${#peers[@]} + 3)) || return 1
+  reload_row=${lines[0]} row=${lines[1]}
+  for each in "${!peers[@]}"; do answers+=("${lines[*]:2*each+2:2}"); done
 }
 
 # The arguments are the files for TLS, without which the server does not start. While nothing is wrong, one program tests everything.
@@ -135,7 +169,7 @@ test_files() {
 
 # Call is_running first.
 test_readiness() {
-  local row each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
+  local row reload_row='' each texts is_standby is_read_only bad_line archive_mode waiting failed replicas delay cluster_name failover_slots='' password_version='' answers=()
   as_owner=(timeout --foreground 20 "${as_owner[@]}")
   connection_options=$(list_connection_options)
   if ! ask_all_servers && ! row=$(PGAPPNAME=conclave PGCONNECT_TIMEOUT=15 sql "$READINESS_QUERY" 2>&1); then
@@ -143,12 +177,12 @@ test_readiness() {
     return
   fi
   IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay texts <<< "${row##*$'\n'}"
-  mapfile -t -d $'\37' texts <<< "$texts"$'\37'
-  unset 'texts[-1]'
+  mapfile -t -d $'\37' texts < <(printf '%s\37' "$texts")
   texts=("${texts[@]//$'\36'/$'\n'}") cluster_name=${texts[0]}
   [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off [read_only]"
   [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf [bad_hba]"
   test_files "${texts[@]:4}"
+  test_reload "$reload_row"
   if [[ -n $waiting && ($archive_mode == always || $archive_mode$is_standby == onf) ]]; then
     if [[ $waiting == "$failed" ]]; then each=15; else each=40; fi
     finding "$each" "its archiver keeps failing or hangs at $waiting; see the server's log, and mend archive_command [archiver_fails]"

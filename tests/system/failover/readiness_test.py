@@ -115,6 +115,90 @@ class Readiness(WithCandidates):
                 self.assertGreater(int(self.ask(monitor, f"{role} {leader.value}")[1]), before)
 
 
+class Reloads(WithCandidates):
+    """A failover reloads the files, which may have changed since the server has read them."""
+
+    RULES = "local all all trust\nhost all all 127.0.0.1/32 trust\nhost replication all 127.0.0.1/32 trust\n"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.leader, self.replica = self.group(2, SYNCHRONOUS)
+        self.rules = self.replica.data / "pg_hba.conf"
+        self.load(self.RULES)
+
+    def load(self, rules: str) -> None:
+        self.rules.write_text(rules)
+        before = self.replica.sql("SELECT pg_conf_load_time(), pg_reload_conf()")
+        self.until("the reload", lambda: self.replica.sql("SELECT pg_conf_load_time()") != before)
+
+    def findings(self) -> list[str]:
+        """Runs the test once, and returns the kinds of its findings."""
+        script = """for each in wal health leader periodic readiness server; do . "$0/$each.sh"; done
+            findings= peers=("$1"); is_running; test_reload; echo "$findings" """
+        said = subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", self.leader.value], text=True,
+                                       env=self.replica.hook_environment())
+        return [("note " if " note: " in line else "") + line.rpartition("[")[2][:-1] for line in said.splitlines() if line]
+
+    def test_an_edit_before_the_first_test_is_reported_until_the_reload(self) -> None:
+        self.watch(self.replica, self.leader)
+        self.expect("follower", self.leader)
+        self.rules.write_text("host replication all all reject\n" + self.RULES)
+        self.expect("follower", self.leader, "untested rules for replication")
+        self.replica.sql("SELECT pg_reload_conf()")
+        self.expect("follower", self.leader)
+
+    def test_only_an_edit_that_could_spoil_a_failover_is_a_problem(self) -> None:
+        self.assertEqual(self.findings(), [])
+        for rules, expected in [
+            (self.RULES, []), ("# a comment\n" + self.RULES.replace(" ", "\t"), []), (self.RULES + "nonsense\n", []),
+            ("host app app 192.0.2.0/24 md5\n" + self.RULES, ["note unloaded_files"]),
+            ("host replication backup 192.0.2.0/24 md5\n" + self.RULES, ["note unloaded_files"]),
+            (self.RULES + "host replication all 192.0.2.0/24 md5\nlocal all all md5\n", ["note unloaded_files"]),
+            (self.RULES.replace("replication", "app"), ["unloaded_rules"]),
+            (self.RULES.replace("replication all 127.0.0.1", "replication all 192.0.2.1"), ["unloaded_rules"]),
+            (self.RULES.removesuffix("trust\n") + "md5\n", ["unloaded_rules"]),
+            ("local all all md5\n" + self.RULES, ["unloaded_rules"]), (self.RULES, []),
+        ]:
+            with self.subTest(rules):
+                self.rules.write_text(rules)
+                self.assertEqual(self.findings(), expected)
+
+    def test_an_edit_of_a_file_that_the_rules_use_is_reported(self) -> None:
+        files = {"pg_ident.conf": f"own {OWNER.pw_name} {OWNER.pw_name}\nown root {OWNER.pw_name}\n", "users": "all\n"}
+        rules = "local all all peer map=own\nhost replication @users 127.0.0.1/32 trust\n"
+        if self.replica.version() >= 16:
+            files["more.conf"] = "host replication all 192.0.2.0/24 trust\n"
+            rules += "include more.conf\n"
+        for name, text in files.items():
+            (self.replica.data / name).write_text(text)
+        self.load(rules)
+        self.assertEqual(self.findings(), [])
+        for name, text in files.items():
+            with self.subTest(name):
+                (self.replica.data / name).write_text("other\n" if name == "users" else "")
+                self.assertEqual(self.findings(), ["unloaded_rules"])
+                (self.replica.data / name).write_text(text)
+                self.assertEqual(self.findings(), [])
+
+    def test_an_edit_from_before_the_monitor_is_a_problem_only_if_no_replica_could_log_in(self) -> None:
+        self.rules.touch()
+        self.assertEqual(self.findings(), ["note unloaded_files"])
+        self.rules.write_text(self.RULES.replace("replication", "app"))
+        self.assertEqual(self.findings(), ["unloaded_rules"])
+
+    def test_only_a_setting_that_a_failover_depends_on_is_reported(self) -> None:
+        file = self.replica.data / "postgresql.conf"
+        before = file.read_text()
+        for text, expected in [
+            (before + "work_mem = 9MB\nmax_connections = 200\nssl = 'FALSE'\n", []), (before + "ssl = nonsense\n", []),
+            (before + "synchronous_standby_names = other\n", ["unloaded_settings"]), (before.replace(SYNCHRONOUS, ""), ["unloaded_settings"]),
+            (before + "restore_command = 'exit 255'\n", ["unloaded_settings"]), (before + "ssl = on\n", ["unloaded_settings"]), (before, []),
+        ]:
+            with self.subTest(text[-60:]):
+                file.write_text(text)
+                self.assertEqual(self.findings(), expected)
+
+
 class Logins(WithCandidates):
     def with_passwords(self) -> tuple[Server, Server, pathlib.Path]:
         leader, replica = self.group(2)
