@@ -50,12 +50,10 @@ print_reload_query() {
     concat_ws('|', current_setting('hba_file'), current_setting('ident_file'), string_agg(DISTINCT to_jsonb(rules) ->> 'file_name', '|')) FROM rules"
 }
 
-# $1 is the answer to that query, if the caller has it. PostgreSQL does not show the rules that it has loaded, so the hooks note those
-# of the files while no file is newer than the last reload. A rule for replication that follows the noted ones takes no login away.
+# PostgreSQL does not show its loaded rules, so this notes those of the files while no file is newer than the last reload. $1 may be the query's answer.
 test_reload() {
-  local row=${1:-} settings time parses own others all files noted_time='' noted_own='' noted_others='' noted_all=''
-  [[ -n $row ]] || row=$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null) || return 0
-  IFS='|' read -r settings time parses own others all files <<< "$row"
+  local settings time parses own others all files noted_time='' noted_own='' noted_others='' noted_all=''
+  IFS='|' read -r settings time parses own others all files <<< "${1:-$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null)}"
   [[ -z $settings ]] || finding 5 "a failover would load an untested change of $settings; reload PostgreSQL there now [unloaded_settings]"
   [[ $parses == t ]] && IFS='|' read -ra files <<< "$files" || return 0
   { IFS='|' read -r noted_time noted_own noted_others noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own

@@ -6,7 +6,7 @@ import stat
 import subprocess
 
 from copies_test import SYNCHRONOUS, WithCopies
-from hooks_test import recycle_wal
+from hooks_test import recycle_wal, rows
 from redis_rig import RedisRig
 from server import HOOKS, OWNER, PROGRAMS, Server
 from settings_test import WithMonitor
@@ -197,6 +197,55 @@ class Reloads(WithCandidates):
             with self.subTest(text[-60:]):
                 file.write_text(text)
                 self.assertEqual(self.findings(), expected)
+
+
+class Restores(WithMonitor):
+    def back_up(self, server: Server, folder: pathlib.Path) -> None:
+        server.as_owner(PROGRAMS / "pg_basebackup", "-h", self.folder, "-p", server.port, "-U", OWNER.pw_name, "-c", "fast", "-N", "-D", folder)
+
+    def restore(self) -> tuple[Server, Server]:
+        """Both servers are stopped. The first has a backup, which lacks the row of the second."""
+        leader, replica = self.group(2)
+        self.back_up(leader, leader.folder / "backup")
+        leader.sql("INSERT INTO writes VALUES (1)")
+        self.until("the row", lambda: rows(replica) == ["1"])
+        replica.stop()
+        self.succeeds(leader, "on-demote")
+        leader.power_off()
+        leader.data.rename(leader.folder / "former")
+        (leader.folder / "backup").rename(leader.data)
+        return leader, replica
+
+    def warnings_of_promotion(self, server: Server) -> str:
+        self.succeeds(server, "on-leader")
+        return "".join(line for line in server.reports if line.startswith("warning"))
+
+    def test_a_backup_that_starts_as_a_standby_replaces_newer_data(self) -> None:
+        leader, replica = self.restore()
+        leader.as_owner("touch", leader.data / "standby.signal")
+        leader.start()
+        self.assertEqual(self.warnings_of_promotion(leader), "")
+        self.follow(replica, leader)
+        self.assertEqual((rows(leader), rows(replica), len(replica.saved())), ([], [], 1))
+
+    def test_a_backup_that_starts_as_a_primary_is_reported_once(self) -> None:
+        leader, _ = self.restore()
+        leader.start()
+        # A candidate reports its position before it leads, and that changes the hooks' notes.
+        self.position(leader)
+        self.assertIn("restored without a promotion", self.warnings_of_promotion(leader))
+        self.assertEqual(self.warnings_of_promotion(leader), "")
+
+    def test_a_new_site_may_come_from_a_backup_and_a_clone_may_be_promoted_by_hand(self) -> None:
+        source, server, replica = (Server(self, name) for name in "abc")
+        source.create()
+        self.back_up(source, server.data)
+        server.append("postgresql.conf", f"port = {server.port}")
+        server.start()
+        self.assertEqual([self.warnings_of_promotion(server) for _ in range(2)], ["", ""])
+        self.follow(replica, server)
+        self.assertTrue(replica.pg_ctl("promote"), self.recent())
+        self.assertEqual(self.warnings_of_promotion(replica), "")
 
 
 class Logins(WithCandidates):
