@@ -19,6 +19,7 @@ make_image() {
     apt-get install -qq --no-install-recommends --download-only nginx needrestart unattended-upgrades &&
     dpkg --purge conclave conclaved && rm -f postgresql-*.deb && apt-get download "postgresql-$(ls /usr/lib/postgresql)"' > /dev/null
   rm "$image/usr/sbin/policy-rc.d"
+  "$tree/tests/system/platforms/in_system.sh" "$image" root 'apt-get install -qq --download-only redis-server' > /dev/null
   : > "$image/etc/machine-id"
 }
 
