@@ -1,5 +1,5 @@
 // `render` through outages, restores, a wiped and a full store, a full disk, edits by hand, names
-// that stop resolving, and signals.
+// that stop resolving, refused reloads, and signals.
 
 #include <algorithm>
 #include <chrono>
@@ -92,6 +92,7 @@ class RenderSimulation final : public Simulation,
       take_round();
     }
     ending = true;
+    refuses_ = false;
     processes_.back()->heal();
     advance(10s);
     // Whatever has gone before, a new instance or value must reach the gateway.
@@ -123,6 +124,8 @@ class RenderSimulation final : public Simulation,
     return checks_installed_ ? attempt([&] { fallback_ = text; }) : Result<void>();
   }
   void remove_fallback() override {
+    // This is the last step in installing a new file.
+    if (refusal_ && std::exchange(is_installing_, false)) refusal_->has_new_file = true;
     if (!is_killed_) fallback_.reset();
   }
   Result<void> prepare(const std::string& text, bool checks) override {
@@ -135,11 +138,13 @@ class RenderSimulation final : public Simulation,
     return attempt([&] {
       judge();
       file_ = prepared_;
+      is_installing_ = !is_putting_back_;
       is_unchecked_ = checks_installed_ && !is_putting_back_;
     });
   }
   void discard() override {}
   Result<void> remove() override {
+    is_installing_ = false;
     return attempt([&] { file_.reset(); });
   }
   Result<void> check_installed() override {
@@ -153,6 +158,14 @@ class RenderSimulation final : public Simulation,
   }
   Result<void> exec() override {
     if (!is_killed_) asked_for_ = file_;
+    if (refusal_ && now() < refusal_->at + (refusal_->has_new_file ? 30s : 60s)) {
+      fail("a refused reload is repeated too soon");
+    }
+    refusal_.reset();
+    if (refuses_) {
+      refusal_ = Refusal{.at = now()};
+      return Error{Errc::would_block, "--exec has exited"};
+    }
     // The gateway hangs, and serves this request after the next one. The process may not live to
     // see the timeout.
     if (!is_killed_ && unlucky(20)) {
@@ -174,6 +187,16 @@ class RenderSimulation final : public Simulation,
   }
 
  private:
+  struct Refusal {
+    Instant at{};
+    bool has_new_file = false;
+  };
+
+  // The renderer's clock also jumps, so that a short run sees the end of a back-off.
+  Instant now() const { return world.now() + skipped_; }
+  bool may_back_off() const {
+    return refusal_ && now() < refusal_->at + (refusal_->has_new_file ? 30s : 300s);
+  }
   bool unlucky(std::uint64_t one_in) { return !ending && world.chance(1, one_in); }
   std::string new_value() { return std::to_string(++values_); }
   void edit_by_hand() {
@@ -207,6 +230,7 @@ class RenderSimulation final : public Simulation,
   }
 
   void restart() {
+    refusal_.reset();
     if (!processes_.empty()) processes_.back()->executor().crash();
     processes_.push_back(std::make_unique<RenderProcess>(server, has_keys_, sessions_lost_));
   }
@@ -214,7 +238,7 @@ class RenderSimulation final : public Simulation,
   void happen() {
     RenderProcess& process = *processes_.back();
     const std::string name = "k" + std::to_string(below(6));
-    const std::uint64_t kind = below(31);
+    const std::uint64_t kind = below(34);
     if (kind < 12) put(name, new_value());
     if (kind < 6) dead_.erase(name);
     if (kind >= 12 && kind < 17) apply(Delete{.key = key_of(name)});
@@ -225,14 +249,20 @@ class RenderSimulation final : public Simulation,
     if (kind == 21) wipe_store(server, /*same_id=*/world.chance(1, 2));
     if (kind == 22) edit_by_hand();
     if (kind == 23) restart();
-    if (kind == 24 && process.renderer) process.renderer->set_template(parsed());
+    if (kind == 24 && process.renderer) {
+      process.renderer->set_template(parsed());
+      process.renderer->end_back_off();
+      refusal_.reset();
+    }
     // A host may lose its address while its instance is still announced, and others change.
     if (kind == 25) {
       dead_.insert(name);
       put("k" + std::to_string(below(6)), new_value());
     }
     if (kind == 26) process.strike();
-    if (kind >= 27 && server.store().find(key_of(name)) == nullptr) dead_.insert(name);
+    if (kind == 27) refuses_ = world.chance(1, 3);
+    if (kind == 28 || kind == 29) skipped_ += world.between(10s, 200s);
+    if (kind >= 30 && server.store().find(key_of(name)) == nullptr) dead_.insert(name);
   }
 
   render::Template parsed() const {
@@ -252,8 +282,9 @@ class RenderSimulation final : public Simulation,
     }
     is_input_empty_ = has_keys_ ? input->keys->empty() : input->view->services().empty();
     had_no_space_ = false;
+    is_installing_ = false;
     const bool was_late = late_.has_value();
-    const render::Round round = process.renderer->round(*input);
+    const render::Round round = process.renderer->round(*input, now());
     const bool repeats = was_late && round.next_within <= std::chrono::seconds(1);
     for (const std::string& line : round.lines) said += line + "\n";
     if (std::exchange(is_killed_, false)) {
@@ -262,8 +293,11 @@ class RenderSimulation final : public Simulation,
       fail("a round has succeeded, and the gateway has another file");
     } else if (is_unchecked_ && !had_no_space_ && !is_accepted(file_.value_or(""))) {
       fail("a file stays that --check-installed has never accepted");
-    } else if (is_owed() && !was_late && !late_ && !had_no_space_) {
+    } else if (is_owed() && !was_late && !late_ && !had_no_space_ && !may_back_off()) {
       fail("a reload that has failed is not repeated");
+    } else if (!round.outcome && !may_back_off() &&
+               round.outcome.error().message.ends_with("back-off")) {
+      fail("the back-off lasts too long");
     }
   }
 
@@ -315,12 +349,17 @@ class RenderSimulation final : public Simulation,
   std::optional<std::string> late_;
   std::optional<std::string> asked_for_;  // the file at the last --exec
   bool has_mark_ = false;
+  bool refuses_ = false;            // the gateway refuses every reload
+  std::optional<Refusal> refusal_;  // of the last --exec, unless a signal has come since
+  bool is_installing_ = false;      // in this round, a new file
+  Duration skipped_{};
 };
 
 std::vector<std::string> render_messages() {
-  return {"a copy is in",        "has a value there", "keeps its last",
-          "has no address",      "--check-installed", "keys begin with",
-          "is up to date again", "is new, but",       "its earlier text again"};
+  return {"a copy is in",          "has a value there", "keeps its last",
+          "has no address",        "--check-installed", "keys begin with",
+          "is up to date again",   "is new, but",       "its earlier text again",
+          "has refused the reload"};
 }
 
 SimReport run_render(std::uint64_t seed) {
@@ -334,7 +373,7 @@ TEST(RenderSimulation, HoldsUnderFaults) {
 }
 
 TEST(RenderSimulation, FindsEachPlantedBug) {
-  expect_bugs_found(300, run_render,
+  expect_bugs_found(1500, run_render,
                     {{PLANTED_BUG(render, trust_any_record)},
                      {PLANTED_BUG(render, write_missing_values)},
                      {PLANTED_BUG(render, keep_dead_names)},
@@ -342,7 +381,9 @@ TEST(RenderSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(render, forget_fallback)},
                      {PLANTED_BUG(render, forget_late_reload)},
                      {PLANTED_BUG(render, forget_mark)},
-                     {PLANTED_BUG(render, reload_only_news)}});
+                     {PLANTED_BUG(render, reload_only_news)},
+                     {PLANTED_BUG(render, repeat_refused_reload)},
+                     {PLANTED_BUG(render, hold_new_file_back)}});
 }
 
 }  // namespace

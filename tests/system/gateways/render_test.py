@@ -133,6 +133,23 @@ class Render(Rig):
         self.do("put", "+svc/web/b/instance", "address=127.0.0.8:80")
         self.until("no problem", lambda: not self.stuck_services())
 
+    def test_a_refused_reload_is_reported_and_waits_for_sighup(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        render = self.conclave("render", "nginx-upstreams", "out", "--service", "web", "--exec", "echo >> tries; test -e mended || exit 118")
+        self.until("the problem", lambda: self.stuck_services() == ["web"])
+        self.assertIn("the gateway has refused the reload", (self.folder / "status").read_text())
+        # A problem takes 15 s, in which any other failure is tried three times. A slow run may see the attempt after a minute.
+        self.assertLess((self.folder / "tries").read_text().count("\n"), 3)
+        self.do("put", "+svc/web/b/instance", "address=127.0.0.8:80")
+        self.until("the new file", lambda: "127.0.0.8" in self.out.read_text())
+        # Without the signals, these attempts would take longer than until() waits.
+        for count in 2, 3, 4:
+            render.send_signal(signal.SIGHUP)
+            self.until("another attempt", lambda: (self.folder / "tries").read_text().count("\n") >= count)
+        (self.folder / "mended").touch()
+        render.send_signal(signal.SIGHUP)
+        self.until("no problem", lambda: not self.stuck_services())
+
     def test_a_stuck_render_that_may_only_read_names_the_right_and_goes_on(self) -> None:
         for line in ("user add root:secret", "user add reader:secret", "role add reader", "user grant-role reader reader",
                      "role grant-permission reader read +svc/ --prefix", "auth enable"):

@@ -455,6 +455,23 @@ TEST(RenderRules, TheFirstSuccessAfterAnEndedReloadIsNotTrusted) {
   EXPECT_EQ(after_exec(late, Error{Errc::refused, ""}), late);
 }
 
+TEST(RenderRules, ARefusedReloadWaitsEverLongerButANewFileOnly30Seconds) {
+  using namespace std::chrono_literals;
+  Instant now{};
+  BackOff back_off;
+  EXPECT_FALSE(back_off.waits(now));
+  EXPECT_FALSE(BackOff{.has_new_file = true}.waits(now));
+  for (const auto pause : {1min, 2min, 4min, 5min, 5min}) {
+    back_off = back_off.after_refusal(now);
+    EXPECT_TRUE(back_off.waits(now + pause - 1s));
+    EXPECT_FALSE(back_off.waits(now + pause));
+    back_off.has_new_file = true;
+    EXPECT_TRUE(back_off.waits(now + 29s));
+    EXPECT_FALSE(back_off.waits(now + 30s));
+    now += pause;
+  }
+}
+
 TEST(RenderRules, ATypoEmptiesNoFile) {
   const Record web = Record::decode(Record{.lists = {{"web", true}}}.encode());
   EXPECT_FALSE(check_lists({.lists = {{"wbe", false}}}, "old", web));

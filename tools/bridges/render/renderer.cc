@@ -30,16 +30,16 @@ Renderer::Renderer(Template text, OutputFile& file, Resolver& resolver, Renderer
       last_instances_(options_.min),
       reload_{.may_be_late = file.has_reload_mark()} {}
 
-Round Renderer::round(RenderInput input) {
+Round Renderer::round(RenderInput input, Instant now) {
   warnings_.clear();
   found_.reset();
   is_new_ = false;
   Round round{.outcome = update(std::move(input))};
   const bool is_written = round.outcome.has_value();
   if (is_written) {
-    round.outcome = load();
+    round.outcome = load(now);
   } else if (round.outcome.error().code != Errc::cancelled && !options_.once) {
-    load_earlier_file();
+    load_earlier_file(now);
   }
   if (!round.outcome && !options_.once) {
     warnings_.insert(options_.path + (is_written ? " is new, but " : " stays as it is: ") +
@@ -165,6 +165,7 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
       warnings_.insert("there is no " + name + " yet");
   }
   is_new_ = true;
+  back_off_.has_new_file = true;
   reload_.is_done = false;
   return {};
 }
@@ -217,8 +218,12 @@ Result<void> Renderer::roll_back(const std::string& refused, const std::optional
   return {};
 }
 
-Result<void> Renderer::load() {
+Result<void> Renderer::load(Instant now) {
   if (reload_.is_done) return {};
+  const Error refusal{Errc::refused, "the gateway has refused the reload (--exec's status " +
+                                         std::to_string(kReloadRefusedStatus) +
+                                         "); SIGHUP ends the back-off"};
+  if (back_off_.waits(now)) return refusal;
   // An earlier process may have died before it knew the result.
   Result<void> good = is_new_ ? Result<void>() : file_.check_installed();
   if (!good) return good;
@@ -226,19 +231,21 @@ Result<void> Renderer::load() {
   good = file_.exec();
   reload_ = after_exec(reload_, good);
   file_.mark_reload(reload_.may_be_late);
-  if (good || good.error().code != Errc::timed_out) return good;
-  // The command's status for timed_out would blame the store.
-  return Error{Errc::refused, good.error().message};
+  const bool is_refused = !good && good.error().code == Errc::would_block;
+  back_off_ = is_refused ? back_off_.after_refusal(now) : BackOff();
+  if (good || good.error().code == Errc::cancelled) return good;
+  // The command's status for timed_out or would_block would blame the store.
+  return is_refused && !options_.once ? refusal : Error{Errc::refused, good.error().message};
 }
 
 // That no new file can be made, perhaps for days, must not keep the last one from the gateway.
-void Renderer::load_earlier_file() {
+void Renderer::load_earlier_file(Instant now) {
   if (reload_.is_done) return;
   const Result<std::optional<std::string>> present = file_.read();
   const Digest digest = digest_of(present ? present->value_or("") : "");
   // A text of somebody else's may be half finished.
   if (!Record::decode(file_.read_record()).digests.contains(digest)) return;
-  if (const Result<void> good = load(); !good) {
+  if (const Result<void> good = load(now); !good) {
     warnings_.insert(options_.path + " is not loaded: " + good.error().message);
   }
 }

@@ -44,6 +44,7 @@ class OutputFile {
 
   virtual Result<void> check_installed() = 0;
   // Also timed_out: the line was ended, and may have asked for a reload that is still to come.
+  // would_block: the line says that the running gateway has refused the reload.
   virtual Result<void> exec() = 0;
   // Tells the next process that a reload may still come: while --exec runs, and for as long as
   // Reload::may_be_late. If the mark cannot be made, --exec runs all the same.
@@ -86,8 +87,9 @@ class Renderer {
     template_ = std::move(text);
     fragments_ = {};
   }
+  void end_back_off() { back_off_ = {}; }
   // Call this at the start, and whenever the data or the template may have changed.
-  Round round(RenderInput input);
+  Round round(RenderInput input, Instant now);
 
  private:
   Result<void> update(RenderInput input);
@@ -99,8 +101,8 @@ class Renderer {
   Result<void> finish_check();
   Result<void> roll_back(const std::string& refused, const std::optional<std::string>& old,
                          const Record& record);
-  Result<void> load();
-  void load_earlier_file();
+  Result<void> load(Instant now);
+  void load_earlier_file(Instant now);
 
   Template template_;
   Template::Fragments fragments_;
@@ -111,6 +113,7 @@ class Renderer {
   // Not done at first: an earlier process may have ended after it changed the file and before it
   // ran --exec.
   Reload reload_;
+  BackOff back_off_;
   int failures_ = 0;                  // rounds in a row
   std::set<std::string> reported_{};  // the last round's warnings
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -7,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/base/clock.h"
 #include "conclave/base/digest.h"
 #include "conclave/base/result.h"
 #include "conclave/render/template.h"
@@ -94,5 +96,24 @@ struct Reload {
 //
 // An --exec whose process has died counts as ended: see OutputFile::mark_reload().
 Reload after_exec(Reload before, const Result<void>& outcome);
+
+// The status of --exec for a reload that the running gateway has refused. No common tool uses it.
+inline constexpr int kReloadRefusedStatus = 118;
+
+// HAProxy turns clients away while it tries a reload that it then refuses. So the next attempt
+// waits for a pause that doubles from 1 to 5 minutes. A new file waits for only 30 s, because it
+// may carry a drain, and the cause may have been mended.
+struct BackOff {
+  Instant refused_at = Instant::min();
+  Duration pause{};
+  bool has_new_file = false;
+
+  BackOff after_refusal(Instant now) const {
+    return {now, std::clamp<Duration>(2 * pause, std::chrono::minutes(1), std::chrono::minutes(5))};
+  }
+  bool waits(Instant now) const {
+    return now < refused_at + (has_new_file ? std::chrono::seconds(30) : pause);
+  }
+};
 
 }  // namespace conclave::render

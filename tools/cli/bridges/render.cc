@@ -184,7 +184,8 @@ std::string render_details() {
   return text +
          "\nFor Caddy, use --exec 'systemctl reload caddy'. nginx and HAProxy can refuse a\n"
          "reload after the command has succeeded, so the manual's page on gateways has\n"
-         "lines that confirm it.";
+         "lines that confirm it. If --exec exits with status 118, which says that the\n"
+         "gateway has refused the reload, render backs off for up to 5 minutes.";
 }
 
 }  // namespace

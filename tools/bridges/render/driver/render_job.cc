@@ -381,7 +381,9 @@ class RenderJob {
       const Instant deadline = BootClock::now() + round.next_within;
       const auto wait = [&](const std::stop_token& wake) { source.wait(wake, deadline); };
       if (!hangups_) wait(stop);
-      if (!hangups_ || !hangups_->during(stop, wait) || is_built_in) continue;
+      if (!hangups_ || !hangups_->during(stop, wait)) continue;
+      renderer.end_back_off();
+      if (is_built_in) continue;
       Result<Template> text = reread_template();
       if (!text) {
         tell_("the template stays as it was: " + text.error().message);
@@ -399,7 +401,7 @@ class RenderJob {
       const std::lock_guard lock(mutex_);
       progress_.begin_round(BootClock::now());
     }
-    Round round = renderer.round(source.input());
+    Round round = renderer.round(source.input(), BootClock::now());
     const std::lock_guard lock(mutex_);
     progress_.end_round(BootClock::now(), round.outcome);
     return round;

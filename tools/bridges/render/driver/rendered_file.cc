@@ -334,8 +334,9 @@ class RenderedFile final : public OutputFile {
       }
       const int status = WIFEXITED(end.wait_status) ? WEXITSTATUS(end.wait_status)
                                                     : 128 + WTERMSIG(end.wait_status);
-      if (status != 0)
-        return Error{Errc::refused, flag + " exited with status " + std::to_string(status)};
+      const bool backs_off = &lines == &exec_ && status == kReloadRefusedStatus;
+      const Errc code = backs_off ? Errc::would_block : Errc::refused;
+      if (status != 0) return Error{code, flag + " exited with status " + std::to_string(status)};
     }
     return {};
   }
