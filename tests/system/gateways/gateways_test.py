@@ -116,6 +116,9 @@ class Debian(Gateways):
             self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
             (self.folder / file).write_text(good + line)
             self.assertEqual(self.conclave(*words, "--exec-timeout", "5s").wait(), 1, self.recent())
+            if template == "haproxy-backends":
+                self.assertEqual(self.conclave(*words).wait(), 1)
+                self.assertIn("--exec exited with status 118", (self.folder / "log").read_text())
             (self.folder / file).write_text(good)
             self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
 

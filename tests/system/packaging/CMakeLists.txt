@@ -12,4 +12,8 @@ if(NOT CONCLAVE_SANITIZE)
   add_test(NAME packaging_patch_day COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/patch_day.sh ${CMAKE_BINARY_DIR})
   set_tests_properties(packaging_bad_day packaging_patch_day packaging_secure_site packaging_debian packaging_from_patroni
     PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  foreach(kind IN ITEMS web database)
+    add_test(NAME packaging_${kind}_gateways COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${kind}_gateways.sh ${CMAKE_BINARY_DIR})
+    set_tests_properties(packaging_${kind}_gateways PROPERTIES LABELS long TIMEOUT 1800 SKIP_RETURN_CODE 77)
+  endforeach()
 endif()

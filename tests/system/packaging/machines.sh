@@ -17,9 +17,9 @@ make_image() {
   "$tree/tests/system/platforms/in_system.sh" "$image" root 'export DEBIAN_FRONTEND=noninteractive; cd /opt && apt-get update -qq &&
     apt-get install -qq --no-install-recommends postgresql patroni python3-etcd ./conclave/conclave{,d}_*.deb &&
     apt-get install -qq --no-install-recommends --download-only nginx needrestart unattended-upgrades &&
+    apt-get install -qq --download-only nginx procps haproxy socat caddy redis-server &&
     dpkg --purge conclave conclaved && rm -f postgresql-*.deb && apt-get download "postgresql-$(ls /usr/lib/postgresql)"' > /dev/null
   rm "$image/usr/sbin/policy-rc.d"
-  "$tree/tests/system/platforms/in_system.sh" "$image" root 'apt-get install -qq --download-only redis-server' > /dev/null
   : > "$image/etc/machine-id"
 }
 
