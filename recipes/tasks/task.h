@@ -100,6 +100,8 @@ class [[nodiscard]] Task {
   //   not_held             the handle was lost or had ended; this call has written nothing
   //   unknown_outcome      no answer in time; call again to learn the outcome, or drop the handle.
   //                        Once the handle is lost, the queue may forget it, so limit your tries.
+  //                        If a condition of finish() fails meanwhile, the lost request could still
+  //                        succeed later. Only fail() or put_back() then settles the attempt.
   //   any other            nothing was written, and the handle is valid again unless it is lost
 
   // Removes the task and its checkpoint from the queue. The same transaction carries out

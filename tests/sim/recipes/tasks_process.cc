@@ -213,6 +213,9 @@ void TasksProcess::end(Thread& thread, const tasks::End& how) {
     if (code == Errc::unknown_outcome && (!is_stopping_ || thread.attempt->claim()->is_lost()) &&
         world_.chance(1, 4))
       return drop(thread);
+    // Repeating a finish whose condition fails cannot settle a lost request; see task.h.
+    if (code == Errc::unknown_outcome && is_stopping_ && !how.writes.compares.empty())
+      return end(thread, {.kind = tasks::End::Kind::put_back});
     after(world_.between(1ms, 500ms), [this, &thread, how] { end(thread, how); });
   });
 }
