@@ -148,7 +148,8 @@ list_copies() {
     echo "copies $((copies < ${2:-copies} ? copies : ${2:-copies}))"
   fi
   ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone "$names" || return 0
-  if [[ -e $data/patroni.dynamic.json ]]; then local had_patroni=yes; else local had_patroni=no; fi
+  local had_patroni=no
+  if [[ -e $data/patroni.dynamic.json ]]; then had_patroni=yes; fi
   [[ $in_recovery == t || -z $standby_names ]] || judge_replicas "$CONCLAVE_COPIES" "$synchronous_count" "$other_count" "$had_patroni"
 }
 

@@ -34,32 +34,40 @@ READINESS_QUERY="SELECT pg_is_in_recovery(), $IS_READ_ONLY, (SELECT min(line_num
   current_setting('archive_mode'), ($WAITING_FILE), last_failed_wal, (SELECT count(*) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0),
   current_setting('recovery_min_apply_delay'), $FREE_TEXTS FROM pg_stat_get_archiver()"
 
-# A failover reloads the files, but logins test only what the server has loaded. The columns are the settings that a reload would change, the last
-# reload's time, whether the rules parse, hashes of the hooks' own rule, of each rule for replication and of all rules, and the rules' files.
+# The settings that a reload would change, of those that a failover depends on.
+UNLOADED_SETTINGS="SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings LEFT JOIN (SELECT DISTINCT ON (1) lower(name) AS name, setting AS wanted
+    FROM pg_file_settings WHERE error IS NULL ORDER BY 1, seqno DESC) files USING (name)
+  WHERE name ~ '^(synchronous_standby_names|restore_command|recovery_end_command|ssl|ssl_.*_file)\$' AND source <> 'command line'
+    AND CASE name WHEN 'ssl' THEN setting::bool <> coalesce(wanted, boot_val)::bool ELSE setting <> coalesce(wanted, boot_val) END"
+
+# A rule's hash covers its map. pg_ident.conf is read only for a rule that has a map, because a site may lack that file.
+HASHED_RULES="SELECT *, row_number() OVER () AS place, hashtext(concat(type, database, user_name, address, netmask, auth_method, options,
+    CASE WHEN options::text ~ 'map=' THEN ARRAY(SELECT (sys_name, pg_username) FROM pg_ident_file_mappings WHERE 'map=' || map_name = ANY (options)) END)) AS hash
+  FROM pg_hba_file_rules"
+
+# The columns are those that `test_reload` reads. Rules for the loopback addresses count only if the candidates are on one machine.
 print_reload_query() {
-  echo "WITH rules AS (SELECT *, row_number() OVER () place, hashtext(concat(type, database, user_name, address, netmask, auth_method, options,
-      ARRAY(SELECT (sys_name, pg_username) FROM pg_ident_file_mappings WHERE 'map=' || map_name = ANY (options)))) hash FROM pg_hba_file_rules),
-    files AS (SELECT DISTINCT ON (1) lower(name) AS name, setting AS wanted FROM pg_file_settings WHERE error IS NULL ORDER BY 1, seqno DESC)
-  SELECT (SELECT string_agg(name, ', ' ORDER BY name) FROM pg_settings LEFT JOIN files USING (name) WHERE source <> 'command line'
-      AND name ~ '^(synchronous_standby_names|restore_command|recovery_end_command|ssl|ssl_.*_file)\$' AND setting <> coalesce(wanted, boot_val)
-      AND CASE name WHEN 'ssl' THEN setting::bool <> coalesce(wanted, boot_val)::bool ELSE true END), extract(epoch FROM pg_conf_load_time()),
-    count(type) = count(*), (array_agg(hash ORDER BY place) FILTER (WHERE type = 'local' AND database && '{all,postgres}'
-      AND user_name && ARRAY['all', user::text]))[1], string_agg(hash || ',', '' ORDER BY place) FILTER (WHERE type <> 'local'
-      AND 'replication' = ANY (database) AND (user_name && ARRAY['all', '${PGUSER//\'/\'\'}'] OR user_name::text ~ '[+/]')
-      AND (concat(address) NOT IN ('127.0.0.1', '::1') OR '${CONCLAVE_VALUE:+${CONCLAVE_VALUE//\'/}}' ~ '^(localhost|127[.]|.::1])')), sum(hash * place),
-    concat_ws('|', current_setting('hba_file'), current_setting('ident_file'), string_agg(DISTINCT to_jsonb(rules) ->> 'file_name', '|')) FROM rules"
+  local is_own="type = 'local' AND database && '{all,postgres}' AND user_name && ARRAY['all', user::text]"
+  local replicates="type <> 'local' AND 'replication' = ANY (database) AND (user_name && ARRAY['all', '${PGUSER//\'/\'\'}'] OR user_name::text ~ '[+/]')"
+  [[ ${CONCLAVE_VALUE:-} =~ ^(localhost|127\.|\[::1\]) ]] || replicates+=" AND concat(address) NOT IN ('127.0.0.1', '::1')"
+  echo "SELECT ($UNLOADED_SETTINGS), extract(epoch FROM pg_conf_load_time()), count(type) = count(*),
+    (array_agg(hash ORDER BY place) FILTER (WHERE $is_own))[1], string_agg(hash || ',', '' ORDER BY place) FILTER (WHERE $replicates), sum(hash * place),
+    concat_ws('|', current_setting('hba_file'), current_setting('ident_file'), string_agg(DISTINCT to_jsonb(rules) ->> 'file_name', '|')) FROM ($HASHED_RULES) rules"
 }
 
-# PostgreSQL does not show its loaded rules, so this notes those of the files while no file is newer than the last reload. $1 may be the query's answer.
+# A failover reloads the files, but logins test only what the server has loaded. PostgreSQL does not show its loaded rules, so this notes
+# the hashes of the files' rules while no file is newer than the last reload. $1 may be the query's answer.
 test_reload() {
-  local settings time parses own others all files noted_time='' noted_own='' noted_others='' noted_all=''
-  IFS='|' read -r settings time parses own others all files <<< "${1:-$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null)}"
+  local settings loaded_at parses own replication all files noted_at='' noted_own='' noted_replication='' noted_all=''
+  IFS='|' read -r settings loaded_at parses own replication all files <<< "${1:-$(PGAPPNAME=conclave sql "$(print_reload_query)" 2> /dev/null)}"
   [[ -z $settings ]] || finding 5 "a failover would load an untested change of $settings; reload PostgreSQL there now [unloaded_settings]"
-  [[ $parses == t ]] && IFS='|' read -ra files <<< "$files" || return 0
-  { IFS='|' read -r noted_time noted_own noted_others noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own
-  if [[ $time != "$noted_time" && -z $(run find -L "${files[@]}" -newerct "@$time" ! -newerct now 2> /dev/null) ]]; then
-    write_file "$state/loaded-rules" <<< "$time|$own|$others|$all" 2> /dev/null || true
-  elif [[ $own != "$noted_own" || $others != "$noted_others"* || (-z $noted_time$others && ${#peers[@]} != 0) ]]; then
+  [[ $parses == t ]] || return 0
+  IFS='|' read -ra files <<< "$files"
+  { IFS='|' read -r noted_at noted_own noted_replication noted_all < "$state/loaded-rules"; } 2> /dev/null || noted_own=$own
+  if [[ $loaded_at != "$noted_at" && -z $(run find -L "${files[@]}" -newerct "@$loaded_at" ! -newerct now 2> /dev/null) ]]; then
+    write_file "$state/loaded-rules" <<< "$loaded_at|$own|$replication|$all" 2> /dev/null || true
+  # A rule that follows the loaded ones locks nobody out. If nothing is noted, only a file without any rule for replication is a problem.
+  elif [[ $own != "$noted_own" || $replication != "$noted_replication"* ]] || [[ -z $noted_at && -z $replication && ${#peers[@]} != 0 ]]; then
     finding 5 "a failover would load untested rules for replication or the hooks from pg_hba.conf or pg_ident.conf; reload PostgreSQL there now [unloaded_rules]"
   elif [[ $all != "$noted_all" ]]; then
     finding 0 "note: pg_hba.conf or pg_ident.conf has changed since the last reload; reload PostgreSQL there, or a failover will [unloaded_files]"
@@ -175,7 +183,8 @@ test_readiness() {
     return
   fi
   IFS='|' read -r is_standby is_read_only bad_line archive_mode waiting failed replicas delay texts <<< "${row##*$'\n'}"
-  mapfile -t -d $'\37' texts < <(printf '%s\37' "$texts")
+  mapfile -t -d $'\37' texts <<< "$texts"$'\37'
+  unset 'texts[-1]'
   texts=("${texts[@]//$'\36'/$'\n'}") cluster_name=${texts[0]}
   [[ $is_read_only != t ]] || finding 5 "takes no writes as the primary; turn default_transaction_read_only off [read_only]"
   [[ -z $bad_line ]] || finding 5 "would not start again; correct line $bad_line of pg_hba.conf [bad_hba]"

@@ -128,15 +128,25 @@ class Reloads(WithCandidates):
 
     def load(self, rules: str) -> None:
         self.rules.write_text(rules)
-        before = self.replica.sql("SELECT pg_conf_load_time(), pg_reload_conf()")
-        self.until("the reload", lambda: self.replica.sql("SELECT pg_conf_load_time()") != before)
+        before = self.loaded_at()
+        self.replica.sql("SELECT pg_reload_conf()")
+        self.until("the reload", lambda: self.loaded_at() != before)
+        # The times of files lag by up to a tick of the kernel, so an edit right now could seem older than the reload.
+        self.until("the next tick", lambda: self.file_time() > self.loaded_at())
 
-    def findings(self) -> list[str]:
+    def loaded_at(self) -> float:
+        return float(self.replica.sql("SELECT extract(epoch FROM pg_conf_load_time())")[0])
+
+    def file_time(self) -> float:
+        (self.folder / "clock").touch()
+        return (self.folder / "clock").stat().st_ctime
+
+    def findings(self, **variables: str) -> list[str]:
         """Runs the test once, and returns the kinds of its findings."""
         script = """for each in wal health leader periodic readiness server; do . "$0/$each.sh"; done
             findings= peers=("$1"); is_running; test_reload; echo "$findings" """
         said = subprocess.check_output(["bash", "-c", script, HOOKS / "postgresql", self.leader.value], text=True,
-                                       env=self.replica.hook_environment())
+                                       env=self.replica.hook_environment() | variables)
         return [("note " if " note: " in line else "") + line.rpartition("[")[2][:-1] for line in said.splitlines() if line]
 
     def test_an_edit_before_the_first_test_is_reported_until_the_reload(self) -> None:
@@ -180,11 +190,23 @@ class Reloads(WithCandidates):
                 (self.replica.data / name).write_text(text)
                 self.assertEqual(self.findings(), [])
 
+    def test_a_site_needs_no_file_of_maps(self) -> None:
+        (self.replica.data / "pg_ident.conf").unlink()
+        self.assertEqual(self.findings(), [])
+        self.rules.write_text(self.RULES.replace("replication", "app"))
+        self.assertEqual(self.findings(), ["unloaded_rules"])
+
     def test_an_edit_from_before_the_monitor_is_a_problem_only_if_no_replica_could_log_in(self) -> None:
         self.rules.touch()
         self.assertEqual(self.findings(), ["note unloaded_files"])
         self.rules.write_text(self.RULES.replace("replication", "app"))
         self.assertEqual(self.findings(), ["unloaded_rules"])
+
+    def test_a_rule_for_the_loopback_address_admits_no_other_machine(self) -> None:
+        self.rules.touch()
+        self.assertEqual(self.findings(CONCLAVE_VALUE="192.0.2.7:5432"), ["unloaded_rules"])
+        self.rules.write_text(self.RULES + "host replication all 192.0.2.0/24 md5\n")
+        self.assertEqual(self.findings(CONCLAVE_VALUE="192.0.2.7:5432"), ["note unloaded_files"])
 
     def test_only_a_setting_that_a_failover_depends_on_is_reported(self) -> None:
         file = self.replica.data / "postgresql.conf"
