@@ -167,6 +167,19 @@ class AptUpgrade(Rig):
         self.succeed(UPGRADE)
         self.assertEqual(self.installed(), ["app 2", "library 2"])
 
+    def test_each_signal_that_conclave_passes_on_waits_for_dpkg(self) -> None:
+        for version, number in enumerate((signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM), 2):
+            self.publish("app", version, postinst=SLOW)
+            (self.folder / "reached").unlink(missing_ok=True)
+            # A shell cannot trap a signal that this test has inherited as ignored.
+            upgrade = self.start_until_slow_script("env", "--default-signal", UPGRADE)
+            upgrade.send_signal(number)
+            with self.assertRaises(subprocess.TimeoutExpired, msg=number.name):
+                upgrade.wait(0.5)
+            (self.folder / "slow").unlink()
+            self.assertEqual(upgrade.wait(), -number, self.recent())
+            self.assertEqual(self.installed(), [f"app {version}"])
+
     def test_stopping_conclave_lets_dpkg_finish(self) -> None:
         # The package's script goes on for longer than conclave spares the processes that a command has left behind.
         self.publish("app", 2, postinst=f"{SLOW}; sleep 2")
