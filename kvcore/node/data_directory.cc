@@ -94,6 +94,17 @@ bool surely_has_no_segment(const std::string& log) {
   return !error;
 }
 
+// A link to nothing counts too, and so does a directory that cannot be searched to its end.
+bool may_contain_link(const std::string& path) {
+  std::error_code error;
+  if (fs::symlink_status(path, error).type() == fs::file_type::not_found) return false;
+  for (fs::recursive_directory_iterator entry(path, error); !error; entry.increment(error)) {
+    if (entry == fs::recursive_directory_iterator()) return false;
+    if (entry->is_symlink(error) || error) break;
+  }
+  return true;
+}
+
 Error gone_under_member(const std::string& path) {
   return {Errc::io, path + " was deleted or moved while this member ran; the member stops, since " +
                         "what it writes would be lost"};
@@ -383,9 +394,11 @@ AsDataOwner::AsDataOwner(const std::string& path) {
     const fs::path parent = fs::path(path + "/..").lexically_normal();
     if (!service || ::stat(parent.c_str(), &found) != 0 || found.st_uid != service->pw_uid) return;
   }
+  // Through a link, the owner could have root make a file anywhere, and would then own that file.
+  if (found.st_uid == 0 || may_contain_link(path)) return;
   // Without this bit, root would lose its right to read keys and snapshots that only root may read.
   const int bits = ::prctl(PR_GET_SECUREBITS);
-  if (found.st_uid == 0 || ::prctl(PR_SET_SECUREBITS, bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
+  if (::prctl(PR_SET_SECUREBITS, bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
   former_securebits_ = bits;
   ::setfsgid(found.st_gid);
   ::setfsuid(found.st_uid);

@@ -120,9 +120,9 @@ class DataDirectory {
   const std::string path_;
 };
 
-// While this object lives, the files that root makes belong to the owner of the data at `path`,
-// whose server must open them later. Root keeps its rights. This holds for the calling thread and
-// for the threads that it starts. It does nothing for other users, or where the system forbids it.
+// While this object lives, the files that root makes in this thread and in new ones belong to the
+// owner of the data at `path`, whose server must open them later. Root keeps its rights. It does
+// nothing for other users, where the system forbids it, or if it finds a symbolic link in `path`.
 class AsDataOwner {
  public:
   explicit AsDataOwner(const std::string& path);

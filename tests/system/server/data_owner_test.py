@@ -25,16 +25,33 @@ class RootInAnotherUsersDirectory(Rig):
     def owners(self, directory: pathlib.Path) -> set[tuple[int, int]]:
         return {(path.lstat().st_uid, path.lstat().st_gid) for path in [directory, *directory.rglob("*")]}
 
+    def write_and_kill(self, *flags: object) -> None:
+        server = self.serve(*flags)
+        self.do("put", "greeting", "hello")
+        self.do("defrag")
+        server.kill()
+        server.wait()
+
     def test_a_start_and_a_force_that_are_killed(self) -> None:
         data = self.directory_of_owner("data")
-        for flags in ["--peer-auto-tls"], ["--force-new-cluster"]:
-            server = self.serve("--data-dir", data, "--wal-dir", "wal", *flags)
-            self.do("put", "greeting", "hello")
-            self.do("defrag")
-            server.kill()
-            server.wait()
-            self.assertEqual(self.owners(data) | self.owners(self.folder / "wal"), {OWNER})
+        for flag in "--peer-auto-tls", "--force-new-cluster":
+            self.write_and_kill("--data-dir", data, flag)
+            self.assertEqual(self.owners(data), {OWNER})
         self.assertTrue((data / "alone").exists())
+
+    def test_a_first_start_with_the_log_elsewhere(self) -> None:
+        data = self.directory_of_owner("data")
+        self.write_and_kill("--data-dir", data, "--wal-dir", "wal")
+        self.assertEqual(self.owners(data) | self.owners(self.folder / "wal"), {OWNER})
+
+    def test_the_files_stay_roots_if_the_directory_contains_a_link(self) -> None:
+        for number, name in enumerate(("link", "store/link")):
+            with self.subTest(name):
+                data = self.directory_of_owner(f"data-{number}")
+                self.write_and_kill("--data-dir", data)
+                (data / name).symlink_to(self.folder / "nothing")
+                self.write_and_kill("--data-dir", data, "--force-new-cluster")
+                self.assertEqual((data / "alone").stat().st_uid, 0)
 
     def test_a_restore_of_a_snapshot_that_only_root_may_read(self) -> None:
         self.serve("--data-dir", "source")
