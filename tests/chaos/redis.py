@@ -1,7 +1,6 @@
 """Debian's Redis, set up as the manual says, and its usual Python client."""
 import contextlib
 import random
-import re
 import shlex
 import shutil
 import subprocess
@@ -96,7 +95,7 @@ class Redis(Database):
                                      restart_s=0.1, restarts_after_success=True)
         if self.page == "redis.md":
             listens = "* -::*" if self.has_virtual_address else f"127.0.0.1 {host.address}"
-            host.do(re.sub("(?m)^bind .*", f"bind {listens}", self.manual.block(self.page, "replicaof 127.0.0.1 0")))
+            host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("127.0.0.1 10.0.0.7", listens))
         else:
             # Release 0.3 describes these lines, but shows no file.
             host.do(f"printf '%s\\n' 'replicaof 127.0.0.1 0' {{requirepass,masterauth}}' {PASSWORD}' >> /etc/redis/redis.conf")

@@ -66,6 +66,8 @@ for machine in 7 8 9; do eventually prints kept redis $machine "KEYS '*'"; done
 
 echo "$SECONDS s: an address comes late, as from DHCP"
 late=$((master == 9 ? 8 : 9))
+says redis.md "write \`bind * -::*\`"
+on $late "sed -i 's/^bind .*/bind * -::*/' /etc/redis/failover.conf /etc/redis/redis.conf"
 on $late "ip address delete 10.0.0.$late/24 dev eth0; systemctl restart redis-server; ip address add 10.0.0.$late/24 dev eth0"
 eventually is_whole
 echo "all is well"
