@@ -173,6 +173,7 @@ TEST_F(LeftoversTest, EachRecipeUnderAThousandNamesLeavesOnlyWhatTheManualNames)
 
 TEST_F(LeftoversTest, NewEndpointsTakeAQuietWatchAndCloseTheFormerConnection) {
   start();
+  // No test changes its environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
   const bool is_conclaved = std::getenv("CONCLAVE_TEST_SERVER") != nullptr;
   const test::TcpBalancer former({address()});
   test::TcpBalancer present({address()});
