@@ -18,9 +18,7 @@ bool has_tls(const grpc::ServerContext& context) {
   return !types.empty() && types.front() != "insecure";
 }
 
-}  // namespace
-
-std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files& files) {
+std::string fault_of_certificate(const grpc::ServerContext& context, const tls::Files& files) {
   const std::string shown = peer_certificate(context.auth_context());
   // The handshake may be older than the revocation.
   if (const auto facts = files.revocations ? tls::facts_in(shown) : std::nullopt) {
@@ -37,8 +35,21 @@ std::string fault_of_caller(const grpc::ServerContext& context, const tls::Files
   return rules->fault_of(shown);
 }
 
-std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
-                                         const Reception& reception, Hello& hello) {
+}  // namespace
+
+std::string fault_of_caller(const grpc::ServerContext& context, Reception& reception) {
+  const tls::Files& files = reception.options.tls;
+  std::string fault = fault_of_certificate(context, files);
+  const auto now = std::chrono::steady_clock::now();
+  if (!fault.empty() && files.on_refused && now >= reception.next_refusal_report) {
+    reception.next_refusal_report = now + std::chrono::seconds(10);
+    files.on_refused("the certificate of a caller was refused: " + context.peer() + ": " + fault);
+  }
+  return fault;
+}
+
+std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Reception& reception,
+                                         Hello& hello) {
   const std::optional<Hello> said = read_hello(context.client_metadata());
   std::optional<LinkRefusal> refusal;
   if (said) {
@@ -46,9 +57,10 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context,
     refusal = refusal_of(hello, reception.options.self);
     if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
   }
+  const std::string fault = fault_of_caller(context, reception);
   // A member that was given up learns so whatever its certificate is, and learns nothing else.
   if (refusal && refusal->witness != 0) return refusal_status(*refusal);
-  if (const std::string fault = fault_of_caller(context, reception.options.tls); !fault.empty()) {
+  if (!fault.empty()) {
     return refusal_status({"the certificate that was shown is refused: " + fault});
   }
   if (!said) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <functional>
 
 #include "conclave/transport/context.h"
@@ -20,6 +21,7 @@ struct Reception : Context {
   std::function<std::shared_ptr<PeerTraffic>(MemberId)> traffic_with;  // null for a stranger
 
   DirectFailures direct_failures;
+  std::chrono::steady_clock::time_point next_refusal_report{};  // of a caller's certificate
   // gRPC reads a unary request before the caller is checked. It stays raw, since decoded it could
   // take eight times the size of the largest packet.
   PeerService::WithRawMethod_Describe<

@@ -37,7 +37,7 @@ class RawCall final : public std::enable_shared_from_this<RawCall> {
 
   void describe() {
     request_.Clear();
-    const std::string fault = fault_of_caller(context_, reception_.options.tls);
+    const std::string fault = fault_of_caller(context_, reception_);
     if (!fault.empty()) return fail({grpc::StatusCode::PERMISSION_DENIED, fault});
     Description description;
     description.set_text(reception_.events.description());

@@ -334,11 +334,15 @@ class ThreeMembers(Site):
         for entry in entries:
             self.admin(f"role add {entry}", at="c")
             self.await_saved(entry, "c")
+        began = time.monotonic()
         for name in "ab":
             self.start_member(name)
         for name in "ab":
             self.until(f"the end of {name}", lambda name=name: self.members[name].poll() == 1)
             self.assertIn("was removed", (self.data(name) / "removed").read_text())
+        # Each of the two has opened several links.
+        reports = re.findall("the certificate of a caller was refused: .*127.0.0.1.*revoked", (self.folder / "log").read_text())
+        self.assertTrue(1 <= len(reports) <= 1 + (time.monotonic() - began) / 10, reports)
 
     def test_a_member_that_was_down_lets_no_write_through(self):
         self.admin("put x 1", at="c")
