@@ -141,6 +141,7 @@ constexpr TextFlag kInitialClusterState{
 constexpr BooleanFlag kForceNewCluster{
     "force-new-cluster", "false",
     "the other members are lost for good: continue as a cluster of one with this member's data. "
+    "This raises the revision, so that fences keep rising, and discards the history. "
     "Use it for one member only, and remove the flag afterwards"};
 constexpr BooleanFlag kPreVote{
     "pre-vote", "true", "before a member starts a Raft election, it asks whether it would win"};

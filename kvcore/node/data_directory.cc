@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/api/revision_bump.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
@@ -339,12 +340,18 @@ Result<std::optional<std::string>> DataDirectory::damage() const {
 }
 
 std::string DataDirectory::path_of(Mark mark) const {
-  constexpr std::array kNames{"/removed", "/alone", "/restoring", "/repairing", "/halted"};
+  constexpr std::array kNames{"/removed",   "/alone",  "/restoring",
+                              "/repairing", "/halted", "/revision"};
   return path_ + kNames.at(static_cast<std::size_t>(mark));
 }
 
 Result<bool> DataDirectory::has(Mark mark) const {
   return exists(path_of(mark));
+}
+
+void DataDirectory::record_revision(std::int64_t revision) const {
+  if (revision < api::kRevisionBump) return;
+  static_cast<void>(set(Mark::revision, static_cast<std::uint64_t>(revision)));
 }
 
 Result<void> DataDirectory::mark_alone() const {

@@ -12,7 +12,7 @@
 namespace conclave::server {
 
 // The files below whose mere presence says something.
-enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted };
+enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted, revision };
 
 // The files in a member's data directory, and the operations on them that must survive a crash at
 // any point:
@@ -30,6 +30,7 @@ enum class Mark : std::uint8_t { removed, alone, restoring, repairing, halted };
 //   halted         the members have two histories; holds the term in which this one has halted
 //   removed        the cluster has removed this member; holds "1", or why a peer has banished it
 //   alone          --force-new-cluster was carried out, and is ignored at later starts
+//   revision       as of the last start or snapshot, for `conclave setup restore` to begin above
 //   revocations    the revoked certificates; conclaved/revocation_keeper.h writes this file
 //
 // Threads: none of its own; calls block for the disk. Errors: Errc::io with the path.
@@ -96,6 +97,8 @@ class DataDirectory {
     return write_durably(path_of(mark), std::to_string(number) + "\n");
   }
   Result<void> clear(Mark mark) const { return remove_durably(path_of(mark)); }
+  // Only if revisions were ever skipped. Ignores errors, so that a full disk stops no start.
+  void record_revision(std::int64_t revision) const;
   Result<void> mark_banished(const std::string& reason) const {
     return write_durably(path_of(Mark::removed), reason);
   }

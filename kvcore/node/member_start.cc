@@ -71,6 +71,24 @@ Result<bool> is_to_be_forced(const NodeOptions& options, const DataDirectory& di
   return was_forced ? Result<bool>(!*was_forced) : was_forced;
 }
 
+// The revision can be a little ahead of the clock, as after a restore by a machine whose clock is
+// ahead of this one's. The fixed bump would then put the fences twelve days ahead of every clock,
+// and above those of the next restore. One minute's worth still covers 60 million writes that only
+// the lost members had.
+std::int64_t bump_for_force(const NodeOptions& options, std::int64_t revision) {
+  using namespace std::chrono_literals;
+  const auto now = std::chrono::system_clock::now();
+  const std::int64_t bump = bump_to_time(revision, now);
+  if (bump != replica::kRevisionBump) return bump;
+  notify(options,
+         "--force-new-cluster: the clock is wrong, or the revision is ahead of it, so fences "
+         "repeat if another member is or was forced too");
+  const auto ahead = std::chrono::microseconds(revision) -
+                     std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch());
+  const bool is_near = revision >= replica::kRevisionBump && ahead >= 0s && ahead < 24h;
+  return is_near ? std::chrono::microseconds(1min).count() : bump;
+}
+
 // One start of a member. Errc::corrupt from a step means that the member is damaged.
 class Start {
  public:
@@ -143,6 +161,7 @@ Result<OpenedMember> Start::run() {
   if (!opened) return opened.error();
   if (Result<void> accepted = recover_again_if_refused(); !accepted) return accepted.error();
   if (Result<void> found = find_others(); !found) return found.error();
+  directory_.record_revision(member_.replica->state().store().current_revision());
   warn_if_alone(options_, member_.identity, member_.replica->state().membership());
   return std::move(member_);
 }
@@ -438,13 +457,7 @@ Result<void> Start::notice_copy() {
 raft::Entry Start::forcing_entry(const StateMachine& state, raft::LogPosition last) const {
   const replica::Member self = replica_options(options_, member_.identity).self;
   const replica::Member* stored = state.membership().find(self.id);
-  const std::int64_t bump =
-      bump_to_time(state.store().current_revision(), std::chrono::system_clock::now());
-  if (bump == replica::kRevisionBump) {
-    notify(options_,
-           "--force-new-cluster: the clock is wrong, or the revision is ahead of it, so fences "
-           "repeat if another member is or was forced too");
-  }
+  const std::int64_t bump = bump_for_force(options_, state.store().current_revision());
   return replica::force_new_cluster_entry(
       last, self, bump, state.membership().next_lineage(random_seed()),
       choose_peer_urls(options_, stored != nullptr ? *stored : self));

@@ -57,6 +57,7 @@ class PeerLinks::Arrival final : public transport::SnapshotSink {
     arrived->head = *reader_->head();
     arrived->state = std::make_unique<replica::StateMachine>(*store_);
     if (Result<void> loaded = arrived->state->load(); !loaded) return loaded;
+    links_.directory_.record_revision(arrived->head.revision());
     arrived->store = std::move(store_);
     handed_on_ = links_.core_.arrived(std::move(arrived));
     if (!handed_on_) return Error{Errc::cancelled, "the member stops"};

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/lmdb/store.h"
 #include "conclave/node/peer_links.h"
@@ -89,6 +90,10 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const M
   struct stat alone {};
   if (::stat((target.machine.data_directory() / "alone").c_str(), &alone) == 0)
     facts.forced_at = alone.st_mtime;
+  // A start without the flag removes `alone`. A damaged file must not prevent the restore.
+  const auto revision = text_of_file(target.machine.data_directory() / "revision").value_or("");
+  const std::time_t time = parse_integer<std::int64_t>(trimmed(revision)).value_or(0) / 1'000'000;
+  facts.forced_at = std::max(facts.forced_at, time);
   if (!former.server_settings.empty()) facts.former_peer_urls = former_peer_urls(former);
   for (const Url& url : left_out_members(target, former, facts)) {
     if (is_open(url)) facts.running_outsiders.push_back(url.address());

@@ -86,7 +86,8 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
   if (facts.marked_id == id) return {};
   if (time < earliest_id_time(facts, target.machine.now)) {
     const std::string& last = facts.marked_id.empty() ? facts.recorded_id : facts.marked_id;
-    const std::string event = time <= facts.forced_at ? "gone on alone" : "had the restore " + last;
+    const bool was_forced = facts.forced_at > time_of_restore(last).value_or(0);
+    const std::string event = was_forced ? "gone on alone" : "had the restore " + last;
     return refusal("this member has " + event + ", and the id must be later; " + kNewIdHint);
   }
   const Result<void> recent = server::check_restore_time(time, target.machine.now);

@@ -60,7 +60,8 @@ struct RestoreFacts {
   std::map<std::string, Names> entries{};
   std::string marked_id{};    // the text of RestoreTarget::mark()
   std::string recorded_id{};  // the text of RestoreTarget::record()
-  std::time_t forced_at = 0;  // when --force-new-cluster was carried out here; 0: never
+  // The time that the fences of the former data stand for, as after --force-new-cluster; 0: none.
+  std::time_t forced_at = 0;
   bool is_server_running = false;
   Names former_peer_urls{};  // as the data that are replaced name them; empty: unknown
   std::vector<std::string> running_outsiders{};  // the addresses of left_out_members() that answer
