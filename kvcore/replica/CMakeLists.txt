@@ -20,7 +20,7 @@ conclave_room(replica
           snapshots/snapshot_exchange.cc writes/state_machine.cc reads/state_reader.cc submission.cc
           locks/queue_writes.cc locks/turn_requests.cc locks/turns.cc storage/stall_detector.cc
           membership/cluster_level.cc membership/start_kind.cc membership/empty_start.cc membership/readiness.cc
-          membership/forced_member.cc membership/paths.cc storage/histories.cc writes/backlog.cc writes/entry_walk.cc writes/write_costs.cc
+          membership/forced_member.cc membership/paths.cc membership/promotion.cc storage/histories.cc writes/backlog.cc writes/entry_walk.cc writes/write_costs.cc
           ${REPLICA_OUT}/proposal.pb.cc ${REPLICA_OUT}/proposal.pb.h
           ${REPLICA_OUT}/peer.pb.cc ${REPLICA_OUT}/peer.pb.h
           ${REPLICA_OUT}/snapshot.pb.cc ${REPLICA_OUT}/snapshot.pb.h

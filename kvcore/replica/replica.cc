@@ -13,6 +13,7 @@
 #include "conclave/api/limits.h"
 #include "conclave/base/check.h"
 #include "conclave/replica/membership/cluster_start.h"
+#include "conclave/replica/membership/promotion.h"
 
 namespace conclave::replica {
 namespace {
@@ -175,6 +176,7 @@ void Replica::tick(Instant now) {
   visit_holders(*this, [&](auto& holder) { holder.expire(now); });
   leases_.tick(now);
   quota_.tick(now);
+  promote_if_due(core_, members_.contacts(), proposals_, now);
   proposals_.send_again(now);
   elections_.hand_over_if_disk_hangs(outbox_.oldest_unsynced(), checkpoints_.awaited_batch(),
                                      checkpoints_.time_for_batch(), now);

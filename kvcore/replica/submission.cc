@@ -5,10 +5,12 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/api/late_vote.h"
 #include "conclave/api/version.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/mvcc/validate.h"
+#include "conclave/replica/membership/promotion.h"
 
 namespace conclave::replica {
 namespace {
@@ -129,12 +131,18 @@ struct Submission {
   }
   std::optional<Refusal> operator()(const api::MemberAddCall& call) {
     if (!are_urls(call.request->peerurls())) return Refusal::member_urls_invalid;
+    const Membership& members = state().membership();
+    // A larger cluster refuses a voter that would cost its majority.
+    const bool votes_late = api::allows_late_vote(*call.request) && !call.request->islearner() &&
+                            members.config().voters.size() == 1;
     etcdserverpb::Member member;
     do {
-      member.set_id(parts.core.random.next());
-    } while (member.id() == 0 || state().membership().find(member.id()) != nullptr);
+      const std::uint64_t drawn = parts.core.random.next();
+      member.set_id(votes_late ? id_for_late_vote(drawn) : drawn);
+    } while (member.id() == 0 || members.find(member.id()) != nullptr ||
+             members.removed(member.id()) || has_late_vote(member.id()) != votes_late);
     *member.mutable_peerurls() = call.request->peerurls();
-    member.set_islearner(call.request->islearner());
+    member.set_islearner(call.request->islearner() || votes_late);
     return change_members(call, MemberChange::ADD, std::move(member));
   }
   std::optional<Refusal> operator()(const api::MemberRemoveCall& call) {

@@ -40,3 +40,9 @@ foreach(recipe IN ITEMS semaphore tasks)
   set_property(TEST release_mixed_${recipe} APPEND PROPERTY ENVIRONMENT CONCLAVE_RELEASES=${releases})
   set_tests_properties(release_mixed_${recipe} PROPERTIES FIXTURES_REQUIRED release)
 endforeach()
+
+conclave_python_test(release_mixed_replacement long replacement_test)
+set_property(TEST release_mixed_replacement APPEND PROPERTY ENVIRONMENT CONCLAVE_RELEASES=${releases})
+set_property(TEST release_mixed_replacement APPEND PROPERTY ENVIRONMENT_MODIFICATION
+             PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/cli)
+set_tests_properties(release_mixed_replacement PROPERTIES FIXTURES_REQUIRED release)

@@ -135,6 +135,8 @@ Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std
     if (done) done = issuer->write_bundle(Bundle::Kind::member, member.name);
   }
   if (!issuer->site.awaits_restore) return issuer->finish(done, kInstallHint);
+  if (count == 1)
+    remark("a member that has gone on alone needs no restore; only install its bundle");
   return issuer->finish(done,
                         "Copy each bundle and the snapshot to its machine, and run there: "
                         "conclave setup restore SNAPSHOT BUNDLE");

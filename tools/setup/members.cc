@@ -4,6 +4,7 @@
 #include <chrono>
 #include <thread>
 
+#include "conclave/api/late_vote.h"
 #include "conclave/base/text/display.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
@@ -17,12 +18,12 @@ namespace {
 
 // The cluster refuses a change until its members have been connected for five seconds.
 template <class Call>
-Result<void> change_members(Client& client, const typename Call::Request& request) {
+Result<typename Call::Response> change_members(Client& client,
+                                               const typename Call::Request& request) {
   for (int attempts_left = 15;; --attempts_left) {
-    const auto reply = client::call<Call>(client, request);
-    if (reply) return {};
-    if (reply.error().reason != ErrorReason::cluster_unhealthy || attempts_left == 0)
-      return reply.error();
+    auto reply = client::call<Call>(client, request);
+    if (reply || reply.error().reason != ErrorReason::cluster_unhealthy || attempts_left == 0)
+      return reply;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }
@@ -34,15 +35,27 @@ Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& m
   issuer.announce("remove the member " + member.text());
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(found->id);
-  return issuer.is_dry_run ? Result<void>()
-                           : change_members<api::MemberRemoveCall>(client, removal);
+  if (issuer.is_dry_run) return {};
+  const auto removed = change_members<api::MemberRemoveCall>(client, removal);
+  return removed ? Result<void>() : removed.error();
 }
 
 Result<void> add_to_cluster(Issuer& issuer, Client& client, const Member& member) {
   issuer.announce("add the member " + member.text());
   etcdserverpb::MemberAddRequest addition;
   addition.add_peerurls(member.peer_url().text());
-  return issuer.is_dry_run ? Result<void>() : change_members<api::MemberAddCall>(client, addition);
+  api::allow_late_vote(addition);
+  if (issuer.is_dry_run) return {};
+  const auto added = change_members<api::MemberAddCall>(client, addition);
+  if (!added) return added.error();
+  if (added->member().islearner()) {
+    remark(member.name + " is a learner at first, and gets its vote when it has caught up");
+  } else if (std::ranges::count(added->members(), false, &etcdserverpb::Member::islearner) == 2) {
+    remark("warning: the cluster has no majority until " + member.name +
+           " runs, so install its bundle at once. A server of release 0.10 or later would go on "
+           "serving");
+  }
+  return {};
 }
 
 Result<Issuer> open_with_cluster(const IssuingOptions& options) {

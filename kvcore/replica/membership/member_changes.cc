@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/replica/membership/promotion.h"
 
 namespace conclave::replica {
 namespace {
@@ -112,6 +113,8 @@ std::optional<Refusal> MemberChanges::refuse_addition(const etcdserverpb::Member
     }
     if (config.voters.size() > 1 && voters_steady(now) < quorum_after) return Refusal::unhealthy;
   }
+  // The operator has asked for a voter, so the limit for learners does not apply.
+  if (has_late_vote(member.id())) return std::nullopt;
   if (member.islearner() && config.learners.size() >= core_.options.max_learners) {
     return Refusal::too_many_learners;
   }

@@ -21,7 +21,7 @@ if(NOT CONCLAVE_SANITIZE)
 endif()
 
 conclave_test(known_bugs_test SOURCES known_bugs_test.cc lost_volume_test.cc empty_store_test.cc copied_cluster.cc forced_copy_test.cc
-  rollback_test.cc stall_test.cc paths_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
+  replacement_test.cc rollback_test.cc stall_test.cc paths_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster_quick COMMAND sim --seeds 12)
 add_test(NAME sim_cluster COMMAND sim --first 13 --seeds 28)
@@ -34,7 +34,7 @@ add_test(NAME sim_same_twice
 set_tests_properties(sim_same_twice PROPERTIES TIMEOUT 900 LABELS sim PROCESSORS 2)
 # A process that crashes leaves objects that hold each other, as it would leave them to the kernel.
 set_property(TEST sim_cluster sim_cluster_quick sim_same_twice PROPERTY ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
-add_test(NAME sim_long_rollback COMMAND known_bugs_test --gtest_filter=RolledBackDisks.*Seeds*:ForcedCopies.Seeds*)
+add_test(NAME sim_long_rollback COMMAND known_bugs_test --gtest_filter=RolledBackDisks.*Seeds*:ForcedCopies.Seeds*:Replacements.Seeds*)
 set_tests_properties(sim_long_rollback PROPERTIES TIMEOUT 3600 LABELS long ENVIRONMENT CONCLAVE_SEEDS=2000)
 add_test(NAME sim_long_1 COMMAND sim --first 10001 --seeds 2000)
 add_test(NAME sim_long_2 COMMAND sim --first 12001 --seeds 2000)

@@ -76,6 +76,7 @@ conclave_python_test(cli_setup_workstation processes setup_workstation_test.Auth
   setup_workstation_test.Members setup_workstation_test.Repeating)
 conclave_python_test(cli_setup_interrupted long setup_workstation_test.Interrupting)
 conclave_python_test(cli_setup_restore long setup_restore_test)
+conclave_python_test(cli_setup_force processes setup_force_test)
 conclave_python_test(cli_logins processes logins_test.OnConclaved)
 conclave_python_test(cli_logins_etcd long logins_test.OnEtcd logins_test.OnCurrentEtcd)
 conclave_python_test(cli_rights processes rights_test.OnConclaved)

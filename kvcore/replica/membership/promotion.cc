@@ -1,0 +1,50 @@
+#include "conclave/replica/membership/promotion.h"
+
+#include <utility>
+
+namespace conclave::replica {
+namespace {
+
+// The last 28 bits of the id. An id that an earlier release has drawn has them once in 2^28 times.
+constexpr raft::NodeId kLateVoteMask = 0xfffffff;
+constexpr raft::NodeId kLateVoteMark = 0x1a7e07e;
+
+// Under load, a follower is never quite level with its leader.
+constexpr raft::Index kLagEntriesMax = 1000;
+
+// From its promotion on, every write waits for this member. So it must have the data, and must have
+// run for a while. A member counts as reachable for one election timeout after its last message.
+bool can_vote(const Core& core, const Contacts& contacts, raft::NodeId learner, Instant now) {
+  const raft::ProgressView progress = core.raft.progress().at(learner);
+  const bool has_data = progress.state == raft::ProgressState::replicate && !progress.voteless &&
+                        progress.match + kLagEntriesMax >= core.raft.log().committed();
+  return has_data && contacts.is_steady(learner, 2 * core.options.election_timeout(), now);
+}
+
+}  // namespace
+
+raft::NodeId id_for_late_vote(std::uint64_t random) {
+  return (random & ~kLateVoteMask) | kLateVoteMark;
+}
+
+bool has_late_vote(raft::NodeId member) {
+  return (member & kLateVoteMask) == kLateVoteMark;
+}
+
+void promote_if_due(const Core& core, const Contacts& contacts, Proposals& proposals, Instant now) {
+  if (!core.leads()) return;
+  for (const raft::NodeId learner : core.raft.config().learners) {
+    if (!has_late_vote(learner)) continue;
+    // A member publishes its name once it has installed the cluster's state.
+    const Member* member = core.state.membership().find(learner);
+    if (member == nullptr || member->name.empty()) continue;
+    if (!can_vote(core, contacts, learner, now)) continue;
+    Proposal proposal;
+    proposal.mutable_member_change()->set_kind(MemberChange::PROMOTE);
+    proposal.mutable_member_change()->mutable_member()->set_id(learner);
+    proposals.propose_own(std::move(proposal), now);
+    return;
+  }
+}
+
+}  // namespace conclave::replica
