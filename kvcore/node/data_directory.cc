@@ -351,7 +351,10 @@ Result<bool> DataDirectory::has(Mark mark) const {
 
 void DataDirectory::record_revision(std::int64_t revision) const {
   if (revision < api::kRevisionBump) return;
-  static_cast<void>(set(Mark::revision, static_cast<std::uint64_t>(revision)));
+  // Writes a new file and renames it, so that a full disk or a crash leaves the old one.
+  const std::string file = path_of(Mark::revision);
+  if (!write_durably(file + ".new", std::to_string(revision) + "\n")) return;
+  if (rename(file + ".new", file)) static_cast<void>(wal::PosixDisk().sync_directory(path_));
 }
 
 Result<void> DataDirectory::mark_alone() const {

@@ -1,6 +1,7 @@
 """What follows --force-new-cluster on a site that `conclave setup` has made."""
 import itertools
 import pathlib
+import shutil
 import time
 
 from rig import BIN
@@ -21,10 +22,10 @@ class ForcedSite(SetupRig):
             self.members[name].kill()
             self.members[name].wait()
 
-    def serve(self, flags: str = "", program: pathlib.Path | None = None) -> None:
+    def serve(self, flags: str = "", program: pathlib.Path | None = None, wrapper: str = "") -> None:
         """Restarts a, and waits until it serves."""
         self.stop("a")
-        self.members["a"] = self.start("/bin/sh", "-ac", f". a/etc/default/conclaved; exec {program or self.program} {flags}")
+        self.members["a"] = self.start("/bin/sh", "-ac", f". a/etc/default/conclaved; exec {wrapper} {program or self.program} {flags}")
         self.admin("get x")
 
     def force(self) -> None:
@@ -116,6 +117,16 @@ class Fences(ForcedSite):
         self.force()
         self.stop("a")
         self.assertIn("gone on alone", self.run_line(f"conclave setup restore backup --root a --id {early_id}", 1))
+
+    def test_a_start_on_a_full_disk_keeps_the_recorded_revision(self) -> None:
+        if not shutil.which("strace"):
+            self.skipTest("there is no strace")
+        self.force()
+        file = self.folder / "a/var/lib/conclave/data/revision"
+        recorded = file.read_text()
+        self.serve(wrapper=f"strace -D -f -o trace -P {file} -P {file}.new -e inject=write,pwrite64:error=ENOSPC")
+        self.until("the failed write", lambda: "ENOSPC" in (self.folder / "trace").read_text())
+        self.assertEqual(file.read_text(), recorded)
 
     def test_a_restore_below_fences_that_are_far_ahead_of_the_clock_is_refused(self) -> None:
         self.restore_by_hand(f"--bump-revision {(int(time.time()) + 10**6) * 10**6}")
