@@ -5,6 +5,8 @@
 #include <stop_token>
 #include <utility>
 
+#include "conclave/session/key_roots.h"
+
 namespace conclave::registry {
 namespace {
 
@@ -31,6 +33,9 @@ void RegistryCore::start() {
 void RegistryCore::open_session() {
   if (closed_) return;
   session_ = std::make_shared<session::SessionCore>(store_, config_, random_.next());
+  session_->add_member_prefix(std::string(roots::kServices));
+  if (!forms_.go_naming_prefix.empty()) session_->add_member_prefix(forms_.go_naming_prefix + "/");
+  if (!forms_.skydns_domain.empty()) session_->add_member_prefix("/skydns/");
   session_->open(if_alive(*this, [this](const Result<void>& opened) { on_opened(opened); }));
 }
 
@@ -70,6 +75,14 @@ void RegistryCore::on_session_lost(const Error& reason) {
   run_within(Duration(0), &RegistryCore::open_session);
 }
 
+void RegistryCore::list_keys(session::KeySet& keys) const {
+  for (const auto& [number, registration] : registrations_) {
+    const Instance instance = registration->instance();
+    keys.insert(instance_key(instance.service, instance.id));
+    for (const OtherForm& form : other_forms(instance, forms_)) keys.insert(form.key);
+  }
+}
+
 void RegistryCore::tell(LeaseId lease, const std::optional<Error>& problem) {
   lease_ = lease;
   if (lease != 0) keys_lease_ = lease;
@@ -92,8 +105,10 @@ std::shared_ptr<RegistrationCore> RegistryCore::make_registration(Instance insta
 void RegistryCore::announce(const std::shared_ptr<RegistrationCore>& registration) {
   if (closed_) return registration->end();
   registrations_.emplace(++announced_, registration);
-  registration->start(
-      lease_, if_alive(*this, [this, number = announced_] { registrations_.erase(number); }));
+  registration->start(lease_, if_alive(*this, [this, number = announced_] {
+                        registrations_.erase(number);
+                        if (session_) session_->note_release();
+                      }));
 }
 
 void RegistryCore::abandon() {

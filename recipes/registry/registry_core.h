@@ -46,6 +46,7 @@ class RegistryCore final : public std::enable_shared_from_this<RegistryCore>,
   // Stops without a word to the store. The instances stay until the lease expires.
   void abandon();
   void on_session_lost(const Error& reason) override;
+  void list_keys(session::KeySet& keys) const override;
 
  private:
   Executor& executor() const { return store_.executor(); }

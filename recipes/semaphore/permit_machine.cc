@@ -57,6 +57,10 @@ class PermitMachine final : public session::ClaimMachine {
     ask(moment.now, quick_entry_.first_request());
   }
 
+  void list_keys(session::KeySet& keys) const override {
+    keys.insert({requests_.zone_key(), requests_.gate_key(), requests_.holder_key()});
+  }
+
   // Decides what to do after each response, from the semaphore's state in that response.
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
     if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();

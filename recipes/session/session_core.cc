@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/machine/wait_until.h"
+#include "conclave/session/turn/turn_key.h"
 #include "conclave/store/caller_runs.h"
 #include "conclave/store/expected_refusal.h"
 #include "conclave/store/patience.h"
@@ -223,6 +224,11 @@ void SessionCore::enlist(std::shared_ptr<SessionMember> member) {
 
 void SessionCore::dismiss(const std::shared_ptr<SessionMember>& member) {
   std::erase(members_, member);
+  note_release();
+}
+
+void SessionCore::note_release() {
+  if (!is_listing_refused_) machine_.note_release();
 }
 
 std::uint64_t SessionCore::borrow_nonce() {
@@ -259,11 +265,29 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> remove
 // Nothing proves that a lost request will never arrive, and its key would block a queue for as long
 // as the session lives. One request after each renewal finds all such keys, however many there are.
 void SessionCore::look_for_strays() {
-  if (possible_strays_.empty()) return;
-  if (std::exchange(looked_at_renewal_, renewed_until()) == renewed_until()) return;
-  store().lease_info(
-      lease(), /*with_keys=*/true, renewed_until(),
-      machine::if_alive(*this, [this](const Result<LeaseInfo>& lease) { remove_strays(lease); }));
+  const std::int64_t doubted = machine_.take_doubted_revision();
+  if (possible_strays_.empty() && doubted == 0) return;
+  if (std::exchange(looked_at_renewal_, renewed_until()) == renewed_until() && doubted == 0) return;
+  store().lease_info(lease(), /*with_keys=*/true, renewed_until(),
+                     machine::if_alive(*this, [this, doubted](const Result<LeaseInfo>& lease) {
+                       remove_strays(lease);
+                       if (doubted != 0) remove_returned_keys(lease, doubted);
+                     }));
+}
+
+void SessionCore::remove_returned_keys(const Result<LeaseInfo>& lease, std::int64_t revision) {
+  is_listing_refused_ = !lease && lease.error().code == Errc::permission_denied;
+  if (!lease) return note_release();  // so that the next renewal brings another attempt
+  KeySet in_use;
+  for (const auto& member : members_) member->list_keys(in_use);
+  // A release may have more to do than to delete its key.
+  for (const auto& [id, remover] : removers_) in_use.insert(remover->key());
+  for (const std::string& key : lease->keys) {
+    const auto covers = [&key](const std::string& prefix) { return key.starts_with(prefix); };
+    const bool is_ours = is_claim_key(key, lease_) || std::ranges::any_of(member_prefixes_, covers);
+    if (!is_ours || in_use.contains(key)) continue;
+    remove_key({.key = key, .written_by_revision = revision}, nullptr);
+  }
 }
 
 void SessionCore::remove_strays(const Result<LeaseInfo>& lease) {

@@ -39,6 +39,8 @@ Error destroyed_client_error();
 class SessionMember {
  public:
   virtual void on_session_lost(const Error& reason) = 0;
+  // Adds the keys that it may have on the session's lease, so that the session spares them.
+  virtual void list_keys(KeySet&) const {}
 
  protected:
   ~SessionMember() = default;
@@ -109,6 +111,10 @@ class SessionCore : public machine::Driver<SessionCore> {
   // Removes the key, and retries for as long as the session lives. Calls `removed` (may be empty)
   // once, when the store acknowledges the removal, or never if the session ends first.
   void remove_key(RemoveKey what, std::function<void(Removed)> removed);
+  // A member has given up a key. dismiss() implies this.
+  void note_release();
+  // Keys with this prefix are deleted too if no member lists them; see is_claim_key().
+  void add_member_prefix(std::string prefix) { member_prefixes_.push_back(std::move(prefix)); }
   std::uint64_t draw_nonce() { return random_.next(); }
   // A nonce that was returned, or else a new one. A store keeps each deleted key until it is
   // compacted, and etcd walks them all in each read of the queue.
@@ -169,6 +175,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   void tell_monitor_of_jeopardy();
   void look_for_strays();
   void remove_strays(const Result<LeaseInfo>& lease);
+  void remove_returned_keys(const Result<LeaseInfo>& lease, std::int64_t revision);
 
   Random random_;
   SessionMachine machine_;
@@ -208,6 +215,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   // The keys that a lost request could still create, and that no remover watches any more.
   std::map<std::string, RemoveKey> possible_strays_;
   Instant looked_at_renewal_{};  // renewed_until() at the last look_for_strays()
+  std::vector<std::string> member_prefixes_;
+  bool is_listing_refused_ = false;
 };
 
 }  // namespace conclave::session

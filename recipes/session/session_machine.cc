@@ -83,6 +83,7 @@ void SessionMachine::send_renew(Instant now) {
   const Duration ttl = granted_ttl_ > 0s ? granted_ttl_ : config_.ttl;
   // Several renewals may be in flight; validity counts from the newest acknowledged one.
   actions_.emplace_back(SendRenew{lease_, now + ttl});
+  ++renewals_sent_;
   next_send_ = now + ttl / 12;
 }
 
@@ -152,9 +153,25 @@ void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
   }
 }
 
+void SessionMachine::note_header(const ResponseHeader& header) {
+  // A force raises the revision to the time in microseconds.
+  constexpr std::int64_t kSmallestJump = 1'000'000;
+  // On a slow network, a second renewal is often sent before the first is answered.
+  const bool was_unreachable = renewals_sent_ > 2;
+  const std::int64_t rise = header.revision - header_.revision;
+  const bool may_have_lost_writes =
+      rise < 0 || rise >= kSmallestJump || header.raft_term != header_.raft_term || was_unreachable;
+  const bool is_in_doubt = has_new_release_ || (has_released_ && may_have_lost_writes);
+  if (is_in_doubt) doubted_revision_ = header.revision;
+  header_ = header;
+  renewals_sent_ = 0;
+  has_new_release_ = false;
+}
+
 void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
   if (phase_ != Phase::opening && phase_ != Phase::open) return;
   if (expire(now)) return;
+  if (answer) note_header(answer->header);
   if (answer) return acknowledge(now, answer->sent_at, answer->ttl);
   const Error& error = answer.error();
   last_error_ = error;

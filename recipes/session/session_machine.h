@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -97,6 +98,11 @@ class SessionMachine {
   // replaces the last one.
   void vouch(Instant now, Instant until);
 
+  // A restore or a force can bring back a key that the session has released; see README.md.
+  void note_release() { has_released_ = has_new_release_ = true; }
+  // Not 0, once, if it is time to look for such keys. None of them was written after this revision.
+  std::int64_t take_doubted_revision() { return std::exchange(doubted_revision_, 0); }
+
   // To be called before each answer, with the id of the cluster that gave it; 0: not known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
   void on_grant(Instant now, const Result<Grant>& answer);
@@ -128,6 +134,7 @@ class SessionMachine {
   void send_patient_grant();
   void send_renew(Instant now);
   void acknowledge(Instant now, Instant sent_at, Duration ttl);
+  void note_header(const ResponseHeader& header);
   // Ends an open session whose time has run out; returns whether it did.
   bool expire(Instant now);
   void lose(Instant now, Error reason);
@@ -154,6 +161,11 @@ class SessionMachine {
   bool relaxed_ = false;
   bool catching_up_ = false;
   Duration granted_ttl_{};
+  ResponseHeader header_;  // of the last renewal that was acknowledged
+  int renewals_sent_ = 0;  // since then
+  bool has_released_ = false;
+  bool has_new_release_ = false;  // since then
+  std::int64_t doubted_revision_ = 0;
   std::vector<SessionAction> actions_;
 };
 

@@ -576,6 +576,12 @@ void TaskMachine::stop_watches() {
   }
 }
 
+// Before step 3, a claim in our slot can only be that of an earlier task.
+void TaskMachine::list_keys(session::KeySet& keys) const {
+  if (step_ == Step::start || step_ == Step::hold) keys.insert(claim_key_);
+  for (const GroupMember& member : terms_->group) keys.insert(keys_.claim(member.terms->slot));
+}
+
 // A slot may be used again only if no record names it, and no late request can write its keys.
 bool TaskMachine::ended_cleanly() const {
   const bool is_slot_free = step_ == Step::hold ? terms_->has_ended.load() : step_ != Step::start;

@@ -90,6 +90,7 @@ class TaskMachine final : public session::ClaimMachine {
 
   Instant timer() const override;
   const std::string& key() const override { return claim_key_; }
+  void list_keys(session::KeySet& keys) const override;
   bool ended_cleanly() const override;
 
  private:

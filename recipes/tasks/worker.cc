@@ -113,6 +113,13 @@ void Worker::on_session_lost(const Error&) {
   advance();
 }
 
+// The takes are members of the tasks' session, but these keys are on the lease of the lock's.
+void Worker::list_keys(session::KeySet& keys) const {
+  for (const auto& take : takes_) {
+    if (take->claim) keys.insert(take->terms->lock_key);
+  }
+}
+
 // Starts or ends the takes that have no claim.
 void Worker::advance() {
   const Instant now = store_.executor().now();
@@ -317,6 +324,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<T
   // The group comes first. Once this take has no claim, a waiting take would queue for the lock.
   for (const GroupMember& member : std::exchange(terms->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
+  if (lock_session_) lock_session_->note_release();
   if (granted) {
     // A claim cancels its waits when it has ended.
     claim->add_wait({.attempt = [] { return false; },

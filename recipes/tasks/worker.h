@@ -73,6 +73,7 @@ class Worker final : public session::SessionMember, public std::enable_shared_fr
   struct Take;
 
   void on_session_lost(const Error& reason) override;
+  void list_keys(session::KeySet& keys) const override;
   void advance();
   void open_lock_session();
   void register_worker();

@@ -13,6 +13,7 @@ conclave_python_test(release_site processes sample_site_test)
 conclave_python_test(release_root_server processes root_server_test)
 conclave_python_test(release_python processes python_test)
 conclave_python_test(release_render processes render_retries_test)
+conclave_python_test(release_force processes force_test)
 conclave_python_test(release_declarations processes declarations_test)
 conclave_python_test(release_hooks long hooks_of_release_test)
 set_property(TEST release_hooks APPEND PROPERTY ENVIRONMENT_MODIFICATION

@@ -77,6 +77,7 @@ class CandidateCore final : public machine::Driver<CandidateCore>, public sessio
 
   void on_opened(const Result<void>& opened);
   void on_session_lost(const Error& reason) override;
+  void list_keys(session::KeySet& keys) const override { keys.insert(machine_.arriving_key()); }
   void drop_session(const Error& reason);
   void on_turn(const Result<void>& granted);
   // Returns a callback that posts `then(core, arguments…)` to the executor, followed by run(). The

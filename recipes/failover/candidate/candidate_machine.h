@@ -62,6 +62,7 @@ class CandidateMachine {
   std::vector<CandidateAction> take_actions();
   Instant timer() const;
   const Snapshot* snapshot() const { return context_.reader.snapshot(); }
+  std::string arriving_key() const { return pause_.arriving_key(); }
 
  private:
   void advance(Moment moment);

@@ -196,7 +196,9 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   // Delete any request for a hand-over, which an older release may have made during the pause.
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
-    take_back_ = TakeBack{session_.link().lease, snapshot.memory_revision};
+    take_back_ = TakeBack{.lease = session_.link().lease,
+                          .memory_revision = snapshot.memory_revision,
+                          .key = pause.key};
     txn.compares.push_back(created_at(pause.key, snapshot.queue.front().kv.create_revision));
     add_leaders_keys(txn, pause.key, session_.link().lease);
   } else {

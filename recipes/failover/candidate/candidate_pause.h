@@ -48,6 +48,10 @@ class CandidatePause {
 
   // This candidate's queue key if it is the leader while failover is paused. Otherwise "".
   std::string kept_key() const;
+  // The queue key that --resume moves to the session's lease, until a turn has it. Otherwise "".
+  std::string arriving_key() const {
+    return take_back_ && !take_back_->has_entered ? take_back_->key : "";
+  }
 
  private:
   // This candidate's state while failover is paused. Derived from the store, it survives restarts.
@@ -66,6 +70,7 @@ class CandidatePause {
     LeaseId lease = 0;
     std::int64_t memory_revision = 0;  // the transaction fails unless the history has this revision
     bool has_entered = false;          // we have resumed watching the leader's queue key
+    std::string key{};
   };
 
   // Returns true if failover is about to resume, so that the service's watchdog needs a deadline.

@@ -72,6 +72,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void end_hold(Instant deadline, std::function<void()> done);
   bool is_lost() const { return is_lost_; }
   void on_session_lost(const Error& reason) override;
+  void list_keys(KeySet& keys) const override { machine_->list_keys(keys); }
 
   bool valid() const;
   Instant valid_until() const;

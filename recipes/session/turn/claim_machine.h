@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -32,6 +33,8 @@ struct Moment {
   bool session_valid() const { return now < valid_until; }
 };
 
+using KeySet = std::set<std::string>;
+
 // Asks the session to remove a key. The session retries for as long as it lives.
 struct RemoveKey {
   std::string key;
@@ -48,6 +51,7 @@ struct RemoveKey {
   // whether `key` exists or not.
   std::string prerequisite{};
   std::string queue{};  // the prefix of the lock's queue, if the key is a lock's
+  std::int64_t written_by_revision = 0;  // unless 0, a key that was written later stays
 };
 
 // A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more
@@ -125,6 +129,7 @@ class ClaimMachine {
   Phase phase() const { return phase_; }
   // The key that exists as long as the claim is held: guards compare its create revision.
   virtual const std::string& key() const = 0;
+  virtual void list_keys(KeySet& keys) const { keys.insert(key()); }  // as in SessionMember
   // Whether a granted claim stays held after its session ends.
   virtual bool outlives_session() const { return false; }
   // Whether it has ended, no request of it can still create a key, and nobody else has touched one.

@@ -55,6 +55,9 @@ class ContenderKeys {
   std::size_t size() const { return keys_.size(); }
   OwnKey& operator[](std::size_t index) { return keys_[index]; }
   const OwnKey& front() const { return keys_.front(); }
+  void list(KeySet& keys) const {
+    for (const OwnKey& own : keys_) keys.insert(own.key);
+  }
   Result<void> check_names() const;
 
   // Returns a transaction that reads the queues and creates our keys. If our keys already exist, it

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/session/write_order.h"
 #include "conclave/store/expected_refusal.h"
 
 namespace conclave::session {
@@ -12,6 +13,9 @@ Txn removal_of(const RemoveKey& what) {
   const bool knows_revision = !what.uncertain && what.create_revision != 0;
   txn.compares.push_back(knows_revision ? created_at(what.key, what.create_revision)
                                         : exists(what.key));
+  if (what.written_by_revision != 0) {
+    txn.compares.push_back(unchanged_since(what.key, what.written_by_revision));
+  }
   txn.success.emplace_back(Delete{what.key});
   txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
   if (!what.prerequisite.empty()) {

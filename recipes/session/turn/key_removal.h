@@ -51,6 +51,7 @@ class KeyRemoval {
   Instant timer() const { return retry_at_; }
   // Nothing is left to do. Only an `uncertain` key can still appear.
   bool done() const { return done_; }
+  const std::string& key() const { return what_.key; }
 
  private:
   void remove(Instant now);
@@ -80,6 +81,7 @@ class KeyRemover final : public machine::Driver<KeyRemover> {
 
   void start();
   using Driver::stop;
+  const std::string& key() const { return removal_.key(); }
 
  private:
   friend Driver;

@@ -1,6 +1,7 @@
 #include "conclave/session/turn/turn_key.h"
 
 #include "conclave/base/text/split.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::session {
 namespace {
@@ -32,6 +33,14 @@ std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view ke
   if (!is_hex(lease) || !is_hex(rest)) return std::nullopt;
   if (tag == kLockTag) return TurnKind::lock;
   return tag == kElectionTag ? std::optional(TurnKind::election) : std::nullopt;
+}
+
+bool is_claim_key(const std::string& key, LeaseId lease) {
+  const std::string folder = key.substr(0, key.rfind('/') + 1);
+  const bool names_lease = key.starts_with(folder + hex(static_cast<std::uint64_t>(lease)));
+  if (has_our_tag(folder, key)) return names_lease;
+  if (key.starts_with(roots::kTasks)) return names_lease && folder.ends_with("/claim/");
+  return key.starts_with(roots::kSemaphores);
 }
 
 bool is_reader(std::string_view prefix, const KeyValue& kv) {

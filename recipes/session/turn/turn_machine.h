@@ -29,6 +29,7 @@ class TurnMachine final : public ClaimMachine {
 
   Instant timer() const override;
   const std::string& key() const override { return keys_.front().key; }
+  void list_keys(KeySet& keys) const override { keys_.list(keys); }
   bool ended_cleanly() const override { return phase_ == Phase::ended && keys_.are_reusable(); }
 
  private:

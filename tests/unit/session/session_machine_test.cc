@@ -52,6 +52,27 @@ TEST_F(SessionMachineTest, CountsValidityFromTheSendingOfARenewal) {
   EXPECT_EQ(machine_.valid_until(), kStart + 13s);
 }
 
+TEST_F(SessionMachineTest, DoubtsTheStoreAfterAReleaseAndAfterEachSignOfLostWrites) {
+  open();
+  Instant now = kStart;
+  const auto renew = [&](std::int64_t revision, std::uint64_t term, int attempts = 1) {
+    for (; attempts > 0; --attempts) machine_.on_timer(now = machine_.timer());
+    machine_.on_renew(now, Renewal{now, 10s, {.revision = revision, .raft_term = term}});
+    return machine_.take_doubted_revision();
+  };
+  EXPECT_EQ(renew(10, 2), 0);
+  EXPECT_EQ(renew(5, 3), 0) << "nothing has been released";
+  machine_.note_release();
+  EXPECT_EQ(renew(20, 3), 20);
+  EXPECT_EQ(renew(30, 3), 0);
+  EXPECT_EQ(renew(29, 3), 29);
+  EXPECT_EQ(renew(29, 4), 29);
+  EXPECT_EQ(renew(29, 4, /*attempts=*/2), 0);
+  EXPECT_EQ(renew(29, 4, /*attempts=*/3), 29);
+  EXPECT_EQ(renew(2'000'000, 4), 2'000'000);
+  EXPECT_EQ(renew(2'000'000, 4), 0);
+}
+
 TEST_F(SessionMachineTest, AnOlderAnswerTakesNothingAway) {
   open();
   machine_.on_renew(kStart + 6s, Renewal{kStart + 5s, 10s});
