@@ -39,3 +39,13 @@ set_tests_properties(sim_long_rollback PROPERTIES TIMEOUT 3600 LABELS long ENVIR
 add_test(NAME sim_long_1 COMMAND sim --first 10001 --seeds 2000)
 add_test(NAME sim_long_2 COMMAND sim --first 12001 --seeds 2000)
 set_tests_properties(sim_long_1 sim_long_2 PROPERTIES TIMEOUT 3600 LABELS long PROCESSORS 2)
+
+# A program of its own, because it needs the sessions with their planted bugs.
+conclave_test(returned_keys_test
+  SOURCES returned_keys_test.cc copied_store.cc copied_cluster.cc network.cc ../../support/simulated/sim_world.cc
+  LINKS bug_switches conclave_replica conclave_test_support conclave_client conclave_registry conclave_semaphore
+        conclave_tasks conclave_transport
+  LABELS sim TIMEOUT 300)
+target_sources(returned_keys_test PRIVATE $<TARGET_OBJECTS:planted_session>)
+add_test(NAME sim_long_returned_keys COMMAND returned_keys_test --gtest_filter=*.Seeds*)
+set_tests_properties(sim_long_returned_keys PROPERTIES TIMEOUT 3600 LABELS long ENVIRONMENT CONCLAVE_SEEDS=2000)
