@@ -75,6 +75,8 @@ void add_troubles(summary::Summary& out, const CandidateList& all) {
     if (reason == demotion_fails || reason == cannot_demote)
       out.add_subject("the demotion of " + value);
     if (reason == may_lack_writes || one->has_lost_data) out.add_subject("the data of " + value);
+    if (reason == behind || reason == disputed || !one->in_sync)
+      out.add_origin("the replication of " + value);
   }
 }
 
@@ -103,7 +105,10 @@ std::int64_t successor_lag(const ElectionStatus& status) {
   return least.value_or(0);
 }
 
-std::string cause_of(const CandidateStatus& candidate) {
+std::string cause_of(const ElectionStatus& status, const CandidateStatus& candidate) {
+  // The error of a follow hook speaks of a leader that has gone since.
+  if (!status.leader_acts && candidate.hook_error.starts_with("on-follower"))
+    return candidate.check_error;
   if (candidate.hook_error.empty() || candidate.check_error.empty()) {
     return candidate.hook_error + candidate.check_error;
   }
@@ -114,11 +119,22 @@ std::string cause_of(const CandidateStatus& candidate) {
 std::string causes_text(const ElectionStatus& status) {
   std::string text;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
-    const std::string cause =
-        reason_of(*one) == election::Reason::cannot_demote ? one->hindrance : cause_of(*one);
+    const bool cannot_demote = reason_of(*one) == election::Reason::cannot_demote;
+    const std::string cause = cannot_demote ? one->hindrance : cause_of(status, *one);
     if (!cause.empty()) text += "; " + one->contender.value + ": " + cause;
   }
   return text;
+}
+
+// Whether the running candidates may yet choose a leader by themselves. Until they have given up,
+// nobody must be advised to use --force, which loses data.
+bool may_choose_leader(const ElectionStatus& status) {
+  using enum election::Reason;
+  return std::ranges::any_of(status.aside, [](const CandidateStatus& one) {
+    const election::Reason reason = reason_of(one);
+    return reason == detaching || reason == no_position || reason == demotes_leftover ||
+           reason == priority_unknown || one.waits_for_better;
+  });
 }
 
 // A hook may put a fixed word into its warning, such as "[disk_full]". The other words may change.
@@ -160,6 +176,7 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
                 "has a leader that is out of reach: " + subject_and(cut_off, "cannot", "cannot") +
                     " connect to " + status.candidates.front().contender.value);
     add_subjects(out, cut_off);
+    out.add_origin("the leader " + status.candidates.front().contender.value);
   }
 }
 
@@ -221,6 +238,8 @@ void add_paused_leader_findings(summary::Summary& out, const ElectionStatus& sta
     out.problem("paused_leader_fails",
                 "is paused, and the check of its leader " + leader.contender.value + " fails");
   }
+  if (reason_of(leader) == election::Reason::unhealthy)
+    out.add_origin("the failing check of " + leader.contender.value);
 }
 
 // Counts the leader and the healthy replicas that are in sync with it. A replica that is still
@@ -238,17 +257,25 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
                                  const std::string& flag) {
   if (!status.leader_acts || status.is_alone) return;
   const std::string text = "may accept no write: it has " + flag + ", but ";
+  const bool lacks_acknowledgers =
+      !status.unreplicated_on && status.acknowledgers && *status.acknowledgers + 1 < status.copies;
   if (const std::int64_t current = count_current_copies(status); current < status.copies) {
+    const CandidateList joining = running_with(
+        status, [](const CandidateStatus& one) { return one.follow_runs && !one.follow_fails; });
+    const bool can_wait = current + std::ssize(joining) >= status.copies;
     out.problem("too_few_copies", text + "only " + std::to_string(current) +
-                                      (current == 1 ? " copy is" : " copies are") +
-                                      " current; bring a replica back, or use --go-alone");
-  } else if (!status.unreplicated_on && status.acknowledgers &&
-             *status.acknowledgers + 1 < status.copies) {
+                                      (current == 1 ? " copy is" : " copies are") + " current; " +
+                                      (can_wait ? "wait for a replica to follow"
+                                                : "bring a replica back, or use --go-alone"));
+    out.add_origin("the lack of copies", status.copies - current);
+  } else if (lacks_acknowledgers) {
     out.problem("too_few_copies", text + "only " + std::to_string(*status.acknowledgers) +
                                       " of its replicas can acknowledge writes; check which "
                                       "replicas the leader's service waits for");
     out.add_subject("the lack of acknowledgements");
   }
+  if (lacks_acknowledgers)
+    out.add_origin("the lack of acknowledgements", status.copies - 1 - *status.acknowledgers);
 }
 
 // After a crash, Holders::possibly_ahead_of() counts the lost leader, and each replica that has
@@ -290,6 +317,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     out.problem("alone", "has no failover: " + unreplicated_text(status) +
                              "; only a replica that is known to have every write could take over");
     out.add_subject(status.is_alone ? "--go-alone" : "writes with too few copies");
+    out.add_origin("the leader " + *status.unreplicated_on);
     return;
   }
   if (!status.lacks_successor) return;
@@ -303,14 +331,17 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   }
   if (!status.absent.empty()) text += "; use --forget for a machine that is gone for good";
   out.problem("no_successor", text);
+  out.add_origin("");
+  for (const CandidateStatus& one : status.absent) out.add_origin(one.contender.value);
 }
 
 void add_election_findings(summary::Summary& out, const ElectionStatus& status) {
   if (const std::optional<PauseStatus>& pause = status.pause) {
     if (pause->leader && !pause->leader_runs) {
       out.problem("paused",
-                  "is paused, and conclave is not running on its leader " + *pause->leader,
+                  "is paused, and conclave is not running on its last leader " + *pause->leader,
                   pause->since_ms);
+      out.add_origin(*pause->leader);
     } else {
       out.notice("paused", "is paused, so there is no failover", pause->since_ms);
     }
@@ -331,12 +362,14 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   add_copies_findings(out, status);
   if (status.failsafe && !status.failsafe->obstacle.empty()) {
     out.problem("failsafe_off", "has its failsafe mode off: " + status.failsafe->obstacle);
+    out.add_origin(status.failsafe->obstacle);
   }
   if (const auto all = running_with(status, &CandidateStatus::follow_fails); !all.empty()) {
+    const std::string error = status.leader_acts ? all.front()->hook_error : "";
     out.problem("follow_fails",
                 "has a failing follower: " + subject_and(all, "fails", "fail") +
-                    " to follow the leader" +
-                    (all.front()->hook_error.empty() ? "" : " (" + all.front()->hook_error + ")"));
+                    (status.leader_acts ? " to follow the leader" : " to follow the last leader") +
+                    (error.empty() ? "" : " (" + error + ")"));
     add_subjects(out, all);
     add_troubles(out, all);
   }
@@ -425,7 +458,7 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   } else if (reason != election::Reason::none && reason != election::Reason::out_of_sync) {
     parts.push_back(candidate.hindrance);
   }
-  if (const std::string cause = cause_of(candidate); !cause.empty()) parts.push_back(cause);
+  if (const std::string cause = cause_of(status, candidate); !cause.empty()) parts.push_back(cause);
   return joined(parts, ", ");
 }
 
@@ -475,7 +508,9 @@ std::string vacancy_text(const ElectionStatus& status) {
                                [reason](const auto* one) { return reason_of(*one) == reason; });
   };
   // This advice comes first, because long findings are truncated.
-  if (status.unreplicated_on) {
+  if (may_choose_leader(status)) {
+    parts.emplace_back("the candidates are still comparing their data");
+  } else if (status.unreplicated_on) {
     parts.push_back(unreplicated_text(status));
   } else if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
     const bool lags = is_any_held_for(election::Reason::behind);
@@ -513,6 +548,7 @@ summary::Summary summarize(ElectionRecord election) {
     out.fields = {{"leader", std::monostate()}, {"fence", 0}};
     out.problem("no_leader", "has no leader: " + vacancy_text(status), election.vacant_since_ms);
     out.add_subject("");
+    if (!status.pause) out.add_origin("a vacancy outside a pause");
     add_troubles(out, running_with(status, &CandidateStatus::takes_part));
   }
   if (status.pause) out.line.emplace_back(std::string(", paused"));

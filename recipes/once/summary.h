@@ -48,6 +48,14 @@ struct JobRecord {
   }
 };
 
+// The hosts take turns, so a problem is about each host that has had it since the last good run.
+inline void add_hosts_in_a_row(summary::Summary& out, const JobRecord& job) {
+  for (const JobRun& run : job.runs) {
+    if (run.state == JobRun::State::succeeded && run.terminated.empty()) break;
+    if (run.state == job.runs.front().state) out.add_origin(run.info.host);
+  }
+}
+
 inline summary::Summary summarize(JobRecord job) {
   using State = JobRun::State;
   const JobRun& run = job.runs.front();
@@ -77,6 +85,7 @@ inline summary::Summary summarize(JobRecord job) {
                     "; let the job wait for them, or give --leave-running",
                 JobRecord::end_ms(run));
   }
+  if (!out.findings.empty()) add_hosts_in_a_row(out, job);
   out.state = std::move(job);
   return out;
 }

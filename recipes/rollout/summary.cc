@@ -98,11 +98,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   });
 }
 
-void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
-                          std::int64_t now_ms) {
-  using State = RolloutHost::State;
-  using summary::first_and_more;
-  const RolloutState& state = rollout.state;
+void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
   if (!state.obstacles.empty()) {
     const std::string& why = state.obstacles.front().text;
     out.line.emplace_back("; " + why.substr(0, why.find(": ")));
@@ -111,6 +107,10 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
     if (obstacle.reason == RolloutReason::stopped) {
       out.problem("stopped", obstacle.text + remedy_for_stop(state));
       out.add_subject(state.plan.version);
+      out.add_origin("the number of failures", state.failures);
+      for (const RolloutHost& host : state.hosts) {
+        if (host.state == RolloutHost::State::failed) out.add_origin(host.id);
+      }
     }
     if (obstacle.reason == RolloutReason::not_listed) out.problem("list_lost", obstacle.text);
     if (obstacle.reason == RolloutReason::paused) out.notice("paused", obstacle.text);
@@ -119,6 +119,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
         state.outcome != RolloutState::Outcome::stopped) {
       out.problem("waves_over",
                   obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
+      out.add_origin("version " + state.plan.version);
     }
     // Too few service instances are up. Report a problem if a host is waiting or an instance is
     // down or gone. Otherwise report a notice, because the remaining hosts might not run the
@@ -127,8 +128,16 @@ void add_rollout_findings(summary::Summary& out, const RolloutRecord& rollout,
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
       out.add_subject("--keep-up " + state.shortage->service);
+      for (const auto& [service, up] : state.instances_up_by_service)
+        out.add_origin("the shortage of " + service, -up);
     }
   }
+}
+
+void add_rollout_findings(summary::Summary& out, const RolloutState& state, std::int64_t now_ms) {
+  using State = RolloutHost::State;
+  using summary::first_and_more;
+  add_obstacle_findings(out, state);
   if_any_host(out, state, &RolloutHost::recheck_overdue, [&](const RolloutHost& host, auto count) {
     out.problem("recheck_overdue",
                 first_and_more(host.id, count, "has not reported its recheck",
@@ -217,7 +226,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
       // Refresh even if the rollout's keys do not change. The estimated end moves with time, and
       // the service instances that the plan requires can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
-  if (state.outcome != Outcome::succeeded) add_rollout_findings(out, rollout, now_ms);
+  if (state.outcome != Outcome::succeeded) add_rollout_findings(out, state, now_ms);
   // The plan succeeds without such a host, so this outlasts the rollout.
   const auto is_unlisted = [&plan](const RolloutHost& host) {
     return !plan.hosts.empty() && !host.held && host.activity == name_of(RolloutReason::not_listed);

@@ -27,7 +27,14 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
                  {"unfinished", std::ssize(state.unfinished)},
                  {"frozen", state.frozen}},
       .gauges = {overdue, state.frozen ? 1 : 0, waiting}};
-  if (state.frozen) out.problem("frozen", "is frozen: " + state.frozen_reason);
+  if (state.frozen) {
+    out.problem("frozen", "is frozen: " + state.frozen_reason);
+    if (state.limit.failure_budget > 0 && state.failures >= state.limit.failure_budget) {
+      // The reason names the host that has failed, and an operator's own follows after "; ".
+      const std::string cause = state.frozen_reason.substr(0, state.frozen_reason.find("; "));
+      out.add_origin("a freeze because " + cause, state.failures);
+    }
+  }
   if (overdue > 0) {
     const auto late = std::ranges::find(state.holders, true, &PermitHolder::overdue);
     out.problem("overdue", first_and_more(late->id, overdue, "is overdue", "are overdue"),

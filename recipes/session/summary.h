@@ -2,6 +2,7 @@
 
 #include <any>
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -43,6 +44,10 @@ struct Field {
   std::variant<std::monostate, bool, std::int64_t, std::string, Objects> value;
 };
 
+// The origins of a problem, such as hosts or causes, each with a level of severity. A silenced
+// problem counts again with a new origin or a higher level, so an improvement must bring neither.
+using Extent = std::map<std::string, std::int64_t>;
+
 // Something that an operator should know about.
 struct Finding {
   bool is_problem = true;  // false for a state that an operator has requested, or that is harmless
@@ -50,10 +55,13 @@ struct Finding {
   std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
   // What tells apart the problems of one item that share this kind: for example all hosts that have
-  // failed, although `text` names only the first. A silence covers the subjects that the problem
-  // had when it was silenced, so they must stay the same while the problem does. A subject that is
-  // affected twice is listed twice. Empty: the item can have only one problem of this kind.
+  // failed, although `text` names only the first. A subject that is affected twice is listed twice.
+  // The silences of release 0.9 go by these alone, so a kind's subjects must never change.
   std::vector<std::string> subjects{};
+  Extent extent{};  // what a silence covers; empty: the subjects
+  // The revisions at which origins began. A silence also covers an origin that is older than
+  // itself, for a problem with so many that `extent` has only a sample.
+  std::map<std::string, std::int64_t> began_at{};
 };
 
 // The state of one item, such as one lock or one rollout.
@@ -76,8 +84,14 @@ struct Summary {
   void notice(std::string kind, std::string text, std::int64_t since_ms = 0) {
     findings.push_back({false, std::move(kind), std::move(text), since_ms});
   }
-  // Adds a subject to the finding that was added last.
-  void add_subject(std::string subject) { findings.back().subjects.push_back(std::move(subject)); }
+  // These add to the finding that was added last. A subject is an origin too.
+  void add_origin(const std::string& origin, std::int64_t level = 1) {
+    findings.back().extent[origin] = level;
+  }
+  void add_subject(std::string subject) {
+    ++findings.back().extent[subject];
+    findings.back().subjects.push_back(std::move(subject));
+  }
   void changes_at(std::int64_t time_ms, std::int64_t now_ms) {
     if (time_ms > now_ms && (next_change_ms == 0 || time_ms < next_change_ms)) {
       next_change_ms = time_ms;

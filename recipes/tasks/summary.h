@@ -19,6 +19,8 @@ namespace conclave {
 // The counts of a queue, and a few of its tasks. Its size does not depend on the backlog.
 struct TaskQueueRecord {
   static constexpr std::int64_t kSampleSize = 50;
+  // Up to this many failures, the sample has the newest. The store must load them all for that.
+  static constexpr std::int64_t kSortedMax = 10'000;
 
   TaskQueueStatus status{};
   std::vector<TaskInfo> running{};
@@ -64,7 +66,11 @@ inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue
                               " --state failed");
     for (const TaskInfo& task : queue.failed) out.add_subject(task.id);
     // A silence must not cover further failures that the sample leaves out.
-    if (status.failed > TaskQueueRecord::kSampleSize) out.add_subject(counted_tasks(status.failed));
+    if (status.failed > TaskQueueRecord::kSampleSize) {
+      out.findings.back().subjects.push_back(counted_tasks(status.failed));
+      out.add_origin("the number of failed tasks", status.failed);
+    }
+    out.findings.back().began_at = queue.failed_at;
   }
   if (queue.lacks_worker()) {
     out.problem("no_worker", "has " + counted_tasks(queue.waiting()) + " waiting, and no worker");
@@ -96,6 +102,10 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
   if (status->failed > 0) {
     Get sample = tasks::read_prefix(tasks::Keys(name).failed());
     sample.limit = TaskQueueRecord::kSampleSize;
+    if (status->failed > sample.limit && status->failed <= TaskQueueRecord::kSortedMax) {
+      sample.sort_target = SortTarget::mod_revision;
+      sample.sort_order = SortOrder::descending;
+    }
     const Result<GetResult> failed = session::read(store, std::move(sample));
     if (!failed) return failed.error();
     for (const KeyValue& kv : failed->kvs) {

@@ -157,8 +157,9 @@ constexpr Verb kSilenceRows[] = {
          "the problems that you can choose from.\n"
          "\n"
          "The problem must exist now. If it shows only with --expect-elections or "
-         "--expect-services, give that flag here too. The silence covers the hosts, candidates or "
-         "instances that have the problem now; if another one gets it, the problem counts again. "
+         "--expect-services, give that flag here too. The problem counts again if it gets worse, "
+         "or if "
+         "it has another origin, such as another host. "
          "Repeat the command to replace the silence. Problems of the cluster and its members "
          "cannot be silenced.",
      .example = "  conclave silence add semaphore backups frozen --duration 7d --reason disks",

@@ -216,7 +216,7 @@ StatusPart section_part(const Model& model, Section section, std::int64_t now_ms
 }
 
 // The problems, which are the first rows of the second part, get their lines before anything else.
-// The rest is given out in turns, two at a time to the members and the notices.
+// The rest is given out in turns, two at a time to the members and the notes.
 void share_lines(std::vector<StatusPart>& parts, std::size_t problems, std::size_t lines) {
   constexpr std::size_t kLeastHeadings = 3;
   std::size_t used = 0;
@@ -414,13 +414,14 @@ constexpr std::string_view kOverallStatusDetails =
     "  - a service in which no instance can take requests\n"
     "  - an instance or a candidate that a rollout has left drained\n"
     "\n"
-    "A state that an operator asked for, such as a paused rollout, is only a notice. So is a "
+    "A state that an operator asked for, such as a paused rollout, is only a note. So is a "
     "member that is away while a rollout reboots its machine, and a problem that an operator has "
     "accepted with conclave silence add. Whatever "
-    "you may not read is shown as unknown, with the right that you lack.\n"
+    "you may not read is shown as unknown, with the right that you lack. A note names the other "
+    "namespaces that are in use, whose problems do not count.\n"
     "\n"
     "An election without candidates has no keys, and neither has a service without instances. "
-    "If one disappeared recently, status shows a notice, because you may have shut it down on "
+    "If one disappeared recently, status shows a note, because you may have shut it down on "
     "purpose. To make its absence a problem, name it in --expect-elections or "
     "--expect-services.";
 

@@ -27,6 +27,9 @@ Result<Silence> add_silence(Store& store, const std::vector<Finding>& findings, 
   auto problem = problems_in(findings).extract(id);
   if (!problem) return Error{Errc::not_found, "there is no such problem that can be silenced"};
   silence.subjects = std::move(problem.mapped());
+  for (const Finding& one : findings) {
+    if (can_be_silenced(one) && one.id() == id) silence.extent.merge(extent_of(one));
+  }
   silence.until_ms = session::wall_clock_ms() + duration.count();
   Put put = machine::start_timer(id.key(), duration);
   // The former lease is left to expire. In a mirror's copy, it has other keys too.

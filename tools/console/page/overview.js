@@ -1,4 +1,4 @@
-import { silenceButton } from "./actions.js";
+import { actionButton, silenceButton } from "./actions.js";
 import { chart } from "./charts.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
@@ -12,7 +12,7 @@ function findingRow(finding) {
   const noun = section !== "cluster" ? section.slice(0, -1) : name ? "member" : "cluster";
   const view = name && (section === "rollouts" || section === "services") ? noun : section;
   const row = h(section === "cluster" ? ".finding" : "a.finding", { href: section !== "cluster" && link({ view, name }) },
-    h("span.sign", { class: problem ? "bad" : "warn", role: "img", "aria-label": problem ? "Problem" : "Notice" },
+    h("span.sign", { class: problem ? "bad" : "warn", role: "img", "aria-label": problem ? "Problem" : "Note" },
       icon(problem ? "warn" : "info")),
     h("span.what", null, h("b", null, name || capital(section)), " ", h("span", null, text), silenceRemark(finding)),
     h("span.kind", null, icon(section), capital(noun)),
@@ -62,6 +62,14 @@ function memberRow(member, findings) {
   ];
 }
 
+/** @param {ListedSilence} silence */
+function silenceRow({ problem, author, reason, until_ms, key, seen, may }) {
+  return [problem, stacked(reason, author), time(until_ms), actionButton(may, {
+    action: { kind: "unsilence", name: problem, key, seen }, verb: "End", title: `End the silence of ${problem}?`,
+    done: "The silence has ended", text: "If the problem exists or returns, it counts again.",
+  })];
+}
+
 /** @param {Overview} page */
 export function overview(page) {
   const problems = state.frame?.problems ?? {};
@@ -83,5 +91,6 @@ export function overview(page) {
     card("Members",
       page.members.length > 0 && badge(health, `${answering} of ${page.members.length} answering`),
       table(["Member", "Role", "Lag", "Space", "Version"], page.members.map((one) => memberRow(one, page.findings)))),
+    page.silences.length > 0 && card("Silences", null, table(["Problem", "Reason", "Ends", ""], page.silences.map(silenceRow))),
   ];
 }

@@ -17,8 +17,9 @@ interface Member {
   name: string; address: string; role: string; version: string; lag: number;
   size_bytes: number; used_bytes: number; quota_bytes: number;
 }
+interface ListedSilence { problem: string; author: string; reason: string; until_ms: number; key: string; seen: string; may: boolean }
 interface Overview {
-  total: number; counts: Record<string, number>; findings: Finding[]; members: Member[];
+  total: number; counts: Record<string, number>; findings: Finding[]; members: Member[]; silences: ListedSilence[];
   samples: [time_ms: number, writes: number | null, bytes: number, holders: number, instances: number][];
 }
 

@@ -96,6 +96,10 @@ std::vector<summary::Finding> findings_of_quorum(const StoreState& state) {
                       state.cluster.own_endpoint +
                       "; delete no data directory before you have a snapshot of each side");
   }
+  if (!state.namespaces.empty()) {
+    found.notice("namespaces", "has namespaces whose problems show only with --namespace: " +
+                                   joined(state.namespaces, ", "));
+  }
   return found.findings;
 }
 

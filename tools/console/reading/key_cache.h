@@ -31,6 +31,7 @@ struct KeyCache {
   std::map<std::string, KeyValue, std::less<>> values{};
   std::uint64_t cluster_id = 0;  // from which they were read
   Visibility visibility{};
+  std::vector<std::string> namespaces{};  // that had keys of recipes when these keys were read
 
   // A key of the recipes. If it is absent, it has no value and its revisions are 0.
   const KeyValue& entry(std::string_view key) const;

@@ -81,6 +81,7 @@ class UnattendedDrains {
       Group& group = keys_.visibility.shows(permit) ? left_ : unknown_;
       if (group.subjects.empty()) group.drain = drain;
       group.subjects.push_back(subject);
+      group.extent[subject + " in the rollout " + drain.rollout] = 1;
       return;
     }
   }
@@ -94,7 +95,8 @@ class UnattendedDrains {
                                                        std::ssize(left_.subjects), "was", "were") +
                                " left drained by the rollout " + left_.drain.rollout + "; " +
                                how_to_end(keys_, state_, left_.drain);
-      found.push_back({{true, "left_drained", text, 0, left_.subjects}, section, name});
+      found.push_back(
+          {{true, "left_drained", text, 0, left_.subjects, left_.extent}, section, name});
     }
     if (!unknown_.subjects.empty()) {
       const std::string text =
@@ -108,6 +110,7 @@ class UnattendedDrains {
  private:
   struct Group {
     std::vector<std::string> subjects{};
+    summary::Extent extent{};
     rollout::Drain drain{};  // of the first subject
   };
 

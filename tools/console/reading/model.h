@@ -40,6 +40,10 @@ struct Model {
 
   // Why the cache may be out of date.
   const std::optional<Error>& error() const { return cache.state().error; }
+  // Whether the user's rights and --prefixes leave the problem's item visible.
+  bool shows_item(const ProblemId& id) const {
+    return cache.keys().visibility.shows(recipe_of(id.section).prefixes_of(id.name).front());
+  }
 
   StateCache cache;
   Rights rights{};

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -44,6 +45,9 @@ std::string Silence::encode() const {
   fields.set("until_ms", until_ms);
   for (std::size_t i = 0; i < subjects.size(); ++i)
     fields.set("subject." + std::to_string(i), subjects[i]);
+  std::size_t count = 0;
+  for (const auto& [origin, level] : extent)
+    fields.set("origin." + std::to_string(count++), std::to_string(level) + " " + origin);
   return fields.encode();
 }
 
@@ -53,9 +57,16 @@ std::optional<Silence> Silence::decode(const KeyValue& kv) {
   if (!fields || kv.lease == 0) return std::nullopt;
   Silence silence{.author = fields->text("author").substr(0, kTextBytesMax),
                   .reason = fields->text("reason").substr(0, kTextBytesMax),
-                  .until_ms = fields->bounded_number("until_ms")};
+                  .until_ms = fields->bounded_number("until_ms"),
+                  .revision = kv.mod_revision};
   for (const auto& [number, one] : fields->below("subject.")) silence.subjects.push_back(one);
   std::ranges::sort(silence.subjects);
+  for (const auto& [number, one] : fields->below("origin.")) {
+    std::string_view origin = one;
+    const auto level = parse_integer<std::int64_t>(take_until(origin, ' '));
+    if (!level) return std::nullopt;
+    silence.extent.emplace(origin, *level);
+  }
   return silence;
 }
 

@@ -36,6 +36,8 @@ struct Silence {
   std::string reason{};
   std::vector<std::string> subjects{};  // sorted; see summary::Finding::subjects
   std::int64_t until_ms = 0;            // by the author's clock
+  summary::Extent extent{};             // empty: release 0.9 has stored the silence
+  std::int64_t revision = 0;            // at which it was stored
 
   std::string encode() const;
   // nullopt: the value has another form, or the key has no lease and would never expire.

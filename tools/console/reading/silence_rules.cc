@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <iterator>
-
-#include "conclave/base/text/display.h"
+#include <optional>
 
 namespace conclave::console {
 namespace {
@@ -13,7 +12,30 @@ std::vector<std::string> subjects_of(const Finding& finding) {
   return finding.subjects.empty() ? std::vector{std::string()} : finding.subjects;
 }
 
+summary::Extent counted(const std::vector<std::string>& subjects) {
+  summary::Extent extent;
+  for (const std::string& subject : subjects) ++extent[subject];
+  return extent;
+}
+
+std::optional<std::string> first_uncovered(const Finding& finding, const Silence& silence) {
+  // A silence of release 0.9 knows only subjects.
+  const bool is_former = silence.extent.empty();
+  const summary::Extent accepted = is_former ? counted(silence.subjects) : silence.extent;
+  const summary::Extent now = is_former ? counted(subjects_of(finding)) : extent_of(finding);
+  for (const auto& [origin, level] : now) {
+    if (finding.began_at.contains(origin) && finding.began_at.at(origin) < silence.revision)
+      continue;
+    if (!accepted.contains(origin) || level > accepted.at(origin)) return origin;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+summary::Extent extent_of(const Finding& finding) {
+  return finding.extent.empty() ? counted(subjects_of(finding)) : finding.extent;
+}
 
 bool can_be_silenced(const Finding& finding) {
   return (finding.is_problem || finding.silence) && finding.section != Section::cluster &&
@@ -34,22 +56,15 @@ void apply_silences(const Silences& silences, std::vector<Finding>& findings) {
   const Problems problems = problems_in(findings);
   for (Finding& finding : findings) {
     if (!can_be_silenced(finding)) continue;
-    const std::vector<std::string>& all = problems.at(finding.id());
-    finding.subjects_digest = std::hash<std::string>()(joined(all, "\n"));
+    const Silence wanted{.subjects = problems.at(finding.id()), .extent = finding.extent};
+    finding.subjects_digest = std::hash<std::string>()(wanted.encode());
     const auto found = silences.find(finding.id());
     if (found == silences.end()) continue;
-    // If a subject is affected more often than the silence says, nothing tells which of its
-    // problems is the new one. So all of them count.
-    std::vector<std::string> added;
-    std::ranges::set_difference(all, found->second.subjects, std::back_inserter(added));
-    const std::vector<std::string> own = subjects_of(finding);
-    const auto first = std::ranges::find_if(
-        own, [&added](const std::string& one) { return std::ranges::binary_search(added, one); });
-    if (first == own.end()) {
+    if (const std::optional<std::string> added = first_uncovered(finding, found->second)) {
+      finding.not_silenced = added->empty() ? "this cause" : *added;
+    } else {
       finding.is_problem = false;
       finding.silence = found->second;
-    } else {
-      finding.not_silenced = first->empty() ? "this cause" : *first;
     }
   }
 }

@@ -23,7 +23,10 @@ bool can_be_silenced(const Finding& finding);
 using Problems = std::map<ProblemId, std::vector<std::string>>;
 Problems problems_in(const std::vector<Finding>& findings);
 
-// Turns a problem into a note if a silence has its item, its kind and all of its subjects.
+// What a new silence of the finding covers. It is never empty.
+summary::Extent extent_of(const Finding& finding);
+
+// Turns a problem into a note if a silence has its item, its kind, and its origins at their levels.
 void apply_silences(const Silences& silences, std::vector<Finding>& findings);
 
 // The silences whose item has no problem of their kind that counts, each with the number of

@@ -82,6 +82,7 @@ void StateCache::load(KeyCache keys) {
   for (const std::string& name : expected_.services) decode_at(Section::services, name, 0);
   keys_ = std::move(keys);
   state_.unknown.clear();
+  state_.namespaces = keys_.namespaces;
   directory_ = empty_directory();
   directory_->load({}, keys_.revision, instances);
   state_.error.reset();

@@ -14,6 +14,7 @@
 #include "conclave/rollout/status/kept_services.h"
 #include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/wall_clock.h"
 
 namespace conclave::console {
@@ -216,6 +217,43 @@ Result<KeyCache> read_recipe_keys_once(Client& client, const KeyRanges& ranges,
   return keys;
 }
 
+// The text before the root of a recipe in the key. Empty: the key has no such namespace.
+std::string namespace_of(const std::string& key) {
+  for (const roots::Root& root : roots::kAll) {
+    if (const std::size_t at = key.find(root.prefix); at != key.npos) return key.substr(0, at);
+  }
+  return "";
+}
+
+// Reads a bounded number of names, so a large store is searched only at the start of each folder.
+// That is where a namespace has its roots. An error ends the search.
+std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges,
+                                         const std::stop_token& stop) {
+  constexpr int kPagesWithoutGaps = 8;
+  constexpr int kPagesMax = 32;
+  std::vector<std::string> found;
+  int pages = 0;
+  for (KeyRange range : ranges) {
+    Get page{.range_end = range.request_end(), .limit = 200, .keys_only = true};
+    while (!range.is_empty() && !covers(recipe_roots(), range) && pages++ < kPagesMax) {
+      page.key = range.request_key();
+      const Result<GetResult> read = client.get(page, {.stop = stop});
+      if (!read) return found;
+      for (const KeyValue& kv : read->kvs) {
+        const std::string own = namespace_of(kv.key);
+        if (!own.empty() && std::ranges::count(found, own) == 0) found.push_back(own);
+      }
+      if (!read->more) break;
+      const std::string& last = read->kvs.back().key;
+      const std::size_t slash = last.find('/', 1);
+      const std::string folder = last.substr(0, slash == last.npos ? 2 : slash + 1);
+      range.begin = pages < kPagesWithoutGaps ? last + '\0' : prefix_end(folder);
+      if (!found.empty() && last.starts_with(found.back())) range.begin = prefix_end(found.back());
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_token& stop) {
@@ -239,6 +277,7 @@ Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
   for (int attempt = 1;; ++attempt) {
     Result<KeyCache> keys = read_recipe_keys_once(client, rights.reads, stop);
     if (keys) keys->visibility = {rights.reads, rights.scope};
+    if (keys) keys->namespaces = find_namespaces(client, rights.reads, stop);
     if (keys || keys.error().code != Errc::compacted || attempt == kReadAttempts) return keys;
   }
 }

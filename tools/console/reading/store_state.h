@@ -67,6 +67,7 @@ struct StoreState {
   Names vanished{};  // that only the store's history has
   registry::BridgeReport bridges{};
   Silences silences{};
+  std::vector<std::string> namespaces{};  // that other clients use; their items are not read
   // Why the store cannot be read. Everything else is then the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/serving/page_json.h"
@@ -296,6 +297,17 @@ Json member_json(const MemberState& member) {
           {"quota_bytes", member.quota_bytes}};
 }
 
+Json listed_silence_json(const Model& model, const Silences::value_type& listed) {
+  const auto& [id, silence] = listed;
+  return {{"problem", label_text(joined(id.words(), " "))},
+          {"author", label_text(silence.author)},
+          {"reason", label_text(silence.reason)},
+          {"until_ms", silence.until_ms},
+          {"key", page_text(id.key())},
+          {"seen", seen_json({silence.revision})},
+          {"may", model.shows_item(id) && model.rights.may_change(id.key())}};
+}
+
 Json overview_page(const Model& model, const PageQuery& query) {
   const StoreState& now = model.cache.state();
   Json out = {{"total", model.cache.findings().size()}};
@@ -304,6 +316,8 @@ Json overview_page(const Model& model, const PageQuery& query) {
   }
   out["findings"] = first_of(model.cache.findings(), query.limit,
                              std::bind_front(finding_json, std::cref(model)));
+  out["silences"] =
+      first_of(now.silences, kLargestLimit, std::bind_front(listed_silence_json, std::cref(model)));
   out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
   const Sample* before = nullptr;
   out["samples"] = first_of(model.samples, kLargestLimit, [&before](const Sample& sample) {

@@ -152,7 +152,7 @@ http::Response task_error_answer(Viewer& viewer, const std::string& name, const 
                    {{"reason", page_text(task->info.reason)}, {"output", page_text(task->output)}});
 }
 
-// The visitor must see the problem, so the console acts only within its prefixes.
+// The visitor must see the problem or its item, so the console acts only within its prefixes.
 Result<void> change_silence(Viewer& viewer, const Action& action) {
   const ProblemId id = ProblemId::of_key(action.key).value();
   const auto shown =
@@ -160,6 +160,11 @@ Result<void> change_silence(Viewer& viewer, const Action& action) {
         if (const auto& error = model.error())
           return Error{Errc::unavailable, error->message, error->reason};
         std::vector<Finding> found;
+        // The list of silences names one by its revision, because its problem may have ended.
+        const Silences& silences = model.cache.state().silences;
+        if (action.kind == Action::Kind::unsilence && silences.contains(id) &&
+            model.shows_item(id) && action.seen == std::vector{silences.at(id).revision})
+          return found;
         for (const Finding& one : model.cache.findings()) {
           if (can_be_silenced(one) && one.id() == id) found.push_back(one);
         }
