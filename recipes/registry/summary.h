@@ -60,11 +60,11 @@ inline summary::Summary summarize(ServiceRecord service) {
     out.problem("no_instance",
                 all == 0 ? "has no instance" : "has no instance that gets requests" + why,
                 service.vacant_since_ms);
-    // An instance that is drained or still starting is no new cause.
+    // An instance that is starting, or that an operator has taken out, is no new cause.
     out.add_origin("");
     if (all == 0) out.add_origin("the absence of all instances");
     for (const InstancePointer& one : instances) {
-      if (is_down(one)) out.add_origin(one->instance.id);
+      if (is_down(one) && !(one->decided && one->decided->status)) out.add_origin(one->instance.id);
     }
   } else if (const auto down = available < all ? std::ranges::count_if(instances, is_down) : 0) {
     out.notice("down", std::to_string(down) + of_all +

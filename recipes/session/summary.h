@@ -59,8 +59,7 @@ struct Finding {
   // The silences of release 0.9 go by these alone, so a kind's subjects must never change.
   std::vector<std::string> subjects{};
   Extent extent{};  // what a silence covers; empty: the subjects
-  // The revisions at which origins began. A silence also covers an origin that is older than
-  // itself, for a problem with so many that `extent` has only a sample.
+  // If `extent` is a sample: the revisions at which its origins began. A silence covers older ones.
   std::map<std::string, std::int64_t> began_at{};
 };
 

@@ -36,7 +36,7 @@ target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAK
 add_dependencies(release_upgrade_test conclaved conclave)
 set_tests_properties(release_upgrade_test PROPERTIES FIXTURES_REQUIRED release)
 
-foreach(recipe IN ITEMS semaphore tasks)
+foreach(recipe IN ITEMS semaphore silences tasks)
   conclave_python_test(release_mixed_${recipe} long ${recipe}_test)
   set_property(TEST release_mixed_${recipe} APPEND PROPERTY ENVIRONMENT CONCLAVE_RELEASES=${releases})
   set_tests_properties(release_mixed_${recipe} PROPERTIES FIXTURES_REQUIRED release)

@@ -69,6 +69,25 @@ class Silences(ConsoleRig):
         self.assertEqual(self.counting(), ["frozen", "overdue"])
         self.assertIn("its silence does not cover b", self.run_conclave("status").stdout)
 
+    def test_removing_a_failed_task_ends_no_silence_and_hides_no_later_failure(self) -> None:
+        def fail(*ids: object) -> None:
+            self.do("tasks", "add", "q", *ids)
+            self.do("tasks", "work", "q", "--until-empty", "--retries", 0, "--", "false")
+        fail(*range(10, 63))
+        self.do("silence", "add", "queue", "q", "failed", *TERMS)
+        for task in 10, 61, 62:
+            self.do("tasks", "remove", "q", task)
+            self.assertEqual(self.counting(), ["frozen"])
+        fail("z")
+        self.assertEqual(self.counting(), ["frozen", "failed"])
+
+    def test_a_freeze_by_failures_is_not_the_operators(self) -> None:
+        self.do("silence", "add", *FROZEN, *TERMS)
+        self.do("semaphore", "backups", "--unfreeze")
+        self.do("semaphore", "backups", "--set-limit", 5, "--failure-budget", 1)
+        self.assertEqual(self.run_conclave("semaphore", "backups", "--", "false").returncode, 1)
+        self.assertEqual(self.counting(), ["frozen"])
+
     def test_mistakes_are_refused_and_write_nothing(self) -> None:
         for words, code, text in [
                 (["semaphore", "bakups", "frozen", *TERMS], 1, "choose from: semaphore backups frozen"),
@@ -189,3 +208,16 @@ class SilencesInBrowser(BrowserRig):
         self.click("", selector="dialog[open] button[type=submit]")
         self.misses("Silenced by")
         self.assertEqual(self.status()[0], 2)
+
+    def test_the_overview_ends_a_silence_whose_problem_is_over(self) -> None:
+        self.do("semaphore", "backups", "--set-limit", 1)
+        self.do("semaphore", "backups", "--freeze")
+        self.do("silence", "add", *FROZEN, *TERMS)
+        self.do("semaphore", "backups", "--unfreeze")
+        self.start_console()
+        self.visit("overview")
+        self.sees("semaphore backups frozen")
+        self.click("End", selector="main button")
+        self.click("", selector="dialog[open] button[type=submit]")
+        self.until("the end", lambda: self.output("silence", "list") == "")
+        self.misses("Silences")

@@ -120,6 +120,32 @@ class Roles(StatusRig):
                     self.assertEqual("!os uncovered" in self.findings(*login), name == "host")
 
 
+class Namespaces(ConsoleRig):
+    def notes(self, *flags: object) -> list[str]:
+        code, shown = self.status(*flags)
+        self.assertEqual(code, 0)
+        return [one["text"].split(": ")[1] for one in shown["attention"] if one["kind"] == "namespaces"]
+
+    def test_a_note_names_them_also_behind_much_data(self) -> None:
+        self.put_all({f"{folder}{number}": "" for folder in ("/a/", "/prod/data/", "flat") for number in range(2500)})
+        self.put_all({"/phones/+49/1": ""})
+        self.assertEqual(self.notes(), [])
+        for namespace in "/prod/", "test-":
+            self.do("--namespace", namespace, "semaphore", "backups", "--set-limit", 1)
+            self.do("--namespace", namespace, "semaphore", "backups", "--freeze")
+        self.assertEqual(self.notes(), ["/prod/, test-"])
+        self.assertEqual(self.notes("--prefixes", "+sem/"), [])
+
+    def test_a_user_hears_only_of_those_that_it_may_read(self) -> None:
+        for namespace in "/prod/", "/test/":
+            self.do("--namespace", namespace, "semaphore", "backups", "--set-limit", 1)
+        for line in ["user add root:secret", "user add ann:secret", "role add ops", "user grant-role ann ops",
+                     "role grant-permission ops read /test/ --prefix", "auth enable"]:
+            self.do(*line.split())
+        self.assertEqual(self.notes("--user", "ann:secret"), ["/test/"])
+        self.assertEqual(self.notes("--user", "ann:secret", "--namespace", "/test/"), [])
+
+
 class Rollouts(StatusRig):
     def setUp(self) -> None:
         super().setUp()
