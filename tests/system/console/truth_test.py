@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 from typing import Any
 
-from console_rig import ask, fields
+from console_rig import ConsoleRig, ask, fields
 from rig import BIN, PEERS, Process, Rig
 
 # The roles of docs/security.md and docs/production.md.
