@@ -225,16 +225,15 @@ std::string namespace_of(const std::string& key) {
   return "";
 }
 
-// Reads a bounded number of names, so a large store is searched only at the start of each folder.
-// That is where a namespace has its roots. An error ends the search.
+// Reads few names: if one folder fills a page, the rest of it is skipped, because a namespace has
+// its roots at its start. Later pages skip the whole top folder. An error ends the search.
 std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges,
                                          const std::stop_token& stop) {
-  constexpr int kPagesWithoutGaps = 8;
   constexpr int kPagesMax = 32;
   std::vector<std::string> found;
   int pages = 0;
   for (KeyRange range : ranges) {
-    Get page{.range_end = range.request_end(), .limit = 200, .keys_only = true};
+    Get page{.range_end = range.request_end(), .limit = 32, .keys_only = true};
     while (!range.is_empty() && !covers(recipe_roots(), range) && pages++ < kPagesMax) {
       page.key = range.request_key();
       const Result<GetResult> read = client.get(page, {.stop = stop});
@@ -245,9 +244,10 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
       }
       if (!read->more) break;
       const std::string& last = read->kvs.back().key;
-      const std::size_t slash = last.find('/', 1);
-      const std::string folder = last.substr(0, slash == last.npos ? 2 : slash + 1);
-      range.begin = pages < kPagesWithoutGaps ? last + '\0' : prefix_end(folder);
+      const std::string both(last.begin(), std::ranges::mismatch(last, read->kvs[0].key).in1);
+      const std::size_t slash = pages < kPagesMax / 2 ? both.rfind('/') : both.find('/', 1);
+      const std::string folder = both.substr(0, slash == 0 || slash == both.npos ? 2 : slash + 1);
+      range.begin = folder.size() < 2 ? last + '\0' : prefix_end(folder);
       if (!found.empty() && last.starts_with(found.back())) range.begin = prefix_end(found.back());
     }
   }
