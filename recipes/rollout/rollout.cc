@@ -334,7 +334,8 @@ Result<RolloutAdmission> rollout::request_permit(
   if (!waits) wait = {.deadline = store.executor().now() + kTryTimeout};
   using Surveys = AcquireMachine::Surveys;
   const auto asker = std::make_shared<AcquireMachine>(
-      name, request, waits, random_seed(), survey ? Surveys::always : Surveys::for_keep_up);
+      name, request, waits, random_seed(), survey ? Surveys::always : Surveys::for_keep_up,
+      store.key_namespace());
   const auto make_survey = [&](bool is_poll) {
     if (survey) return survey(is_poll);
     const session::ScopedCallLimit limit(waits ? std::nullopt : wait.deadline, wait.stop);
@@ -379,7 +380,7 @@ Result<void> Rollout::finish(const RolloutPermit& permit, const RolloutResult& r
 
 Result<bool> Rollout::release(const std::string& id) const {
   if (Result<void> good = session::check_part("the id", id); !good) return good.error();
-  const Keys keys(name_);
+  const Keys keys(name_, store_->key_namespace());
   bool freed = false;
   bool is_standing = false;
   const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
@@ -408,7 +409,7 @@ Result<RolloutState> Rollout::status() const {
 Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
                                          SeenTimers& timers) {
   if (auto good = check_name(name); !good) return good.error();
-  const Keys keys(name);
+  const Keys keys(name, store.key_namespace());
   const Result<TxnResult> read =
       session::commit(store, {.success = {Get{keys.root, prefix_end(keys.root)}}});
   Result<Snapshot> snapshot = snapshot_in(store, keys, "", read, timers);
@@ -447,7 +448,7 @@ Result<RolloutState> rollout::read_state(Store& store, const std::string& name,
 }
 
 Result<RolloutTerms> Rollout::terms() const {
-  const Keys keys(name_);
+  const Keys keys(name_, store_->key_namespace());
   const auto snapshot = read_snapshot(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::start});
   if (!snapshot) return snapshot.error();
   if (!snapshot->plan) return rollout::no_such_rollout(keys);
@@ -463,7 +464,8 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   if (auto good = rollout::check_order(order, store_->executor().wall_clock_ms()); !good) {
     return good;
   }
-  Result<void> done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/false);
+  const Keys keys(name_, store_->key_namespace());
+  Result<void> done = carry_out(*store_, keys, *timers_, order, /*is_store_full=*/false);
   if (done && order.kind == RolloutOrder::Kind::retire) {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
     if (done) done = end_drains(*store_, std::string(roots::kElections), name_, order.host);
@@ -478,12 +480,12 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   }
   // The store is out of space, so delete the rollout again, this time without writing any key. etcd
   // might have applied the first attempt despite its error, so not_found counts as a success.
-  done = carry_out(*store_, Keys(name_), *timers_, order, /*is_store_full=*/true);
+  done = carry_out(*store_, keys, *timers_, order, /*is_store_full=*/true);
   return !done && done.error().code == Errc::not_found ? Result<void>() : done;
 }
 
 Result<void> Rollout::count_overdue() const {
-  const Keys keys(name_);
+  const Keys keys(name_, store_->key_namespace());
   return edit(*store_, keys, *timers_, {}, [&keys](const Snapshot& snapshot, std::int64_t now_ms) {
     const Holder* overdue = rollout::unsettled_holder(snapshot, now_ms);
     return overdue == nullptr ? Edit{} : overdue_edit(keys, snapshot, *overdue, now_ms);
@@ -493,7 +495,7 @@ Result<void> Rollout::count_overdue() const {
 Result<void> Rollout::watch(const std::function<void(const RolloutEvent&)>& on_event,
                             const RolloutWait& wait) const {
   if (auto good = check_name(name_); !good) return good;
-  const Keys keys(name_);
+  const Keys keys(name_, store_->key_namespace());
   // Requests to the store must end by the wait's deadline. The callbacks have no such limit.
   std::optional<Instant> requests_end = wait.deadline;
   // Even if the deadline has already passed, allow one second to read the plan.

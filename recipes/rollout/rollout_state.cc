@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/rules/capacity.h"
@@ -184,6 +184,20 @@ Cause cause_of(const HostReport& refusal, const RolloutState& state, const Rollo
       !is(stopped, paused, canaries_first, wave_at_work, soaking, waves_over, full, rechecking));
 }
 
+// A host stores a refusal with the advice that it prints. Release 0.9 leaves the namespace out of
+// the commands with which a group's refusal can end.
+HostReport with_complete_advice(HostReport refusal, const Keys& keys) {
+  for (const auto& [lead, verb] :
+       {std::pair(", run ", "rollout"), std::pair("; end that with ", "elect")}) {
+    const std::string stored = std::string(lead) + "conclave " + verb;
+    const std::size_t at = refusal.text.find(stored);
+    if (at == std::string::npos) continue;
+    refusal.text.replace(at, stored.size(),
+                         lead + advised_command(verb, {}, {}, keys.key_namespace));
+  }
+  return refusal;
+}
+
 // Adds what each host has reported about itself. That is only for display, so use this class after
 // the counts and the outcome have been computed.
 class ReportReader {
@@ -216,7 +230,7 @@ class ReportReader {
         listed(id).postponed_since_ms = report.since_ms;
         show(listed(id), report);
       } else if (report.token.empty()) {
-        add_refusal(id, report, /*still_waits=*/kv.lease != 0);
+        add_refusal(id, with_complete_advice(report, keys), /*still_waits=*/kv.lease != 0);
       } else if (std::ranges::count(snapshot_.holders, report.token, &Holder::token) > 0) {
         show(listed(id), report);
       }
@@ -427,7 +441,7 @@ std::vector<RolloutRefusal> shown_obstacles(const Snapshot& snapshot,
 // For each service that must keep a minimum of instances up, adds how many are up, and whether a
 // shortage blocks any host. `services` omits the services that the user has no permission to read.
 void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& table,
-                      const KeptServices& services) {
+                      const KeptServices& services, const Keys& keys) {
   const bool sees_all = services.readable.size() == state.plan.keep_up.size();
   for (const auto& [id, machine] : table.drain_hosts) {
     RolloutHost& host = table.of(id);
@@ -483,7 +497,7 @@ void explain_capacity(RolloutState& state, const Snapshot& snapshot, HostTable& 
                     ? "keep-up does not cover it, because no instance has an address at " + machine
                     : "keep-up does not cover it; whether another service has an instance at " +
                           machine + " is unknown, because this user may not read all of '" +
-                          services.key_namespace + std::string(roots::kServices) + "'";
+                          keys.key_namespace + std::string(roots::kServices) + "'";
   }
 }
 
@@ -645,12 +659,12 @@ RolloutState state_in(const Keys& keys, Snapshot snapshot, const std::vector<Key
   add_rechecks(table, snapshot, now_ms);
   add_waiters(table, keys, kvs, windows, now_ms, plan);
   add_holders(table, snapshot, now_ms);
-  explain_capacity(state, snapshot, table, services);
+  explain_capacity(state, snapshot, table, services, keys);
   if (plan.has_list && state.plan.hosts.empty()) {
     state.obstacles.push_back({RolloutReason::not_listed,
-                               "the store has lost the list of hosts; give it again with conclave "
-                               "rollout set " +
-                                   shell_word(keys.name) + " --hosts FILE"});
+                               "the store has lost the list of hosts; give it again with " +
+                                   advised_command("rollout set", {keys.name},
+                                                   {{"--hosts", "FILE"}}, keys.key_namespace)});
   }
   if (plan.aborted) {
     state.obstacles = {final_refusal(keys, snapshot, {}).value()};

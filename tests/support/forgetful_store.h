@@ -48,6 +48,9 @@ class ForgetfulStore final : public Store {
   int writes_sent() const { return writes_sent_; }
 
   Executor& executor() override { return executor_; }
+  // Only changes what key_namespace() says. The keys stay where they are.
+  void claim_namespace(std::string name) { key_namespace_ = std::move(name); }
+  std::string_view key_namespace() const override { return key_namespace_; }
   std::uint64_t cluster_id() const override { return store_.cluster_id(); }
   void txn(Txn txn, Instant deadline, Done<TxnResult> done) override {
     if (!is_read_only(txn)) ++writes_sent_;
@@ -110,6 +113,7 @@ class ForgetfulStore final : public Store {
 
   Store& store_;
   Executor& executor_;
+  std::string key_namespace_;
   std::atomic<int> writes_sent_ = 0;
   std::atomic<bool> delays_ = false;
   std::optional<Txn> delayed_;

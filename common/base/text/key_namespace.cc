@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <optional>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -14,10 +13,7 @@ namespace conclave {
 namespace {
 
 // It is empty if the user has turned a namespace off, which advice must then do too.
-std::optional<std::string>& namespace_of_advice() {
-  static std::optional<std::string> key_namespace;
-  return key_namespace;
-}
+std::optional<std::string> namespace_of_advice;
 
 // Inserts `more` after each `lead`, if `is_needed` says so of the text that follows.
 template <class Test>
@@ -31,6 +27,12 @@ void insert_after(std::string& text, std::string_view lead, const std::string& m
   }
 }
 
+std::string flag_text(const AdvisedFlag& flag) {
+  if (!flag.value) return " " + flag.name;
+  // As a word of its own, a value that begins with a dash could be taken for a flag.
+  return " " + flag.name + (flag.value->starts_with('-') ? "=" : " ") + shell_word(*flag.value);
+}
+
 }  // namespace
 
 std::string namespace_tag(std::string_view key_namespace) {
@@ -42,11 +44,38 @@ std::string namespace_tag(std::string_view key_namespace) {
 }
 
 void set_namespace_of_advice(std::string key_namespace) {
-  namespace_of_advice() = std::move(key_namespace);
+  namespace_of_advice = std::move(key_namespace);
+}
+
+std::string advised_command(std::string_view verb, const std::vector<std::string>& operands,
+                            const std::vector<AdvisedFlag>& flags, std::string_view key_namespace) {
+  std::optional<std::string> chosen = namespace_of_advice;
+  if (!key_namespace.empty()) chosen = key_namespace;
+  std::string command = "conclave";
+  // Roles belong to the whole cluster.
+  if (chosen && !verb.starts_with("role ")) command += flag_text({"--namespace", chosen});
+  command.append(" ").append(verb);
+  std::string operand_words;
+  for (const std::string& operand : operands) operand_words += " " + shell_word(operand);
+  std::string flag_words;
+  for (const AdvisedFlag& flag : flags) flag_words += flag_text(flag);
+  // Anybody who may write can choose a name, which must not become a flag of the command.
+  const bool has_dash =
+      std::ranges::any_of(operands, [](const std::string& word) { return word.starts_with('-'); });
+  return command + (has_dash ? flag_words + " --" + operand_words : operand_words + flag_words);
+}
+
+std::string needed_right(const char* right, std::string_view prefix) {
+  return "the user needs: " + advised_command("role grant-permission",
+                                              {"ROLE", right, full_key(prefix)}, {{"--prefix"}});
+}
+
+std::string full_key(std::string_view key) {
+  return namespace_of_advice.value_or("").append(key);
 }
 
 std::string with_namespace(std::string message) {
-  const std::optional<std::string>& chosen = namespace_of_advice();
+  const std::optional<std::string>& chosen = namespace_of_advice;
   if (!chosen) return message;
   const std::string& prefix = *chosen;
   const auto works_on_keys = [](std::string_view rest) {

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 // How a client's namespace shows outside the store: in the names of local files, and in advice.
 namespace conclave {
@@ -12,6 +14,22 @@ std::string namespace_tag(std::string_view key_namespace);
 
 // For a program that works in one namespace. Call it before any thread starts.
 void set_namespace_of_advice(std::string key_namespace);
+
+struct AdvisedFlag {
+  std::string name;  // with its dashes
+  std::optional<std::string> value{};
+};
+
+// A command that the reader can paste into a shell, which may have another namespace. Code that a
+// library's user can reach gives its client's `key_namespace`, since that program may have several.
+std::string advised_command(std::string_view verb, const std::vector<std::string>& operands = {},
+                            const std::vector<AdvisedFlag>& flags = {},
+                            std::string_view key_namespace = {});
+
+// "the user needs: …", with the command that grants `right` for the keys below `prefix`.
+std::string needed_right(const char* right, std::string_view prefix);
+// The key as a right names it: with the program's namespace before it.
+std::string full_key(std::string_view key);
 
 // Recipes know no namespace, so their messages name commands and rights as if there were none.
 // Returns the message for a reader whose shell may have another namespace: a command that it

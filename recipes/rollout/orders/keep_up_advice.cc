@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/location/location.h"
 
@@ -19,11 +19,11 @@ std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp>
     terms.resize(kMostKeptServices);
     text = "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
   }
-  text += "if all its hosts drain, run conclave rollout set " + shell_word(name);
+  std::vector<AdvisedFlag> flags;
   for (const auto& [service, instances] : terms) {
-    text += " --keep-up " + shell_word(service) + "=" + std::to_string(instances);
+    flags.push_back({"--keep-up", service + "=" + std::to_string(instances)});
   }
-  return text;
+  return text + "if all its hosts drain, run " + advised_command("rollout set", {name}, flags);
 }
 
 }  // namespace

@@ -45,8 +45,8 @@ const RolloutRefusal* AcquireMachine::Reading::find(RolloutReason reason) const 
 }
 
 AcquireMachine::AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits,
-                               std::uint64_t seed, Surveys surveys)
-    : keys_(rollout),
+                               std::uint64_t seed, Surveys surveys, std::string_view key_namespace)
+    : keys_(rollout, key_namespace),
       request_(std::move(request)),
       waits_(waits),
       surveys_(surveys),

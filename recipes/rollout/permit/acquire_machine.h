@@ -63,7 +63,7 @@ class AcquireMachine {
   // `seed` must be unique to this request. If `waits` is false, a host that cannot get a permit at
   // once is refused instead of queued.
   AcquireMachine(const std::string& rollout, RolloutRequest request, bool waits, std::uint64_t seed,
-                 Surveys surveys = Surveys::none);
+                 Surveys surveys = Surveys::none, std::string_view key_namespace = {});
 
   void start(machine::Clocks clocks);
   void give_up(machine::Clocks clocks, bool cancelled);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/rules/other_plans.h"
@@ -43,7 +44,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
                                                 const std::vector<Holder>& permits) {
   const std::string refuses = group.text() + " cannot spare this host ";
   const std::string resume =
-      "; end that with conclave elect " + shell_word(group.election) + " --resume";
+      "; end that with " + advised_command("elect", {group.election}, {{"--resume"}});
   // A pause refills no server, so a restart could destroy the last copy. That also holds for a
   // member that counts as down, whose service may still be running.
   if (group.is_paused && std::ranges::any_of(group.members, keeps_lost_data_here)) {
@@ -102,8 +103,8 @@ std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& 
     return RolloutRefusal{RolloutReason::group_busy,
                           "this host leads " + group.election +
                               ", and its command has said \"not now\" within the last hour; to try "
-                              "again at once, run conclave rollout resume " +
-                              shell_word(keys.name),
+                              "again at once, run " +
+                              advised_command("rollout resume", {keys.name}),
                           since_ms + kLeaderCooldownMs};
   }
   return std::nullopt;
@@ -200,12 +201,11 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
     if (!refusal) continue;
     if (refusal->reason != RolloutReason::group_short) return refusal;
     if (short_group != nullptr) *short_group = group.id();
-    const std::string name = shell_word(keys.name);
     refusal->text += std::ranges::count(canaries_due(snapshot), snapshot.id) > 0
-                         ? "; if the repair needs this version, run conclave rollout skip " + name +
-                               " " + shell_word(snapshot.id)
-                         : "; to accept an outage instead, run conclave rollout set " + name +
-                               " --ignore-groups";
+                         ? "; if the repair needs this version, run " +
+                               advised_command("rollout skip", {keys.name, snapshot.id})
+                         : "; to accept an outage instead, run " +
+                               advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
     return refusal;
   }
   auto refusal =

@@ -81,7 +81,6 @@ struct GroupSurvey {
   KnownMachine machine{};  // The host's machine, including those names.
   // What keeps its instances and candidates out of service, in rollouts that the user may read.
   std::vector<Drain> own_drains{};
-  std::string key_namespace{};  // For messages, because a right names its keys in full.
 
   bool reboots() const { return !reboot_mode.empty() && reboot_mode != kNeverReboots; }
   // Returns the drains that a rollout has left on the machine. If there is one, the host is *away*:

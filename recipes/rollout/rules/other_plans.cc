@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 
 namespace conclave::rollout {
@@ -96,11 +97,9 @@ std::optional<RolloutRefusal> machine_obstacle(const Snapshot& snapshot, const G
   for (const OtherRun& run : survey.own_runs) {
     if (!must_wait_for(run, snapshot, survey.reboots(), now_ms)) continue;
     std::string text = "this machine holds a permit of ";
-    text += run.permit.rollout.empty()
-                ? "a rollout that this user may not read; to be safe, the user needs: conclave "
-                  "role grant-permission ROLE read " +
-                      survey.key_namespace + std::string(roots::kRollouts) + " --prefix"
-                : "the rollout " + run.permit.rollout;
+    text += run.permit.rollout.empty() ? "a rollout that this user may not read; to be safe, " +
+                                             needed_right("read", roots::kRollouts)
+                                       : "the rollout " + run.permit.rollout;
     if (run.permit.is_counted()) text += "; repair it there first";
     if (!may_reboot(run.permit) && run.phase.kind == kCheckingActivity)
       text += "; if its check needs a reboot, give that run --reboot-if-needed";

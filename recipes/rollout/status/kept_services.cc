@@ -49,7 +49,7 @@ std::map<std::string, std::string> machines_by_id(const GetResult& keys) {
 Result<KeptServices> read_kept_services(Store& store,
                                         const std::vector<RolloutPlan::KeepUp>& terms) {
   const session::ScopedOptionalRight optional;
-  KeptServices services{.key_namespace = std::string(store.key_namespace())};
+  KeptServices services;
   for (const RolloutPlan::KeepUp& term : terms) {
     Txn txn;
     Capacity::request({term}, txn);

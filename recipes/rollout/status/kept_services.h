@@ -26,7 +26,6 @@ struct KeptServices {
   // read_machines(). It is nullopt if the user lacks permission to read all services.
   std::optional<std::set<std::string>> machines{std::in_place};
   std::vector<Holder> other_permits{};  // Those of other rollouts. The caller fills this in too.
-  std::string key_namespace{};          // For messages, because a right names its keys in full.
 };
 
 // Reads the services in `terms`, omitting those that the user has no permission to read. Blocks.

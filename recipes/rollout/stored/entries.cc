@@ -5,7 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/rollout/plan/windows.h"
@@ -63,8 +63,10 @@ Fields of_round(std::int64_t round) {
 
 }  // namespace
 
-Keys::Keys(std::string_view rollout)
-    : name(rollout), root(std::string(roots::kRollouts) + session::encode_part(rollout) + "/") {}
+Keys::Keys(std::string_view rollout, std::string_view client_namespace)
+    : name(rollout),
+      key_namespace(client_namespace),
+      root(std::string(roots::kRollouts) + session::encode_part(rollout) + "/") {}
 
 std::string Keys::of(const std::string& prefix, std::string_view id) {
   return prefix + session::encode_part(id);
@@ -350,9 +352,9 @@ Result<SavedPermit> SavedPermit::decode(std::string_view saved) {
 }
 
 Error no_such_rollout(const Keys& keys) {
-  return {Errc::not_found, "there is no rollout " + keys.name +
-                               "; plan it with conclave rollout start " + shell_word(keys.name) +
-                               " --version VERSION"};
+  return {Errc::not_found, "there is no rollout " + keys.name + "; plan it with " +
+                               advised_command("rollout start", {keys.name},
+                                               {{"--version", "VERSION"}}, keys.key_namespace)};
 }
 
 }  // namespace conclave::rollout

@@ -26,9 +26,10 @@ namespace conclave::rollout {
 // Each new version gets a new plan id, called `round`. A stored value that carries another plan's
 // id is ignored, unless the value is a permit.
 struct Keys {
-  explicit Keys(std::string_view rollout);
+  explicit Keys(std::string_view rollout, std::string_view client_namespace = {});
 
   std::string name;
+  std::string key_namespace;  // Only for the commands that messages advise.
   std::string root;
   std::string shared = root + "s/";
   // Stores the plan, and whether it is paused or aborted. Each operator command rewrites this key.

@@ -1,5 +1,7 @@
 #include "conclave/base/text/key_namespace.h"
 
+#include <cstdlib>
+#include <iostream>
 #include <set>
 #include <string>
 
@@ -24,33 +26,49 @@ TEST(KeyNamespace, TheTagStaysAcrossReleases) {
   EXPECT_EQ(namespace_tag("/staging/"), "namespace-staging-7434797ebe48b134");
 }
 
-struct NamespaceAdvice : testing::Test {
-  NamespaceAdvice() { set_namespace_of_advice("a b/"); }
-
-  static void expect(const std::string& message, const std::string& wanted) {
-    EXPECT_EQ(with_namespace(message), wanted);
-    EXPECT_EQ(with_namespace(wanted), wanted);
-  }
-};
-
-TEST_F(NamespaceAdvice, CommandsForKeysGetTheFlag) {
-  expect("free them with: conclave del x", "free them with: conclave --namespace 'a b/' del x");
-  expect("run conclave rollout retry up h, or use conclave override --host h --clear",
-         "run conclave --namespace 'a b/' rollout retry up h, or use conclave --namespace 'a b/' "
-         "override --host h --clear");
-  expect("use conclave member remove 7", "use conclave member remove 7");
+// The program's namespace cannot be unset, so each case that needs one has a process of its own.
+void expect_in_namespace(const std::string& key_namespace, std::string (*text)(),
+                         const std::string& wanted) {
+  const auto compare = [&] {
+    set_namespace_of_advice(key_namespace);
+    std::cerr << text();
+    std::_Exit(text() == wanted ? 0 : 1);
+  };
+  EXPECT_EXIT(compare(), testing::ExitedWithCode(0), "") << wanted;
 }
 
-TEST_F(NamespaceAdvice, RightsGetTheirFullKeys) {
-  expect("needs: conclave role grant-permission ROLE read +svc/ --prefix",
-         "needs: conclave role grant-permission ROLE read 'a b/'+svc/ --prefix");
-  expect("this user may not read '+svc/'", "this user may not read 'a b/+svc/'");
+TEST(AdvisedCommand, QuotesOnlyWhatNeedsIt) {
+  EXPECT_EQ(advised_command("status"), "conclave status");
+  EXPECT_EQ(advised_command("elect", {"a b"}, {{"--hand-over", "$(x)"}, {"--force"}}),
+            "conclave elect 'a b' --hand-over '$(x)' --force");
 }
 
-TEST_F(NamespaceAdvice, OneThatIsTurnedOffStaysOff) {
-  set_namespace_of_advice("");
-  expect("run conclave del x; this user may not read '+svc/'",
-         "run conclave --namespace '' del x; this user may not read '+svc/'");
+TEST(AdvisedCommand, NoNameBecomesAFlag) {
+  EXPECT_EQ(advised_command("del", {"--prefix"}), "conclave del -- --prefix");
+  EXPECT_EQ(advised_command("rollout skip", {"up", "-h"}), "conclave rollout skip -- up -h");
+  EXPECT_EQ(advised_command("semaphore", {"-s"}, {{"--release", "-w"}}, "-n/"),
+            "conclave --namespace=-n/ semaphore --release=-w -- -s");
+}
+
+TEST(AdvisedCommand, EachClientHasItsOwnNamespace) {
+  EXPECT_EQ(advised_command("del", {"x"}, {}, "a/"), "conclave --namespace a/ del x");
+  EXPECT_EQ(advised_command("del", {"x"}, {}, "b/"), "conclave --namespace b/ del x");
+  EXPECT_EQ(advised_command("del", {"x"}), "conclave del x");
+}
+
+TEST(AdvisedCommand, NamesTheNamespaceOfTheProgram) {
+  const auto text = [] { return advised_command("del", {"run conclave del x"}); };
+  expect_in_namespace("a b/", text, "conclave --namespace 'a b/' del 'run conclave del x'");
+  expect_in_namespace("", text, "conclave --namespace '' del 'run conclave del x'");
+}
+
+TEST(AdvisedCommand, ARightHasTheNamespaceInItsKey) {
+  const auto text = [] { return needed_right("read", "+svc/"); };
+  expect_in_namespace(
+      "a b/", text,
+      "the user needs: conclave role grant-permission ROLE read 'a b/+svc/' --prefix");
+  expect_in_namespace("+", text,
+                      "the user needs: conclave role grant-permission ROLE read ++svc/ --prefix");
 }
 
 }  // namespace

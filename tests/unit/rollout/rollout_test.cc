@@ -65,6 +65,20 @@ class RolloutTest : public testing::Test {
   const rollout::Keys keys{"r"};
 };
 
+TEST_F(RolloutTest, EachClientOfAProgramIsAdvisedForItsOwnNamespace) {
+  for (const std::string name : {"a/", "b/", ""}) {
+    test::ForgetfulStore client(store);
+    client.claim_namespace(name);
+    const Rollout missing(client, "r");
+    const std::string wanted = "there is no rollout r; plan it with conclave " +
+                               (name.empty() ? "" : "--namespace " + name + " ") +
+                               "rollout start r --version VERSION";
+    EXPECT_EQ(missing.status().error().message, wanted);
+    EXPECT_EQ(missing.order({.kind = Order::pause}).error().message, wanted);
+    EXPECT_EQ(missing.try_acquire({.id = "h"}).value().refusal.text, wanted);
+  }
+}
+
 TEST_F(RolloutTest, ALateReportNeverReplacesANewerOne) {
   start({.version = "1", .fleet = 1, .limit = {1}});
   test::ForgetfulStore network(store);

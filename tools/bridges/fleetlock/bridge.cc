@@ -53,14 +53,14 @@ std::string text_in(const nlohmann::json& object, const char* name) {
 }
 
 http::Response error_response(int status, std::string_view kind, std::string_view value) {
-  return http::json_object_response(
-      status, {{"kind", std::string(kind)}, {"value", with_namespace(std::string(value))}});
+  return http::json_object_response(status,
+                                    {{"kind", std::string(kind)}, {"value", std::string(value)}});
 }
 
 http::Response unknown_group(const Call& call) {
   return error_response(400, "unknown_group",
-                        "the group " + call.group +
-                            " has no plan; to make one, run conclave rollout start " + call.group);
+                        "the group " + call.group + " has no plan; to make one, run " +
+                            advised_command("rollout start", {call.group}));
 }
 
 // The error is the answer to a malformed request.
@@ -115,8 +115,8 @@ std::string text_of(const Call& call, const RolloutRefusal& refusal) {
   if (refusal.reason != RolloutReason::no_drain_host) return refusal.text;
   return "the plan of " + call.group +
          " has --keep-up, which FleetLock hosts cannot honor, because they cannot be drained; "
-         "remove it with: conclave rollout set " +
-         call.group + " --keep-up none";
+         "remove it with: " +
+         advised_command("rollout set", {call.group}, {{"--keep-up", "none"}});
 }
 
 http::Response response_to(const Call& call, const RolloutRefusal& refusal) {
@@ -256,8 +256,8 @@ class Bridge {
     options_.log.warn(
         group +
         ": the plan does not record which time zone local is, so this bridge uses its "
-        "own; name a zone such as Europe/Berlin with: conclave rollout set " +
-        group + " --window");
+        "own; name a zone such as Europe/Berlin with: " +
+        advised_command("rollout set", {group}, {{"--window"}}));
   }
 
   void answer(const Job& job, const Result<RolloutAdmission>& asked) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/split.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
@@ -66,14 +67,14 @@ std::optional<FlagId> action_meant(const Verb& verb, std::string_view word) {
 
 // The command line with `action` as a flag. `others` are the words beside the action's.
 std::string line_meant(const Verb& verb, FlagId action, const std::vector<std::string>& others) {
-  std::string line = "conclave " + std::string(verb.name);
-  const bool needs_name = action != kHelpFlag && action != kListFlag;
-  if (action != kHelpFlag && !others.empty()) line += " " + shell_word(others.front());
-  if (needs_name && others.empty()) line += " NAME";
-  line += " " + dashed(action);
-  if (action.kind == ValueKind::boolean) return line;
-  if (others.size() > 1) return line + " " + shell_word(others[1]);
-  return line + (action.kind == ValueKind::number ? " N" : " VALUE");
+  std::vector<std::string> name;
+  if (action != kHelpFlag && !others.empty()) name = {others.front()};
+  if (action != kHelpFlag && action != kListFlag && others.empty()) name = {"NAME"};
+  AdvisedFlag flag{dashed(action)};
+  if (action.kind != ValueKind::boolean)
+    flag.value = action.kind == ValueKind::number ? "N" : "VALUE";
+  if (flag.value && others.size() > 1) flag.value = others[1];
+  return advised_command(verb.name, name, {flag});
 }
 
 std::optional<std::string> operand_for_action(const Arguments& arguments) {
@@ -133,7 +134,7 @@ std::optional<std::string> program_as_operand(const Arguments& arguments) {
          runner::why_cannot_start(word.starts_with('/') ? word : "./" + word).empty());
     if (!is_program) continue;
     return go_quoted(word) + " is taken as " + role +
-           ", and does not run; to run it, write: conclave " + std::string(verb.name) + " " +
+           ", and does not run; to run it, write: " + advised_command(verb.name) + " " +
            std::string(verb.operands) + " -- " + printable(shell_word(word));
   }
   return std::nullopt;

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <utility>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/turns/supervised.h"
@@ -24,7 +23,6 @@ Result<void> check_exclusive_name(const std::string& name) {
 
 Error with_pipe_advice(const std::string& key_namespace, Error error, const std::string& op,
                        const std::string& name) {
-  error.message = with_namespace(std::move(error.message));
   if (error.reason == ErrorReason::login_required) {
     error.message += "; authentication is on, so log in";
   }

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/machine/actions.h"
@@ -78,12 +79,13 @@ int override_host(Client& client, const std::string& host,
   for (const InstanceName& name : *leaders) {
     if (!decided) break;
     say(printable(name.service) + " still gets requests here, because this machine leads its " +
-        "election; to move them, use conclave elect NAME --hand-over");
+        "election; to move them, use " + advised_command("elect", {"NAME"}, {{"--hand-over"}}));
   }
   if (names->empty() && leaders->empty()) {
     return fail({Errc::not_found, decided ? "no instance has an address at " + host
                                           : "nothing was decided about " + host +
-                                                "; for a rollout's drain, see conclave status"});
+                                                "; for a rollout's drain, see " +
+                                                advised_command("status")});
   }
   std::string lines;
   for (const InstanceName& name : *names) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/cli/rollout/plan_flags.h"
 #include "conclave/cli/rollout/rollout_text.h"
@@ -111,8 +112,8 @@ void advise_keep_up(Client& client, const RolloutState& state) {
         return true;
       });
   if (!read && read.error().code == Errc::permission_denied) {
-    say("whether this plan lacks a --keep-up is unknown, because this user may not read '" + root +
-        "'");
+    say("whether this plan lacks a --keep-up is unknown, because this user may not read '" +
+        full_key(root) + "'");
   }
   const Result<std::vector<std::string>> names = Rollout::names(client);
   std::string for_standing;  // Only the first such plan is named.
@@ -190,7 +191,7 @@ bool should_retire(Store& store, const std::string& name, const std::string& id)
   };
   if (lacks(rollout::Keys(name).serials) && lacks(rollout::Keys(name).check_ins)) return false;
   if (plan.is_standing() || !plan.hosts.empty() || state->done >= plan.fleet) return true;
-  const std::string command = "conclave rollout retire " + shell_word(name) + " " + shell_word(id);
+  const std::string command = advised_command("rollout retire", {name, id});
   warn_operator("if the --fleet of " + name + " still counts " + id + ", run " + command);
   return false;
 }

@@ -83,7 +83,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
   if (host.held) text += ", held";
   if (host.never_asked) text += ", has never asked";
   if (host.never_asked && !plan.is_standing()) text += " for " + plan.version;
-  if (!host.note.empty()) text += ": " + with_namespace(host.note);
+  if (!host.note.empty()) text += ": " + host.note;
   if (host.holds_permit && host.state != RolloutHost::State::failed && !host.activity.empty()) {
     text = with_detail(text, " (since " + clock.text(host.activity_since_ms) + ")");
   }
@@ -96,7 +96,7 @@ std::string rollout_host_line(const RolloutHost& host, const RolloutPlan& plan,
 
 // Each reason has the whole phrase, because scripts look for it.
 std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) {
-  std::string line = "nobody is admitted: " + with_namespace(why.text);
+  std::string line = "nobody is admitted: " + why.text;
   std::vector<std::string> exceptions;
   if (!state.admissible.empty()) exceptions.push_back(some_host_names(state.admissible));
   if (!state.also_admissible.empty()) exceptions.push_back(state.also_admissible);
@@ -104,8 +104,8 @@ std::string obstacle_line(const RolloutState& state, const RolloutRefusal& why) 
 }
 
 std::string why_unreadable(const std::string& service) {
-  return with_namespace("this user may not read that service ('" +
-                        registry::service_prefix(service) + "')");
+  return "this user may not read that service ('" + full_key(registry::service_prefix(service)) +
+         "')";
 }
 
 // The services of --keep-up that may hold the rollout back unseen.
@@ -176,7 +176,7 @@ Json rollout_success_json(const RolloutState::Success& success) {
 Json rollout_obstacle_json(const RolloutRefusal& obstacle) {
   return Json::object()
       .add("reason", name_of(obstacle.reason))
-      .add("text", with_namespace(obstacle.text))
+      .add("text", obstacle.text)
       .add("until_ms", obstacle.until_ms);
 }
 
@@ -275,10 +275,10 @@ std::string due_hosts_text(const RolloutState& state) {
   for (const RolloutHost& host : state.hosts) {
     if (host.state != RolloutHost::State::due || (!host.held && host.activity.empty())) continue;
     if (++kept_back > kMostNamedHosts) continue;
-    const std::string why = host.held ? " is held; to end that, run conclave rollout unhold " +
-                                            shell_word(state.name) + " " + shell_word(host.id)
+    const std::string why = host.held ? " is held; to end that, run " +
+                                            advised_command("rollout unhold", {state.name, host.id})
                                       : ": " + host.note;
-    text += "\n  " + printable(host.id + with_namespace(why));
+    text += "\n  " + printable(host.id + why);
   }
   if (kept_back <= kMostNamedHosts) return text;
   return text + "\n  and " + std::to_string(kept_back - kMostNamedHosts) + " more";

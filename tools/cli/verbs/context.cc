@@ -21,7 +21,6 @@
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/invisible.h"
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/terminal_text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"
@@ -159,7 +158,7 @@ int fail(const Error& error) {
     text.append("; ").append(kNoServerAdvice);
   }
   text = without_steering(naming_invisible_character(std::move(text)), "\t\n");
-  std::fprintf(stderr, "Error: %s\n", abridged_message(with_namespace(std::move(text))).c_str());
+  std::fprintf(stderr, "Error: %s\n", abridged_message(std::move(text)).c_str());
   return static_cast<int>(status_of(error.code));
 }
 
@@ -179,7 +178,7 @@ std::string take_explanation(const std::string& line) {
 }
 
 void say(const std::string& text) {
-  std::fprintf(stderr, "conclave: %s%s\n", without_steering(with_namespace(text), "\t\n").c_str(),
+  std::fprintf(stderr, "conclave: %s%s\n", without_steering(text, "\t\n").c_str(),
                quotes_login_demand(text) ? kLoginAdvice : "");
   if (const std::string more = take_explanation(text); !more.empty()) say(more);
 }

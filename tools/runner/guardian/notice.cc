@@ -8,7 +8,6 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/terminal_text.h"
 
 namespace conclave {
@@ -23,7 +22,7 @@ void explain_remarks_with(std::string (*explain)(const std::string& remark)) {
 }
 
 void remark(const std::string& text) {
-  try_to_tell("conclave: " + without_steering(with_namespace(text), "\t\n"));
+  try_to_tell("conclave: " + without_steering(text, "\t\n"));
   const std::string more = explain_remark != nullptr ? explain_remark(text) : "";
   if (!more.empty()) remark(more);
 }

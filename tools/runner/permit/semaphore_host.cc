@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/semaphore/permit_keeper.h"
 
@@ -50,14 +51,14 @@ Result<void> LimitFields::check_agreement(const std::string& name,
       kFields, [&](const Field& each) { return each.text(stored) != each.text(*named); });
   if (field == std::end(kFields)) return {};
   const std::string here = field->text(*named);
-  std::string change = " --set-limit " + named->total.text();
-  if (named->fleet == 0 && change.ends_with('%')) change += " --fleet N";
-  if (field != kFields) change += " --" + std::string(field->flag) + " " + here;
+  const std::string total = named->total.text();
+  std::vector<AdvisedFlag> change{{"--set-limit", total}};
+  if (named->fleet == 0 && total.ends_with('%')) change.push_back({"--fleet", "N"});
+  if (field != kFields) change.push_back({"--" + std::string(field->flag), here});
   return Error{Errc::refused, std::string(field->name) + " of " + printable(name) + " is " +
                                   field->text(stored) + ", not " + here + ": leave --" +
-                                  field->flag +
-                                  " out, or change it for all with: conclave semaphore " +
-                                  shell_word(printable(name)) + change};
+                                  field->flag + " out, or change it for all with: " +
+                                  advised_command("semaphore", {printable(name)}, change)};
 }
 
 SemaphoreHostMachine::SemaphoreHostMachine(Host host, PermitLock& token_lock,
@@ -325,7 +326,7 @@ std::string SemaphoreHostMachine::own_name() const {
 }
 
 std::string SemaphoreHostMachine::release_line() const {
-  return "conclave semaphore " + shell_word(options_.name) + " --release " + shell_word(id());
+  return advised_command("semaphore", {options_.name}, {{"--release", id()}});
 }
 
 std::string SemaphoreHostMachine::stays_held() const {

@@ -22,6 +22,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/failover/rules/eligibility.h"
@@ -84,8 +85,8 @@ void hint_at_hand_over(Client& client, const std::string& name, const std::strin
   if (!has_namesake) return;
   remark(printable("hint: " + name_text(value) +
                    " is a candidate with hooks, and this command adds another one without; you may "
-                   "mean: conclave elect " +
-                   shell_word(name) + " --hand-over " + shell_word(value)));
+                   "mean: " +
+                   advised_command("elect", {name}, {{"--hand-over", value}})));
 }
 
 // Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the

@@ -6,7 +6,6 @@
 
 #include <unistd.h>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/machine/actions.h"
 #include "conclave/once/entries.h"
@@ -87,8 +86,7 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
     if (!waited.acquired) return waited.acquired.error();
     if (!tick.run) {
       // A period that is left out is worth a mail from one of the machines.
-      if (tells || (tick.first_to_notice && !options.quiet))
-        try_to_tell(with_namespace(not_here_text(name, tick)));
+      if (tells || (tick.first_to_notice && !options.quiet)) try_to_tell(not_here_text(name, tick));
       if (!options.quiet && tick.newest &&
           once::has_other_period(*tick.newest, job.every.count())) {
         remark("warning: " + name_text(name) + " " +

@@ -2,6 +2,7 @@
 
 #include <ctime>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/runner/supervisor/queue_text.h"
 
 namespace conclave::runner {
@@ -36,7 +37,7 @@ std::string not_here_text(const std::string& name, const TickAnswer& answer) {
       return job + " is left out this time: " + machine + " still runs it for an earlier period";
     case TickState::given_up:
       return job + " is given up until the next period: it has failed too often, last on " +
-             machine + "; see conclave once --list";
+             machine + "; see " + advised_command("once", {}, {{"--list"}});
     case TickState::due:
     case TickState::under_way:
       break;

@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/rollout/rules/groups.h"
 #include "conclave/session/turn/turn_key.h"
@@ -64,11 +65,6 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
     if (drain.is_same_run(wanted)) return drain;
   }
   return std::nullopt;
-}
-
-std::string right_text(const char* right, const std::string& prefix) {
-  return "the user needs: conclave role grant-permission ROLE " + std::string(right) + " " +
-         shell_word(prefix) + " --prefix";
 }
 
 rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
@@ -321,10 +317,10 @@ void DrainMachine::drop_source() {
       sources_.push_back({root, root});
     }
   } else if (drains() && prefix == registry::registry_prefix()) {
-    note("no instance is drained; " + right_text("read", prefix), true);
+    note("no instance is drained; " + needed_right("read", prefix), true);
   } else if (drains() && names.empty()) {
     lacks_right_ = true;
-    note("an election may not learn of this drain; " + right_text("read", prefix), true);
+    note("an election may not learn of this drain; " + needed_right("read", prefix), true);
   }
 }
 
@@ -350,18 +346,18 @@ bool DrainMachine::bears_refusal(Request request) {
     const auto unknown = std::ranges::find_if(target.earlier_drains, is_of_other_rollout);
     if (unknown == target.earlier_drains.end()) return false;
     note("cannot tell whether the rollout " + unknown->rollout + " still needs its drain; " +
-             right_text("read", rollout::Keys(unknown->rollout).root),
+             needed_right("read", rollout::Keys(unknown->rollout).root),
          true);
     target.earlier_drains.erase(unknown);
     return true;
   }
   if (!config_.is_optional && !target.is_optional && target.earlier_drains.empty()) return false;
   const registry::EntryName& name = target.instance;
-  std::string right = right_text("write", registry::instance_prefix(name.service, name.id));
+  std::string right = needed_right("write", registry::instance_prefix(name.service, name.id));
   if (!target.election.empty()) {
     const election::Keys keys(target.election);
-    right = request == Request::target ? right_text("read", keys.queue)
-                                       : right_text("write", keys.drains);
+    right = request == Request::target ? needed_right("read", keys.queue)
+                                       : needed_right("write", keys.drains);
   }
   note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
   target.is_denied = lacks_right_ = true;

@@ -10,7 +10,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/fingerprint.h"
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/inspect/grants.h"
 #include "conclave/rollout/rules/other_plans.h"
 #include "conclave/runner/rollout/election_group.h"
@@ -88,7 +88,6 @@ class GroupSurveyor {
   Result<void> read_other_plans() {
     survey_.reboot_mode = host_.reboots ? rollout::kAlwaysReboots : rollout::kNeverReboots;
     if (host_.reboots_if_needed) survey_.reboot_mode = rollout::kRebootsIfNeeded;
-    survey_.key_namespace = client_.options().key_namespace;
     const Result<void> read = read_other_permits();
     return read ? read_own_runs() : read;
   }
@@ -234,9 +233,8 @@ class GroupSurveyor {
 
   // A drain shows that another rollout exists, even if the user may not read that rollout.
   void name_missing_right(const std::string& name) {
-    survey_.warnings.push_back("to wait for the permits of the rollout " + name +
-                               ", the user needs: conclave role grant-permission ROLE read " +
-                               shell_word(rollout::Keys(name).root) + " --prefix");
+    survey_.warnings.push_back("to wait for the permits of the rollout " + name + ", " +
+                               needed_right("read", rollout::Keys(name).root));
   }
 
   Client& client_;

@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/plan/windows.h"
 
@@ -243,9 +244,8 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   if (!has_worked_) ports_.tell(refusal.text);
   if (!has_worked_ && answer->done_as_other_machine) {
     ports_.tell(
-        "that run had another state directory or host name; if this machine was re-imaged, "
-        "run: conclave rollout retry " +
-        shell_word(options_.rollout) + " " + shell_word(options_.request.id));
+        "that run had another state directory or host name; if this machine was re-imaged, run: " +
+        advised_command("rollout retry", {options_.rollout, options_.request.id}));
   }
   return exit(Outcome{});
 }

@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/lock/mutex.h"
 
 namespace conclave::runner {
@@ -19,7 +20,7 @@ std::string stray_text(const std::string& key) {
   }
   return "  " + name +
          " is not a holder or waiter: it has no lease. etcdctl and Go wait for it for ever; " +
-         "free them with: conclave del " + shell_word(name);
+         "free them with: " + advised_command("del", {name});
 }
 
 std::string ordinal(int number) {

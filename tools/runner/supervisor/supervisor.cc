@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <unistd.h>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
@@ -201,7 +200,7 @@ WaitOptions Supervisor::wait_options(const WaitMachine& machine, std::stop_token
     const Instant now = BootClock::now();
     if (place == said->place && now - said->at < std::chrono::minutes(1)) return;
     *said = {place, now};
-    try_to_tell(with_namespace(text));
+    try_to_tell(text);
   };
   return waiting;
 }

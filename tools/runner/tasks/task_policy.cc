@@ -13,7 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/guardian/terminal.h"
@@ -148,8 +148,8 @@ class TaskLoop {
            name_text(request_.name) +
            (status->limit == 0 ? " is set to have no limit"
                                : " has the limit " + std::to_string(status->limit)) +
-           "; to change that, run conclave tasks limit " + shell_word(request_.name) + " " +
-           std::to_string(own));
+           "; to change that, run " +
+           advised_command("tasks limit", {request_.name, std::to_string(own)}));
   }
 
   HeldTurn turn_of(const Task& task, std::size_t job) const {

@@ -22,6 +22,7 @@
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/machine/actions.h"
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/following/missing_report.h"
@@ -427,10 +428,7 @@ class RenderJob {
       const bool was_denied = is_denied;
       is_denied = !written && written.error().code == Errc::permission_denied;
       if (!is_denied || was_denied) continue;
-      std::string line =
-          "status cannot show that render is stuck; the user needs: conclave role grant-permission "
-          "ROLE write ";
-      tell_(line.append(roots::kMissing).append(" --prefix"));
+      tell_("status cannot show that render is stuck; " + needed_right("write", roots::kMissing));
     }
   }
 
