@@ -8,6 +8,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/once/entries.h"
 #include "conclave/once/once.h"
 #include "conclave/session/store_calls.h"
@@ -104,7 +105,7 @@ inline void add_missed_periods(summary::Summary& out, const std::string& name,
   out.changes_at(missed_ms, now_ms);
   out.changes_at(end_ms + kLongWeekendMs, now_ms);
   if (now_ms < missed_ms) return;
-  const std::string cure = ", run conclave once " + shell_word(name) + " --retire";
+  const std::string cure = ", run " + advised_command("once", {name}, {{"--retire"}});
   if (now_ms >= end_ms + kLongWeekendMs) {
     out.problem("missed", "has stopped starting; if that is intended" + cure, end_ms);
   } else {

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/host_reports.h"
@@ -14,23 +14,23 @@ namespace {
 constexpr std::int64_t kClockToleranceMs = 60'000;
 constexpr std::int64_t kLongPermitMs = 86'400'000;
 
-std::string remedy(const char* when, const char* verb, const RolloutState& state,
-                   const std::string& host = "") {
-  return std::string("; ") + when + ", run conclave rollout " + verb + " " +
-         shell_word(state.name) + (host.empty() ? "" : " " + shell_word(host));
+std::string remedy(const std::string& when, const std::string& verb,
+                   const std::vector<std::string>& names,
+                   const std::vector<AdvisedFlag>& flags = {}) {
+  return "; " + when + ", run " + advised_command("rollout " + verb, names, flags);
 }
 
 // A host that is retired is never upgraded, although the rollout may succeed.
 std::string remedy_for_permit(const RolloutState& state, const std::string& host) {
-  return remedy("if it was re-imaged", "release", state, host) +
+  return remedy("if it was re-imaged", "release", {state.name, host}) +
          (state.plan.is_standing() ? "" : " and then retry") +
-         remedy("if it is gone for good", "retire", state, host);
+         remedy("if it is gone for good", "retire", {state.name, host});
 }
 
 std::string remedy_for_stop(const RolloutState& state) {
-  if (state.plan.is_standing()) return remedy("to go on all the same", "forgive", state);
-  return remedy("if the version is good", "forgive", state) +
-         remedy("to start a better version", "start", state) + " --version VERSION";
+  if (state.plan.is_standing()) return remedy("to go on all the same", "forgive", {state.name});
+  return remedy("if the version is good", "forgive", {state.name}) +
+         remedy("to start a better version", "start", {state.name}, {{"--version", "VERSION"}});
 }
 
 // If any host matches, calls `report` with the first such host and with their number. That
@@ -80,7 +80,7 @@ void add_host_findings(summary::Summary& out, const RolloutState& state, std::in
   if_any_host(out, state, is_silent, [&](const RolloutHost& host, std::int64_t count) {
     out.problem("silent",
                 summary::first_and_more(host.id, count, "has", "have") + " stopped asking" +
-                    remedy("if it is gone for good", "retire", state, host.id),
+                    remedy("if it is gone for good", "retire", {state.name, host.id}),
                 host.silent_since_ms);
   });
   if (state.also_admissible == rollout::kNeededByCanaries) {
@@ -117,8 +117,8 @@ void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
     if (obstacle.reason == RolloutReason::aborted) out.notice("aborted", obstacle.text);
     if (obstacle.reason == RolloutReason::waves_over && state.waiting > 0 &&
         state.outcome != RolloutState::Outcome::stopped) {
-      out.problem("waves_over",
-                  obstacle.text + remedy("to do that", "set", state) + " --waves WAVES");
+      out.problem("waves_over", obstacle.text + remedy("to do that", "set", {state.name},
+                                                       {{"--waves", "WAVES"}}));
       out.add_origin("version " + state.plan.version);
     }
     // Too few service instances are up. Report a problem if a host is waiting or an instance is
@@ -142,7 +142,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutState& state, std:
     out.problem("recheck_overdue",
                 first_and_more(host.id, count, "has not reported its recheck",
                                "have not reported their rechecks") +
-                    remedy("to do without it", "skip", state, host.id),
+                    remedy("to do without it", "skip", {state.name, host.id}),
                 host.deadline_ms);
   });
   const auto is_overdue = [](const RolloutHost& host) { return host.state == State::overdue; };
@@ -169,7 +169,7 @@ void add_rollout_findings(summary::Summary& out, const RolloutState& state, std:
   if_any_host(out, state, has_failed, [&](const RolloutHost& host, auto /*count*/) {
     out.problem("failed",
                 first_and_more(host.id, state.failed, "has failed", "have failed") +
-                    remedy("after its repair", "retry", state, host.id),
+                    remedy("after its repair", "retry", {state.name, host.id}),
                 host.since_ms);
   });
   if_any_host(out, state, &RolloutHost::uncovered, [&](const RolloutHost& host, auto count) {
@@ -235,14 +235,14 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
     out.notice("not_listed",
                summary::first_and_more(host.id, count, "is", "are") + " not in the list of hosts" +
                    (plan.is_standing() ? "" : ", and will not get " + plan.version) +
-                   remedy("to change the list", "set", state) + " --hosts FILE",
+                   remedy("to change the list", "set", {state.name}, {{"--hosts", "FILE"}}),
                host.activity_since_ms);
   });
   if (!state.warnings.empty()) {
     const RolloutState::Warning& first = state.warnings.front();
     out.problem("warning",
                 summary::first_and_more(first.host, std::ssize(state.warnings), "warns", "warn") +
-                    " that " + first.text + remedy("to dismiss that", "forgive", state),
+                    " that " + first.text + remedy("to dismiss that", "forgive", {state.name}),
                 first.since_ms);
     // These warnings have no kinds, so that of each run counts as another one.
     for (const RolloutState::Warning& one : state.warnings)

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/summary.h"
@@ -61,9 +62,8 @@ inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue
                        .gauges = {queue.waiting(), status.running, status.failed, status.workers,
                                   status.paused ? 1 : 0}};
   if (status.failed > 0) {
-    out.problem("failed", "has set aside " + counted_tasks(status.failed) +
-                              " as failed; see conclave tasks list " + shell_word(name) +
-                              " --state failed");
+    out.problem("failed", "has set aside " + counted_tasks(status.failed) + " as failed; see " +
+                              advised_command("tasks list", {name}, {{"--state", "failed"}}));
     for (const TaskInfo& task : queue.failed) out.add_subject(task.id);
     // A silence must not cover further failures that the sample leaves out.
     if (status.failed > TaskQueueRecord::kSampleSize) {

@@ -1,7 +1,6 @@
 #include "conclave/base/text/key_namespace.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -14,18 +13,6 @@ namespace {
 
 // It is empty if the user has turned a namespace off, which advice must then do too.
 std::optional<std::string> namespace_of_advice;
-
-// Inserts `more` after each `lead`, if `is_needed` says so of the text that follows.
-template <class Test>
-void insert_after(std::string& text, std::string_view lead, const std::string& more,
-                  const Test& is_needed) {
-  for (std::size_t at = text.find(lead); at != std::string::npos; at = text.find(lead, at)) {
-    at += lead.size();
-    if (!is_needed(std::string_view(text).substr(at))) continue;
-    text.insert(at, more);
-    at += more.size();
-  }
-}
 
 std::string flag_text(const AdvisedFlag& flag) {
   if (!flag.value) return " " + flag.name;
@@ -72,31 +59,6 @@ std::string needed_right(const char* right, std::string_view prefix) {
 
 std::string full_key(std::string_view key) {
   return namespace_of_advice.value_or("").append(key);
-}
-
-std::string with_namespace(std::string message) {
-  const std::optional<std::string>& chosen = namespace_of_advice;
-  if (!chosen) return message;
-  const std::string& prefix = *chosen;
-  const auto works_on_keys = [](std::string_view rest) {
-    constexpr std::array kVerbs{"del ",      "elect ",   "lock ",      "once ",
-                                "override ", "rollout ", "semaphore ", "silence ",
-                                "status",    "tasks ",   "unlock "};
-    return std::ranges::any_of(kVerbs, [rest](const char* verb) { return rest.starts_with(verb); });
-  };
-  for (const std::string lead : {"run", "use", "see", "with", ":"}) {
-    insert_after(message, lead + " conclave ", "--namespace " + shell_word(prefix) + " ",
-                 works_on_keys);
-  }
-  const auto lacks_prefix = [&prefix](std::string_view key) {
-    if (key.starts_with('\'')) key.remove_prefix(1);
-    return !key.starts_with(prefix.substr(0, prefix.find('\'')));
-  };
-  for (const char* lead : {"ROLE read ", "ROLE write ", "ROLE readwrite "})
-    insert_after(message, lead, shell_word(prefix), lacks_prefix);
-  for (const char* lead : {"may not read '", "may not read all of '", "read that service ('"})
-    insert_after(message, lead, prefix, lacks_prefix);
-  return message;
 }
 
 }  // namespace conclave

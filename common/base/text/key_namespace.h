@@ -31,10 +31,4 @@ std::string needed_right(const char* right, std::string_view prefix);
 // The key as a right names it: with the program's namespace before it.
 std::string full_key(std::string_view key);
 
-// Recipes know no namespace, so their messages name commands and rights as if there were none.
-// Returns the message for a reader whose shell may have another namespace: a command that it
-// advises gets --namespace, and the key of a missing right gets its full name. Applying it twice
-// changes nothing more.
-std::string with_namespace(std::string message);
-
 }  // namespace conclave

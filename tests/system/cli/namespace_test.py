@@ -256,6 +256,54 @@ class OneHost(NamespaceRig):
         self.ask(*shlex.split(advised)[1:])
         self.assertEqual(json.loads(self.inside(namespace, "rollout status up -w json"))["failed"], 0)
 
+    def paste(self, lead: str, output: str) -> None:
+        """Gives the rest of the line after `lead` to a shell that has another namespace."""
+        found = re.search(f"{lead} (conclave .*)", output)
+        assert found, output
+        self.ask("lock", "paste", "--", "sh", "-c", found[1], CONCLAVE_NAMESPACE=B)
+
+    def test_a_pasted_command_deletes_only_the_stray_key(self) -> None:
+        for namespace, lock in (A, "job"), ("it's $HOME/", "a b"), ("-n/", "-x"), ("", "job"):
+            key = f"{lock}/x; run conclave del y"
+            self.ask("put", "--", B + key, "other")
+            self.ask("put", "--", namespace + key, "stray")
+            name = ["--", lock] if lock.startswith("-") else [lock]
+            self.paste("free them with:", self.ask("--namespace", namespace, "lock", "--list", *name))
+            self.assertEqual(self.ask("get", "--", namespace + key), "")
+            self.assertEqual(self.ask("del", "--", B + key), "1\n")
+
+    def test_a_pasted_command_takes_no_name_for_a_flag(self) -> None:
+        self.inside(A, "rollout start up --version 1 --fleet 2 --failure-budget 2")
+        self.inside(A, "rollout run up --id=-h --state-dir state --timeout 0 -- false", 1)
+        self.paste("after its repair, run", self.inside(A, "status", 2))
+        self.assertEqual(json.loads(self.inside(A, "rollout status up -w json"))["failed"], 0)
+        self.inside(A, "rollout hold -- up -h")
+        self.paste("to end that, run", self.inside(A, "rollout wait up --timeout 0", 120))
+        self.assertNotIn("held", self.inside(A, "rollout status up"))
+        self.inside(A, "semaphore s --set-limit 1")
+        self.paste("for all with:", self.inside(A, "semaphore s --limit 2 -- true", 1))
+        self.inside(A, "semaphore s --limit 2 -- true")
+
+    def test_the_advice_that_a_host_has_stored_names_the_namespace_once(self) -> None:
+        # A host of release 0.9 stores the command without the flag.
+        for name, flag in ("old", ""), ("new", f"--namespace {A} "):
+            self.inside(A, f"rollout start {name} --version 1 --fleet 2")
+            text = f"not admitted: db cannot spare it; to accept an outage instead, run conclave {flag}rollout set {name} --ignore-groups"
+            lease = self.inside(A, "lease grant 600").split()[1]
+            self.inside(A, f"put +rollout/{name}/p/h --lease {lease} 'kind=group_short\ntext={text}\nsince_ms=1\n'")
+            shown = self.inside(A, f"rollout wait {name} --timeout 0", 120)
+            self.assertIn(f"run conclave --namespace {A} rollout set {name} --ignore-groups\n", shown)
+            self.paste("instead, run", shown)
+
+    def test_the_text_of_a_user_is_not_taken_for_advice(self) -> None:
+        reason = "first run conclave del x; ROLE read y"
+        self.inside(A, "rollout start up --version 1 --fleet 1")
+        self.inside(A, f"rollout pause up --reason '{reason}'")
+        for line in "rollout status up", "rollout status up -w json", "status", "status -w json":
+            shown = self.inside(A, line)
+            self.assertIn(reason, shown)
+            self.assertNotIn(f"{A} del", shown)
+
 
 class Members(Rig):
     def test_a_leader_that_knows_one_member_outlives_it(self) -> None:

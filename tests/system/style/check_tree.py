@@ -3,7 +3,7 @@
 
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
 what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
-by an error's text. Lines stay short. The project speaks of itself alone.
+by an error's text. One function writes the commands that messages advise. Lines stay short. The project speaks of itself alone.
 The roots of Conclave's keys are spelled in one table. Comments name files that exist.
 Documents name the version that CMakeLists.txt has. Each release in the changelog says what to do when you upgrade.
 Prints one line a finding and exits 1 if there is any.
@@ -43,6 +43,20 @@ DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|cont
 # The benchmark is a client of its own.
 # A Store that a user wrote for release 0.1 sets no reasons, so has_reason() falls back on etcd's text.
 MAY_READ_MESSAGES = ("client/", "kvcore/proxy/", "bench/", "recipes/machine/actions.h")
+
+# A comment, a character, or a string with the strings that continue it.
+CPP_TOKEN = r"""//.*|'(?:\\.|[^'\\])'|(?:"(?:\\.|[^"\\\n])*"\s*)+"""
+# What stands before a help text.
+BEFORE_HELP = r"(\.(help|summary|details|example)|k\w+Details(\[\])?) =\s*$"
+# No namespace changes what these verbs do, so a message may spell them out.
+CLUSTER_WIDE_VERBS = {"alarm", "auth", "compaction", "completion", "defrag", "endpoint", "member", "move-leader", "role", "setup",
+                      "snapshot", "user", "version"}
+# These messages speak of a verb, or of its usage, and have no command to paste.
+NOT_ADVICE = (
+    r"conclave [a-z ]+ --help", r"conclave (catalog|xds) (serves|does not serve|is read-only)",
+    r"conclave (semaphore|rollout run) (needs|was started)", r"too few arguments: conclave", r"only for the COMMAND of: conclave",
+    r"for N holders at once, use conclave", r"conclave status with the same user", r"needs a current conclave", r"`conclave status`",
+    r"^conclave elect\\n$", r"conclave COMMAND -h")
 
 ROOTS_TABLE = "recipes/session/key_roots.h"
 KEY_ROOT = r"(?<![\w)\]])\+[a-z]+/"
@@ -159,6 +173,26 @@ def check_errors(findings: list[str]) -> None:
                     findings.append(f"{name}:{number}: decide by Error::reason, not by the text of a message")
 
 
+def check_advice(findings: list[str]) -> None:
+    """A command that a message spells out would lack the namespace, and act on the keys of another site."""
+    verbs = set(re.findall(r"^### ([a-z-]+)", (ROOT / "docs/commands.md").read_text(), re.M)) - CLUSTER_WIDE_VERBS
+    for folder in ROOM_FOLDERS:
+        for path in sorted((ROOT / folder).rglob("*")):
+            if path.suffix not in {".h", ".cc"} or folder == "bench":
+                continue
+            source = path.read_text()
+            for token in re.finditer(CPP_TOKEN, source):
+                text = re.sub(r'"\s+"', "", token[0].strip())[1:-1]
+                has_command = verbs & set(re.findall(r"\bconclave ([a-z-]+)", text)) or re.search(r"[a-z:] conclave $", text)
+                if token[0][0] != '"' or not has_command:
+                    continue
+                before = source[:token.start()]
+                # The examples in a help text are indented.
+                is_help = re.search(BEFORE_HELP, before[-100:]) or text.startswith("  conclave ")
+                if not is_help and not any(re.search(pattern, text) for pattern in NOT_ADVICE):
+                    findings.append(f"{path.relative_to(ROOT)}:{len(before.splitlines())}: build the command with advised_command()")
+
+
 def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
     """A root that the table lacks is unknown to the mirror and the console."""
     table = (ROOT / ROOTS_TABLE).read_text()
@@ -249,6 +283,7 @@ def main():
     check_core(findings)
     check_command(findings)
     check_errors(findings)
+    check_advice(findings)
     check_key_roots(findings, files)
     check_named_files(findings, files)
     check_sizes(findings, files)

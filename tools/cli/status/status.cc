@@ -164,7 +164,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
     if (!finding.not_silenced.empty())
       detail += " (its silence does not cover " + finding.not_silenced + ")";
     part.rows.emplace_back((finding.is_problem ? "! " : "  ") + name,
-                           with_detail(with_namespace(finding.text), detail));
+                           with_detail(finding.text, detail));
   }
   return part;
 }
@@ -184,9 +184,9 @@ std::string silence_hint(const Model& model, const console::Names& expected) {
     flag = dashed(is_service ? kExpectServicesFlag : kExpectElectionsFlag) + "=" +
            shell_word(printable(id.name)) + " ";
   }
-  return std::string(ids.size() == 1 ? "To accept it" : "To accept one, for example") +
-         with_namespace(": conclave silence add --duration 7d --reason TEXT ") + flag +
-         problem_text(id);
+  return std::string(ids.size() == 1 ? "To accept it" : "To accept one, for example") + ": " +
+         advised_command("silence add", {}, {{"--duration", "7d"}, {"--reason", "TEXT"}}) + " " +
+         flag + problem_text(id);
 }
 
 std::string count_text(std::size_t items, const std::string& why_incomplete) {
@@ -297,7 +297,7 @@ Json status_of_member(const console::MemberState& member) {
 Json status_of_finding(const console::Finding& finding) {
   Json out = Json::object().add("problem", finding.is_problem);
   out.add("section", name_of(finding.section)).add("name", finding.name).add("kind", finding.kind);
-  out.add("text", with_namespace(finding.text)).add("since_ms", finding.since_ms);
+  out.add("text", finding.text).add("since_ms", finding.since_ms);
   if (finding.silence) out.add("silence", with_silence(Json::object(), *finding.silence));
   if (!finding.not_silenced.empty()) out.add("not_silenced", finding.not_silenced);
   return out;

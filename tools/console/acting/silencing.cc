@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/client/settings/duration_text.h"
 #include "conclave/console/reading/silence_rules.h"
@@ -44,7 +45,7 @@ Result<void> expire_silence(Store& store, const ProblemId& id) {
   const Result<TxnResult> done = session::commit(store, {.success = {Delete{.key = id.key()}}});
   if (!done) return done.error();
   if (std::get<DeleteResult>(done->results.at(0)).deleted > 0) return {};
-  return Error{Errc::not_found, "there is no such silence; see conclave silence list"};
+  return Error{Errc::not_found, "there is no such silence; see " + advised_command("silence list")};
 }
 
 }  // namespace conclave::console

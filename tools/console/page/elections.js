@@ -83,6 +83,6 @@ export function elections(page) {
   return listPage(page, {
     noun: "election", about: "Who leads, and who could.",
     hint: "An election is shown once it has a candidate. This starts one:",
-    command: "conclave elect master 10.0.0.7:8080 --stay",
+    command: "elect master 10.0.0.7:8080 --stay",
   }, (items) => items.map(electionCard));
 }

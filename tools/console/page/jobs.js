@@ -39,6 +39,6 @@ export function jobs(page) {
   return listPage(page, {
     noun: "job", about: "The last runs of what one machine does in each period.",
     hint: "A job is shown once it has run. Put a line like this into the crontab of each machine:",
-    command: "conclave once report --every 1h -- date",
+    command: "once report --every 1h -- date",
   }, (items) => items.map(jobCard));
 }

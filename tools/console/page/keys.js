@@ -1,7 +1,7 @@
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, messageOf } from "./live.js";
-import { commandLine, empty, facts, heading, more, searchBox, withNamespace } from "./parts.js";
+import { advisedCommand, commandLine, empty, facts, heading, more, searchBox } from "./parts.js";
 import { here, state } from "./state.js";
 import { bytes, capital, counted, number, shellWord } from "./text.js";
 
@@ -73,8 +73,7 @@ function versionsOf(key) {
     state.redraw();
   };
   const flag = at > 0 ? ` --rev ${version.revision}` : '';
-  const command = key.startsWith('-') ? `conclave get${flag} -- ${shellWord(key)}` :
-                                        `conclave get ${shellWord(key)}${flag}`;
+  const command = key.startsWith('-') ? `get${flag} -- ${shellWord(key)}` : `get ${shellWord(key)}${flag}`;
   return version && [
     h('.versions', {role: 'group', 'aria-label': 'Versions'},
       versions.map(
@@ -93,7 +92,7 @@ function versionsOf(key) {
       ['Created at', version.created],
       ['Lease', version.lease || 'None'],
     ]),
-    h('.block', null, commandLine(withNamespace(command))),
+    h('.block', null, commandLine(advisedCommand(command))),
   ];
 }
 
@@ -119,7 +118,7 @@ export function keys(page, route) {
     heading("Keys", route.filter ? `${number(found)} of ${counted(page.all, "key")} match.` : counted(page.all, "key"),
       searchBox("Search all names")),
     page.error ? empty("warn", "The keys cannot be listed", capital(page.error))
-      : page.all === 0 ? empty("keys", "No keys", "This writes one:", "conclave put greeting hello")
+      : page.all === 0 ? empty("keys", "No keys", "This writes one:", "put greeting hello")
       : h(".browser", null,
         h("nav.card.tree", { "aria-label": "Keys" },
           found > 0 ? tree(page.levels, 0) : h("p.more", null, "No name has this in it.")),

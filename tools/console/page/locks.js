@@ -40,7 +40,7 @@ export function locks(page) {
   return listPage(page, {
     noun: "lock", about: "Who holds what, and who waits.",
     hint: "A lock is shown for as long as somebody holds it. This takes one:",
-    command: "conclave lock deploy --label 'first try' -- sleep 60",
+    command: "lock deploy --label 'first try' -- sleep 60",
   }, (items) => items.map((lock) => card(ownPage(lock),
     lock.count > lock.holding && h("span.faint", null, `${number(lock.count - lock.holding)} waiting`),
     table(["State", "Process", "What for", "Since", "Fence", ""], lock.contenders.map((one) => contenderRow(lock, one)), "queue"),
@@ -108,6 +108,6 @@ export function semaphores(page) {
   return listPage(page, {
     noun: "semaphore", about: "Work that a few machines may do at a time.",
     hint: "A semaphore is shown once it has a limit. This makes one, and takes a permit:",
-    command: "conclave semaphore backups --limit 2 -- sleep 60",
+    command: "semaphore backups --limit 2 -- sleep 60",
   }, (items) => items.map(semaphoreCard));
 }

@@ -103,16 +103,17 @@ export function commandLine(command) {
     h("button.quiet", { type: "button", "aria-label": "Copy the command", title: "Copy", onclick }, icon("copy")));
 }
 
-/** For a command that the page composes by itself. @param {string} command */
-export function withNamespace(command) {
+/** Agrees with advised_command() of the server. @param {string} words the verb, and what follows it */
+export function advisedCommand(words) {
   const namespace = state.frame?.namespace;
-  return namespace ? `conclave --namespace ${shellWord(namespace)}${command.slice("conclave".length)}` : command;
+  if (!namespace) return `conclave ${words}`;
+  return `conclave --namespace${namespace.startsWith("-") ? "=" : " "}${shellWord(namespace)} ${words}`;
 }
 
 /** @param {string} shape @param {string} title @param {string} text @param {string} [command] */
 export function empty(shape, title, text, command) {
   return h("section.card.empty", null,
-    h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(withNamespace(command)));
+    h(".emblem", null, icon(shape)), h("h2", null, title), h("p", null, text), command && commandLine(advisedCommand(command)));
 }
 
 /** @param {Finding} finding */

@@ -75,6 +75,6 @@ export function queues(page) {
   return listPage(page, {
     noun: "queue", about: "Tasks that wait for a worker, run, or have failed.",
     hint: "A queue is shown once it has had a task or a worker. This adds two tasks:",
-    command: "conclave tasks add videos intro.mov outro.mov",
+    command: "tasks add videos intro.mov outro.mov",
   }, (items) => items.map((queue) => [failureCard(queue), queueCard(queue)]));
 }

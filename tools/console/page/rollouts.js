@@ -31,7 +31,7 @@ export function rollouts(page) {
   return listPage(page, {
     noun: "rollout", about: "Upgrades and reboots, a few hosts at a time.",
     hint: "A rollout is shown once it has a plan. This makes one:",
-    command: "conclave rollout start upgrades --version 2026-12 --fleet 40 --limit 10%",
+    command: "rollout start upgrades --version 2026-12 --fleet 40 --limit 10%",
   }, (items) => items.map((one) => card(
     [h("a", { href: link({ view: "rollout", name: one.name }) }, one.name), stateBadge(one)],
     h("span.faint", null, subtitle(one)),

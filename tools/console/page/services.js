@@ -21,7 +21,7 @@ export function services(page) {
   return listPage(page, {
     noun: "service", about: "Which backends get requests.",
     hint: "A service is shown once it has an instance. This announces one:",
-    command: "conclave register web 10.0.0.7:8080 --zone a",
+    command: "register web 10.0.0.7:8080 --zone a",
   }, (items) => h("section.card", null, table(["Service", "State", "Instances", "Zones"], items.map((one) => [
     h("a.strong", { href: link({ view: "service", name: one.name }) }, one.name),
     stateBadge(one),

@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/stored/drains.h"
@@ -45,14 +45,14 @@ std::string how_the_rollout_ends(const KeyCache& keys, const rollout::Drain& dra
                                              RolloutHost::State::due);
   if (is_due) return "let the host run again";
   return std::string(plan.terms.is_standing() ? "" : "start a better version, or ") +
-         "repair the host and use conclave rollout retry " + shell_word(drain.rollout) + " " +
-         shell_word(drain.id);
+         "repair the host and use " + advised_command("rollout retry", {drain.rollout, drain.id});
 }
 
 // Clearing the override would send requests to the version that has failed. So that is not offered
 // where the version itself is in doubt: it has stopped the rollout, or is tried in waves.
 std::string how_to_end(const KeyCache& keys, const StoreState& state, const rollout::Drain& drain) {
-  const std::string clear = "use conclave override --host " + drain.host + " --clear";
+  const std::string clear =
+      "use " + advised_command("override", {}, {{"--host", drain.host}, {"--clear"}});
   const auto plan = rollout::StoredPlan::decode(keys.entry(drain.plan_key()).value);
   if (!plan) return "that rollout is deleted, so " + clear;
   const std::string later = successor_of(keys, state, drain.rollout, drain.id);
@@ -163,10 +163,10 @@ void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
       if (!rollouts.contains(drain.rollout) || drain.is_late) continue;
       if (drain.is_attended(keys.entry(drain.permit_key()))) continue;
       if (!lacks_instances(keys, name->service, drain)) continue;
-      const std::string text = "has drained an instance on " + drain.id +
-                               " that is not registered; if it is gone for good, use conclave " +
-                               "override " + shell_word(name->service) + " " +
-                               shell_word(name->id) + " --clear";
+      const std::string text =
+          "has drained an instance on " + drain.id +
+          " that is not registered; if it is gone for good, use " +
+          advised_command("override", {name->service, name->id}, {{"--clear"}});
       found.push_back({{false, "absent_instance", text}, Section::rollouts, drain.rollout});
       rollouts.erase(drain.rollout);
     }
@@ -205,7 +205,7 @@ std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& st
     const auto later = failed == hosts.end() ? "" : successor_of(keys, state, name, failed->id);
     if (later.empty()) continue;
     const std::string text = failed->id + " has failed; if the later rollout " + later +
-                             " replaces this one, run conclave rollout delete " + shell_word(name);
+                             " replaces this one, run " + advised_command("rollout delete", {name});
     found.push_back({{true, "failed", text, failed->since_ms}, Section::rollouts, name});
     const auto own = std::ranges::find(item.findings, "failed", &summary::Finding::kind);
     if (own != item.findings.end()) found.back().subjects = own->subjects;

@@ -53,8 +53,8 @@ std::string Visibility::why_hidden(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
   if (!covers(scope, wanted)) return "--prefixes leaves out '" + prefix + "'";
   const bool reads_part = !intersection(reads, {wanted}).empty();
-  return with_namespace(std::string("this user may not read ") + (reads_part ? "all of '" : "'") +
-                        prefix + "'");
+  return std::string("this user may not read ") + (reads_part ? "all of '" : "'") +
+         full_key(prefix) + "'";
 }
 
 std::string Visibility::why_incomplete(const std::string& root) const {

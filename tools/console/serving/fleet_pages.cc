@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
@@ -53,7 +52,7 @@ Json rollout_host_json(const Model& model, const std::string& name, const Rollou
           {"zone", label_text(host.zone)},
           {"state", name_of(host.state)},
           {"held", host.held},
-          {"note", label_text(with_namespace(host.note))},
+          {"note", label_text(host.note)},
           {"address", label_text(host.address)},
           {"never_asked", host.never_asked},
           {"since_ms", host.since_ms},
@@ -119,7 +118,7 @@ bool instance_matches(const KnownInstance& one, const std::string& filter) {
 Json rollout_summary(const RolloutRecord& rollout) {
   const RolloutState& state = rollout.state;
   const auto obstacle = [](const RolloutRefusal& one) {
-    return Json{{"reason", name_of(one.reason)}, {"text", label_text(with_namespace(one.text))}};
+    return Json{{"reason", name_of(one.reason)}, {"text", label_text(one.text)}};
   };
   const std::int64_t overdue = rollout.overdue();
   return {{"version", label_text(state.plan.version)},

@@ -9,7 +9,6 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/semaphore/entries.h"
@@ -36,12 +35,9 @@ std::optional<PageQuery> query_of_view(std::string_view view) {
 }
 
 Json finding_json(const Model& model, const Finding& finding) {
-  Json out = {{"problem", finding.is_problem},
-              {"section", name_of(finding.section)},
-              {"name", page_text(finding.name)},
-              {"kind", finding.kind},
-              {"text", page_text(with_namespace(finding.text))},
-              {"since_ms", finding.since_ms}};
+  Json out = {{"problem", finding.is_problem},   {"section", name_of(finding.section)},
+              {"name", page_text(finding.name)}, {"kind", finding.kind},
+              {"text", page_text(finding.text)}, {"since_ms", finding.since_ms}};
   // A visitor who may not read the silences could not see what became of one.
   const std::string key = finding.id().key();
   if (!can_be_silenced(finding) || !model.cache.keys().visibility.shows(key)) return out;
