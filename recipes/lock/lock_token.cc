@@ -197,7 +197,7 @@ class TokenMachine {
       return finish(uncertain_ ? machine::refused_after_write(error) : error);
     }
     const bool changes = step_ == Step::write || step_ == Step::revoke;
-    if (changes && error.code != Errc::unavailable) uncertain_ = true;
+    if (changes && machine::may_have_been_applied(error)) uncertain_ = true;
     retry_at_ = now + backoff_.next();
     if (retry_at_ < request_.deadline) return;
     const Errc code = uncertain_ ? Errc::unknown_outcome : Errc::unavailable;

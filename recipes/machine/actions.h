@@ -66,6 +66,12 @@ inline bool is_transient(Errc code) {
          code == Errc::cancelled;
 }
 
+// Whether a write that has ended with `error` may have been carried out, or may still arrive. Only
+// `unavailable` rules that out: etcd even refuses the write that fills it, after carrying it out.
+inline bool may_have_been_applied(const Error& error) {
+  return error.code != Errc::unavailable;
+}
+
 // A user's own Store need not set reasons; its contract asks only for etcd's text.
 inline bool has_reason(const Error& error, ErrorReason reason, std::string_view etcd_text) {
   return error.reason == ErrorReason::none ? error.message.ends_with(etcd_text)

@@ -325,7 +325,7 @@ void RegistrationMachine::on_txn(Instant now, std::uint64_t request,
   }
   if (!answer) {
     is_full_ = answer.error().code == Errc::resource_exhausted;
-    if (answer.error().code != Errc::unavailable) {
+    if (machine::may_have_been_applied(answer.error())) {
       own_in_doubt_ = true;
       forms_in_doubt_ = !other_forms(wanted_, forms_).empty();
       if (writes_key_) may_come_back_ = true;

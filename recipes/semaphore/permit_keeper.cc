@@ -27,7 +27,7 @@ void PermitKeeper::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   if (ended_) return;
   const Request request = std::exchange(pending_, Request::none);
   if (!answer) {
-    if (request == Request::result && answer.error().code != Errc::unavailable) {
+    if (request == Request::result && machine::may_have_been_applied(answer.error())) {
       result_in_doubt_ = true;
     }
     const bool is_denied =

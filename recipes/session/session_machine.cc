@@ -130,7 +130,7 @@ void SessionMachine::on_grant(Instant now, const Result<Grant>& answer) {
   last_error_ = error;
   const bool maybe_granted = grant_unknown_ || error.code == Errc::resource_exhausted;
   if (!is_transient(error.code)) return fail_opening(error, maybe_granted);
-  if (error.code != Errc::unavailable) grant_unknown_ = true;
+  if (machine::may_have_been_applied(error)) grant_unknown_ = true;
   next_send_ = now + kGrantRetry;
 }
 

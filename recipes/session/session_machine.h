@@ -39,8 +39,10 @@ inline Duration requeue_delay(Duration ttl) {
   return std::min<Duration>(ttl / 2, std::chrono::seconds(5));
 }
 
-// The message of a waiter that finds its key gone and the store at an earlier revision.
-inline constexpr const char* kStoreWentBack = "the store was wiped or restored";
+// The error of a waiter that finds its key gone and the store at an earlier revision.
+inline Error store_went_back_error() {
+  return {Errc::session_lost, "the store was wiped or restored", ErrorReason::store_replaced};
+}
 
 // Why a session is lost when its validity has run out.
 Error overdue_renewal_error();

@@ -165,8 +165,7 @@ bool SessionSource::prepare_retry(const Core& session, const Error& error) {
   const auto task = [this, session, error, usable_at] {
     wake_at(usable_at);
     if (error.code != Errc::session_lost || !session->valid()) return;
-    const bool went_back =
-        error.reason == ErrorReason::store_replaced || error.message == kStoreWentBack;
+    const bool went_back = error.reason == ErrorReason::store_replaced;
     const ErrorReason reason = went_back ? ErrorReason::store_replaced : ErrorReason::lease_gone;
     session->close({Errc::session_lost, error.message, reason}, [session](const Result<void>&) {});
   };

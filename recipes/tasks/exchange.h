@@ -44,7 +44,7 @@ class Exchange {
     const bool is_transient = machine::is_transient(error.code);
     // etcd carries out the write that fills its database, although it refuses it.
     const bool is_full = machine::is_store_full(error);
-    if (was_write && is_transient && error.code != Errc::unavailable) is_in_doubt_ = true;
+    if (was_write && is_transient && machine::may_have_been_applied(error)) is_in_doubt_ = true;
     if (error.reason == ErrorReason::too_many_operations && goes_on_with_less())
       return send(clocks);
     if (!is_transient && !(is_full && was_write && goes_on_when_full(error))) return fail(error);

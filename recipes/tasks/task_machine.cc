@@ -466,8 +466,7 @@ void TaskMachine::on_timer(Moment moment) {
 void TaskMachine::on_request_failed(Instant now, const Error& error) {
   const bool is_full = machine::is_store_full(error);
   const bool is_transient = machine::is_transient(error.code);
-  // etcd carries out the write that fills its database, although it refuses it.
-  if (step_ == Step::start && (is_full || (is_transient && error.code != Errc::unavailable))) {
+  if (step_ == Step::start && (is_full || is_transient) && machine::may_have_been_applied(error)) {
     is_start_in_doubt_ = true;
   }
   if (is_transient || step_ == Step::hold) return retry(now, error);
@@ -482,7 +481,7 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
 }
 
 void TaskMachine::on_lock_lost(Error error) {
-  if (error.message == session::kStoreWentBack) return on_restore();
+  if (error.reason == ErrorReason::store_replaced) return on_restore();
   terms_->has_lost_lease = error.code == Errc::session_lost;
   const bool passes =
       terms_->has_lost_lease || error.code == Errc::not_held || machine::is_store_full(error);
@@ -510,7 +509,7 @@ void TaskMachine::on_claim_gone(Moment moment) {
 // The store may have brought back any key of our leases, so the host ends both of them.
 void TaskMachine::on_restore() {
   terms_->has_seen_restore = true;
-  on_session_lost({Errc::session_lost, session::kStoreWentBack, ErrorReason::store_replaced});
+  on_session_lost(session::store_went_back_error());
 }
 
 void TaskMachine::on_session_lost(const Error& reason) {

@@ -387,8 +387,7 @@ void Worker::clean_up(const Core& session, const std::shared_ptr<Terms>& terms) 
                    });
   }
   if (!terms->has_seen_restore) return;
-  close_session(session,
-                {Errc::session_lost, session::kStoreWentBack, ErrorReason::store_replaced});
+  close_session(session, session::store_went_back_error());
 }
 
 void Worker::close(std::function<void()> done) {

@@ -110,8 +110,7 @@ void CandidateSession::on_history_lost(const Error& cause) {
 void CandidateSession::on_revision_went_back() {
   // The session has to be closed after a restore, unless it belongs to the caller.
   if (context_.config.opens_sessions()) phase_ = Phase::rolled_back;
-  context_.end_after_restore(
-      {Errc::session_lost, session::kStoreWentBack, ErrorReason::store_replaced});
+  context_.end_after_restore(session::store_went_back_error());
 }
 
 void CandidateSession::invalidate() {

@@ -60,7 +60,7 @@ class OperatorMachine {
     if (!answer) {
       const Error& error = answer.error();
       if (!machine::is_transient(error.code)) return end_with_refusal(error);
-      if (error.code != Errc::unavailable) may_be_stored_ = true;
+      if (machine::may_have_been_applied(error)) may_be_stored_ = true;
       send_at_ = clocks.now + kPauseBeforeAskingAgain;
     } else if (answer->succeeded) {
       may_be_stored_ = true;

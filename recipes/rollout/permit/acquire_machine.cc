@@ -96,7 +96,8 @@ void AcquireMachine::on_txn(Clocks clocks, std::uint64_t request, const Result<T
   if (sent == Request::note) return read(clocks, Request::read_after_note);
   if (!answer) {
     const Errc code = answer.error().code;
-    if (sent == Request::admission && code != Errc::unavailable && machine::is_transient(code)) {
+    if (sent == Request::admission && machine::is_transient(code) &&
+        machine::may_have_been_applied(answer.error())) {
       attempt_.is_in_doubt = true;
     }
     if (code != Errc::not_found || lease_ == 0) return on_error(clocks, answer.error());

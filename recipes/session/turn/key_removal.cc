@@ -49,7 +49,7 @@ void KeyRemoval::on_txn(Instant now, std::uint64_t request, const Result<TxnResu
       expect_refusal();
       return finish();
     }
-    if (answer.error().code != Errc::unavailable) maybe_removed_ = true;
+    if (machine::may_have_been_applied(answer.error())) maybe_removed_ = true;
     retry_at_ = now + refusal_.pause(now, answer.error(), backoff_.next());
     return;
   }

@@ -187,7 +187,8 @@ void TurnMachine::on_request_failed(Instant now, const Error& error) {
     keys_.note_create_error(error);
     return leave(error.code == Errc::not_found ? Error{Errc::session_lost, error.message} : error);
   }
-  if (phase_ == Phase::entering && error.code != Errc::unavailable) keys_.note_unanswered_create();
+  if (phase_ == Phase::entering && machine::may_have_been_applied(error))
+    keys_.note_unanswered_create();
   // Keep waiting if the store is full: etcd 3.4 then refuses even read-only transactions.
   if (phase_ == Phase::waiting && !retries && !machine::is_store_full(error)) return leave(error);
   retry(now, error);
@@ -232,7 +233,7 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
     const bool reports_restore = config_.is_lock() || config_.reports_restore;
     if (loss == KeyLoss::deleted && reports_restore && underway() && revision < read_revision_) {
       keys_.forbid_reuse();
-      return leave({Errc::session_lost, kStoreWentBack});
+      return leave(store_went_back_error());
     }
     if (loss) on_key_lost(moment, keys_[i], *loss);
   }

@@ -38,7 +38,7 @@ NOT_IN_CLI = {
 }
 
 # Reading an error's message, which is for people and may change.
-DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|contains)\(| [!=]= ")|\bjudge_text\('
+DECIDES_BY_MESSAGE = r'\b(message|what\(\))(\.(r?find|starts_with|ends_with|contains)\(| [!=]= ("|(\w+::)*k[A-Z]))|\bjudge_text\('
 # The client turns the server's texts into reasons. The proxy passes those texts on, and asks the client what they mean.
 # The benchmark is a client of its own.
 # A Store that a user wrote for release 0.1 sets no reasons, so has_reason() falls back on etcd's text.
