@@ -81,8 +81,9 @@ void PermitKeeper::on_timer(machine::Clocks clocks) {
 
 // With Goal::keep, retry after every error. Giving up would hide a later revocation of the permit.
 void PermitKeeper::on_error(Instant now, const Error& error) {
-  const bool may_pass = machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
-  if (!may_pass && goal_ != Goal::keep) return end(error);
+  const bool is_retryable =
+      machine::is_transient(error.code) || error.code == Errc::resource_exhausted;
+  if (!is_retryable && goal_ != Goal::keep) return end(error);
   timers_.note_outage();
   if (!outage_) report(machine::Outage{error});
   outage_ = error;

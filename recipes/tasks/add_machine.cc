@@ -42,7 +42,7 @@ bool has_nonce(std::string_view receipt, std::string_view nonce) {
 
 Result<void> check_task(const NewTask& task) {
   if (Result<void> valid = session::check_part("the id", task.id); !valid) return valid;
-  // JSON and Python would change such an id.
+  // JSON and Python cannot carry such an id unchanged.
   if (!is_utf8(task.id)) return Error{Errc::invalid_argument, "the id is not UTF-8"};
   if (task.payload.size() <= Task::kLargestPayload) return {};
   return Error{Errc::invalid_argument, "the payload has " + std::to_string(task.payload.size()) +
@@ -63,14 +63,14 @@ Result<void> check_tasks(const std::vector<NewTask>& tasks) {
 
 AddMachine::AddMachine(const std::string& name, std::vector<NewTask> tasks, AddOptions options,
                        Instant now, std::uint64_t seed)
-    : Exchange(options.timeout.deadline_from(now)),
+    : TxnLoop(options.timeout.deadline_from(now)),
       keys_(name),
       tasks_(std::move(tasks)),
       options_(std::move(options)),
       random_(seed),
       report_{.outcomes = std::vector(tasks_.size(), AddOutcome::not_added)} {}
 
-Txn AddMachine::next(Clocks) {
+Txn AddMachine::next(machine::Clocks) {
   std::optional<Txn> write = std::exchange(planned_, std::nullopt);
   awaits_write_ = write.has_value();
   return write ? *std::move(write) : read_batch();
@@ -93,7 +93,7 @@ Txn AddMachine::read_batch() {
   return txn;
 }
 
-void AddMachine::on_answer(Clocks clocks, const TxnResult& answer) {
+void AddMachine::on_answer(machine::Clocks clocks, const TxnResult& answer) {
   if (awaits_write_) {
     if (answer.succeeded) return finish_batch(clocks.now, std::vector(writes_.back().outcomes));
     return writes_.pop_back();
@@ -103,7 +103,7 @@ void AddMachine::on_answer(Clocks clocks, const TxnResult& answer) {
   if (batch_start_.read(keys_, answer, key_at(answer, kTail))) plan_write(clocks.now, answer);
 }
 
-// Returns whether the batch has still to be written.
+// Returns true if the batch still has to be written.
 bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
   for (const Write& write : writes_) {
     if (!has_nonce(receipt.value, write.nonce)) continue;
@@ -123,7 +123,7 @@ bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
 }
 
 void AddMachine::plan_write(Instant now, const TxnResult& answer) {
-  // Counting is slow, so the tail remembers a count. Each write since has added one batch at most.
+  // Counting is slow, so state/tail stores a count. Each later write has added one batch at most.
   const KeyValue& tail = key_at(answer, kTail);
   session::Fields counted = session::Fields::of(tail.value);
   if (counts_tasks_) {
@@ -169,12 +169,12 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
                                                std::to_string(options_.max_backlog) + " tasks"});
   }
 
-  // Other producers may write first, for as long as their batches surely fit too.
+  // Other producers may write first, as long as the backlog surely has room for all batches.
   txn.compares.push_back(
       {.key = keys_.tail(),
        .relation = Compare::Relation::less,
        .number = tail.version + 1 + std::max<std::int64_t>(room, 0) / kLargestBatch});
-  // After a restore, our number would let later calls go first.
+  // A restore lowers the tail's version, and later calls would then get lower numbers than ours.
   txn.compares.push_back(
       {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
   txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));

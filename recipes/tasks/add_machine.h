@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "conclave/base/random.h"
+#include "conclave/machine/txn_loop.h"
 #include "conclave/tasks/batch.h"
 #include "conclave/tasks/entries.h"
-#include "conclave/tasks/exchange.h"
 
 namespace conclave::tasks {
 
@@ -19,7 +19,7 @@ Result<void> check_task(const NewTask& task);
 Result<void> check_tasks(const std::vector<NewTask>& tasks);
 
 // The state machine of TaskQueue::add(). Its result is always a report. add_machine.cc explains it.
-class AddMachine final : public Exchange<AddReport> {
+class AddMachine final : public machine::TxnLoop<AddReport> {
  public:
   // The tasks must pass check_tasks(). `seed` must never be the same for two calls.
   AddMachine(const std::string& name, std::vector<NewTask> tasks, AddOptions options, Instant now,
@@ -32,8 +32,8 @@ class AddMachine final : public Exchange<AddReport> {
     std::vector<AddOutcome> outcomes{};  // of the batch's first tasks; the others did not fit
   };
 
-  Txn next(Clocks clocks) override;
-  void on_answer(Clocks clocks, const TxnResult& answer) override;
+  Txn next(machine::Clocks clocks) override;
+  void on_answer(machine::Clocks clocks, const TxnResult& answer) override;
   bool goes_on_when_full(const Error& refusal) override;
   bool goes_on_with_less() override;
   Result<AddReport> result_of(Error error) override;

@@ -1,7 +1,9 @@
+#include "conclave/tasks/attempt.h"
+
 #include <utility>
 
 #include "conclave/base/text/utf8.h"
-#include "conclave/tasks/worker.h"
+#include "conclave/tasks/task.h"
 
 namespace conclave::tasks {
 namespace {
@@ -10,11 +12,12 @@ namespace {
 constexpr std::size_t kMostWrites = 120;
 constexpr std::size_t kLongestReason = 1000;
 
-class SaveMachine final : public Exchange<void> {
+// Stores a checkpoint. Each write compares the claim, and never replaces a newer checkpoint.
+class SaveMachine final : public machine::TxnLoop<void> {
  public:
   SaveMachine(const Guard& claim, Put put, std::shared_ptr<session::WriteOrder> order,
               Instant deadline)
-      : Exchange(deadline),
+      : TxnLoop(deadline),
         key_(put.key),
         txn_{.compares = {claim.compare()}},
         order_(std::move(order)) {
@@ -22,8 +25,8 @@ class SaveMachine final : public Exchange<void> {
   }
 
  private:
-  Txn next(Clocks) override { return sent_ = order_->ordered(txn_, key_); }
-  void on_answer(Clocks, const TxnResult& answer) override {
+  Txn next(machine::Clocks) override { return sent_ = order_->ordered(txn_, key_); }
+  void on_answer(machine::Clocks, const TxnResult& answer) override {
     if (order_->needs_repeat(sent_, answer)) return;
     if (answer.succeeded) return end({});
     fail({Errc::not_held, "the task is not held any more"});
@@ -35,15 +38,15 @@ class SaveMachine final : public Exchange<void> {
   std::shared_ptr<session::WriteOrder> order_;
 };
 
-Error not_held(const Terms& terms) {
-  return {Errc::not_held, "the task " + terms.record.id + " is not held any more"};
+Error not_held(const AttemptState& state) {
+  return {Errc::not_held, "the task " + state.record.id + " is not held any more"};
 }
 
 Error stopped() {
   return {Errc::cancelled, "stopped before anything was sent"};
 }
 
-// Cuts it between two characters.
+// Shortens `text` to kLongestReason bytes, without splitting a UTF-8 character.
 void shorten(std::string& text) {
   std::size_t size = 0;
   while (size < text.size()) {
@@ -57,7 +60,7 @@ void shorten(std::string& text) {
 
 // The end of `bytes`, as UTF-8 that begins with a whole character.
 std::string last_of_output(std::string_view bytes) {
-  // What is cut in the middle of a character here is removed by the second cut.
+  // This cut may split a character, but the second cut below removes the fragment.
   bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * Task::kLargestOutput));
   const std::string text = as_utf8(bytes);
   std::string_view end = text;
@@ -76,7 +79,7 @@ void save_checkpoint(Store& store, const Guard& claim, std::string key, std::str
                                                   std::to_string(Task::kLargestCheckpoint)});
   }
   if (options.stop.stop_requested()) return done(stopped());
-  start_exchange(
+  machine::start_txn_loop(
       store,
       std::make_shared<SaveMachine>(claim, Put{std::move(key), std::move(bytes)}, std::move(order),
                                     options.deadline.value_or(Instant::max())),
@@ -84,9 +87,9 @@ void save_checkpoint(Store& store, const Guard& claim, std::string key, std::str
 }
 
 void Attempt::save_checkpoint(std::string bytes, const AsyncOptions& options, Handler<void> done) {
-  if (!valid()) return done(not_held(*terms_));
+  if (!valid()) return done(not_held(*state_));
   tasks::save_checkpoint(claim_->store(), claim_->guard(),
-                         terms_->keys.checkpoint(terms_->record.id), std::move(bytes),
+                         state_->keys.checkpoint(state_->record.id), std::move(bytes),
                          checkpoint_order_, options, std::move(done));
 }
 
@@ -100,16 +103,16 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
   if (has_end_under_way_) {
     return done(Error{Errc::unknown_outcome, "an earlier call is still ending the attempt"});
   }
-  if (!valid() && !is_end_in_doubt_) return done(not_held(*terms_));
+  if (!valid() && !is_end_in_doubt_) return done(not_held(*state_));
   if (options.stop.stop_requested() && !is_end_in_doubt_) return done(stopped());
   shorten(end.reason);
   end.output = last_of_output(end.output);
   end.is_quick = end.kind == End::Kind::put_back &&
-                 claim_->executor().now() < terms_->granted_at + kQuickPutBack;
-  terms_->is_ending = has_end_under_way_ = true;
+                 claim_->executor().now() < state_->granted_at + kQuickPutBack;
+  state_->is_ending = has_end_under_way_ = true;
   const auto machine = std::make_shared<EndMachine>(
-      terms_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);
-  start_exchange(
+      state_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);
+  machine::start_txn_loop(
       claim_->store(), machine, options.stop,
       [self = shared_from_this(), machine, done = std::move(done)](Result<TxnResult> result) {
         self->on_end(*machine, result);
@@ -121,22 +124,22 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
   has_end_under_way_ = false;
   is_end_in_doubt_ =
       !result && (machine.is_in_doubt() || result.error().code == Errc::unknown_outcome);
-  terms_->has_ended = result.has_value();
+  state_->has_ended = result.has_value();
   if (machine.has_lost_claim()) {
-    // This is how a claim hears of any loss that its own machine has not seen.
-    claim_->on_session_lost(claim_->session().why_lost().value_or(not_held(*terms_)));
+    // Tell the claim of the loss, which its own machine may not have seen.
+    claim_->on_session_lost(claim_->session().why_lost().value_or(not_held(*state_)));
   }
   if (result || is_dropped_) return drop(claim_->executor().now(), [] {});
-  terms_->is_ending = is_end_in_doubt_;
+  state_->is_ending = is_end_in_doubt_;
 }
 
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
   if (has_end_under_way_) return done();
   // After a pause of this process, the user may see the loss before the claim has heard of it.
-  if (is_unused || !claim_->session().moment().session_valid()) terms_->owes_give_back = true;
-  // A claim that has no key to remove would wait for the deadline.
-  if (terms_->has_ended || is_unused) deadline = claim_->executor().now();
+  if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
+  // With no key to remove, release() would return only at the deadline.
+  if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
 }
 

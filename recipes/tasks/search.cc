@@ -11,7 +11,7 @@
 namespace conclave::tasks {
 namespace {
 
-using Kind = Finding::Kind;
+using Kind = SearchResult::Kind;
 using session::hex16;
 
 // The order of the reads in request().
@@ -53,11 +53,11 @@ Txn Search::request(std::int64_t wall_ms) {
   return {.success = {
               read_prefix(keys_.state()), read_slots(keys_.started()), read_slots(keys_.claim()),
               first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due)),
-              // No pause is this long, so one of the two clocks is wrong. Such a task is due.
+              // No pause is this long, so a clock is wrong. Treat such a task as due.
               first_of(keys_.retry(not_due + 2 * kLongestPause.count()), end), std::move(waiting)}};
 }
 
-Finding Search::read(const TxnResult& answer, std::int64_t wall_ms) {
+SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
   const bool has_listed_started = std::exchange(lists_started_, false);
   const bool has_read_all = std::exchange(reads_all_, false);
   const GetResult& state = read_at(answer, kState);
@@ -67,7 +67,7 @@ Finding Search::read(const TxnResult& answer, std::int64_t wall_ms) {
     lists_started_ = true;
     return {Kind::read_again};
   }
-  if (std::optional<Finding> tidy = forget_old_ids(state)) return *std::move(tidy);
+  if (std::optional<SearchResult> tidy = forget_old_ids(state)) return *std::move(tidy);
 
   const std::int64_t limit = number_in(key_in(state, keys_.limit()));
   const bool may_start =
@@ -99,21 +99,21 @@ Finding Search::read(const TxnResult& answer, std::int64_t wall_ms) {
 }
 
 // A slot gets its claim in the transaction that starts its task, so a missing claim stays missing.
-Finding Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const {
-  Finding finding{Kind::tidy};
+SearchResult Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const {
+  SearchResult found{Kind::tidy};
   for (const KeyValue& place : read_at(answer, kStarted).kvs) {
     Record record = Record::of(place);
     record.place = place.key.substr(keys_.root().size());
     const std::string claim = keys_.claim(place.key.substr(keys_.started().size()));
     if (key_in(read_at(answer, kClaims), claim).version != 0) continue;
-    finding.txn.compares.push_back(modified_at(place.key, place.mod_revision));
-    append(finding.txn.success, after_death(keys_, std::move(record), wall_ms));
-    if (finding.txn.compares.size() == kMostMoves) break;
+    found.txn.compares.push_back(modified_at(place.key, place.mod_revision));
+    append(found.txn.success, after_death(keys_, std::move(record), wall_ms));
+    if (found.txn.compares.size() == kMostMoves) break;
   }
-  return finding;
+  return found;
 }
 
-std::optional<Finding> Search::forget_old_ids(const GetResult& state) const {
+std::optional<SearchResult> Search::forget_old_ids(const GetResult& state) const {
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t starts = key_in(state, keys_.head()).version;
@@ -122,13 +122,14 @@ std::optional<Finding> Search::forget_old_ids(const GetResult& state) const {
   if (is_young && generation.version != 0 && starts - bounds_.tasks < began_at) return std::nullopt;
   const int folder = number_in(generation) == 0 ? 1 : 0;
   const std::string done = keys_.done(folder);
-  return Finding{Kind::tidy,
-                 {.compares = {modified_at(keys_.generation(), generation.mod_revision)},
-                  .success = {Delete{done, prefix_end(done)}, put_generation(keys_, folder, starts),
-                              machine::start_timer(keys_.timer(), bounds_.age)}}};
+  return SearchResult{
+      Kind::tidy,
+      {.compares = {modified_at(keys_.generation(), generation.mod_revision)},
+       .success = {Delete{done, prefix_end(done)}, put_generation(keys_, folder, starts),
+                   machine::start_timer(keys_.timer(), bounds_.age)}}};
 }
 
-// Places the next window. It widens whenever it has missed the first waiting task.
+// Chooses the range of numbers for the next read. It widens after missing the first waiting task.
 void Search::move_window(const GetResult& state, const GetResult& waiting, bool has_read_all) {
   const auto head = leading_integer<std::uint64_t>(key_in(state, keys_.head()).value, 16);
   const std::uint64_t end = window_begin_ + hints_.width;
@@ -143,45 +144,45 @@ void Search::move_window(const GetResult& state, const GetResult& waiting, bool 
 }
 
 // `places` has one task, or else waiting tasks in their order.
-Finding Search::start(std::span<const KeyValue> places, const GetResult& state) {
-  Finding finding{.kind = Kind::start};
-  std::vector<Compare>& compares = finding.txn.compares;
+SearchResult Search::start(std::span<const KeyValue> places, const GetResult& state) {
+  SearchResult found{.kind = Kind::start};
+  std::vector<Compare>& compares = found.txn.compares;
   for (const KeyValue& place : places) {
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
-    if (!finding.tasks.empty()) {
-      // A task that yields is ordered by its fence, so it must not share that.
-      if (task.quick_put_backs > 0 || finding.tasks.front().quick_put_backs > 0) break;
+    if (!found.tasks.empty()) {
+      // A task that yields gets a key with its fence in it, so it needs a fence of its own.
+      if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
       // The head will pass this gap, so a slow producer must not have added a task there.
-      compares.push_back(none_between(keys_.root() + finding.tasks.back().place + '\0', place.key));
+      compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
     }
     compares.push_back(modified_at(place.key, place.mod_revision));
-    finding.tasks.push_back(std::move(task));
+    found.tasks.push_back(std::move(task));
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
   // The head's version counts first attempts, and a task that has yielded may come back very often.
-  const Record& first = finding.tasks.front();
-  if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(finding, state);
-  return finding;
+  const Record& first = found.tasks.front();
+  if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(found, state);
+  return found;
 }
 
-void Search::raise_head(Finding& finding, const GetResult& state) {
-  Txn& txn = finding.txn;
+void Search::raise_head(SearchResult& found, const GetResult& state) {
+  Txn& txn = found.txn;
   txn.compares.push_back(unchanged(state, keys_.head()));
   // A slow producer may have added a task with a lower number since the read.
-  const std::string first_place = keys_.root() + finding.tasks.front().place;
-  const auto number = leading_integer<std::uint64_t>(finding.tasks.back().order, 16);
+  const std::string first_place = keys_.root() + found.tasks.front().place;
+  const auto number = leading_integer<std::uint64_t>(found.tasks.back().order, 16);
   txn.success.emplace_back(
       Txn{.compares = {none_between(keys_.waiting(hex16(hints_.head)), first_place)},
           .success = {Put{keys_.head(), hex16(number)}}});
-  if (finding.tasks.size() == 1) return;
+  if (found.tasks.size() == 1) return;
   hints_.head = number;
   // The head's version counts only one of the tasks, so the generation's start makes up for the
   // others.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
-  const std::int64_t start = start_of(generation) - (std::ssize(finding.tasks) - 1);
+  const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);
   txn.compares.push_back(unchanged(state, generation_key));
   txn.success.emplace_back(put_generation(keys_, number_in(generation), start));
 }

@@ -34,7 +34,7 @@ struct DoneBounds {
   std::chrono::milliseconds age = std::chrono::hours(24);
 };
 
-struct Finding {
+struct SearchResult {
   enum class Kind : std::uint8_t {
     read_again,
     tidy,   // `txn` moves the tasks of dead workers, or forgets old ids
@@ -58,14 +58,14 @@ class Search {
   // The caller may append reads of its own.
   Txn request(std::int64_t wall_ms);
   // Takes the answer to the latest request().
-  Finding read(const TxnResult& answer, std::int64_t wall_ms);
+  SearchResult read(const TxnResult& answer, std::int64_t wall_ms);
 
  private:
-  Finding move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
-  std::optional<Finding> forget_old_ids(const GetResult& state) const;
+  SearchResult move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
+  std::optional<SearchResult> forget_old_ids(const GetResult& state) const;
   void move_window(const GetResult& state, const GetResult& waiting, bool has_read_all);
-  Finding start(std::span<const KeyValue> places, const GetResult& state);
-  void raise_head(Finding& finding, const GetResult& state);
+  SearchResult start(std::span<const KeyValue> places, const GetResult& state);
+  void raise_head(SearchResult& found, const GetResult& state);
 
   Keys keys_;
   Hints& hints_;

@@ -9,7 +9,7 @@
 #include "conclave/session/key_part.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
-#include "conclave/tasks/worker.h"
+#include "conclave/tasks/attempt.h"
 
 namespace conclave {
 namespace {
@@ -77,7 +77,7 @@ auto ending(std::shared_ptr<Attempt> attempt, End::Kind kind, std::string reason
 }
 
 void drop(const std::shared_ptr<Attempt>& attempt) {
-  if (!attempt || attempt->terms().has_ended) return;
+  if (!attempt || attempt->state().has_ended) return;
   Executor& executor = executor_of(attempt);
   if (!executor.runs_here()) return;
   const auto dropped = std::make_shared<Reply<Result<void>>>();
@@ -121,32 +121,32 @@ Task::~Task() {
 }
 
 const std::string& Task::id() const {
-  return checked(attempt_).terms().record.id;
+  return checked(attempt_).state().record.id;
 }
 const std::string& Task::payload() const {
-  return checked(attempt_).terms().payload;
+  return checked(attempt_).state().payload;
 }
 std::int64_t Task::attempt() const {
-  return checked(attempt_).terms().record.attempts;
+  return checked(attempt_).state().record.attempts;
 }
 bool Task::is_last_attempt() const {
-  return attempt() > attempt_->terms().record.retries;
+  return attempt() > attempt_->state().record.retries;
 }
 const std::string& Task::last_failure() const {
-  return checked(attempt_).terms().record.reason;
+  return checked(attempt_).state().record.reason;
 }
 const std::optional<std::string>& Task::checkpoint() const {
-  return checked(attempt_).terms().checkpoint;
+  return checked(attempt_).state().checkpoint;
 }
 
 Fence Task::fence() const {
-  return checked(attempt_).terms().fence;
+  return checked(attempt_).state().fence;
 }
 bool Task::valid() const {
   return attempt_ && attempt_->valid();
 }
 Instant Task::valid_until() const {
-  return checked(attempt_).terms().is_ending ? Instant::min() : attempt_->claim()->valid_until();
+  return checked(attempt_).state().is_ending ? Instant::min() : attempt_->claim()->valid_until();
 }
 std::stop_token Task::lost() const {
   return checked(attempt_).claim()->lost();
@@ -172,9 +172,9 @@ Result<void> Task::save_checkpoint(std::string bytes, Timeout timeout) const {
 }
 
 std::string Task::token() const {
-  const tasks::Terms& terms = checked(attempt_).terms();
-  return std::string(kTokenTag) + "/" + std::to_string(terms.fence.revision) + "/" + terms.slot +
-         "/" + session::encode_part(terms.keys.name()) + "/" + session::encode_part(id());
+  const tasks::AttemptState& state = checked(attempt_).state();
+  return std::string(kTokenTag) + "/" + std::to_string(state.fence.revision) + "/" + state.slot +
+         "/" + session::encode_part(state.keys.name()) + "/" + session::encode_part(id());
 }
 
 Result<std::optional<std::string>> Task::read_checkpoint(Store& store, std::string_view token,

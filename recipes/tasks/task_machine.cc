@@ -4,7 +4,8 @@
 //   2. searches for the next task, and watches the queue until one is free and the limit allows it,
 //   3. starts the task: one transaction moves it to started/, counts the attempt, puts a claim on
 //      the worker's lease, and releases the lock,
-//   4. ends the task in one transaction, which checks the claim and carries the user's writes.
+//   4. ends the task in one transaction, which checks the claim and carries the user's writes
+//      (end_machine.cc).
 //
 // Only the lock's holder adds a claim, so the claims that it has counted can only become fewer, and
 // the limit holds. A dead worker's claim goes with its lease. More tasks are then started than
@@ -23,6 +24,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/check.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/store/expected_refusal.h"
@@ -31,7 +33,7 @@ namespace conclave::tasks {
 namespace {
 
 using session::WatchId;
-using Kind = Finding::Kind;
+using Kind = SearchResult::Kind;
 
 // Our watches have ids from here on, and the lock has the lower ones.
 constexpr std::uint32_t kFirstWatch = 2;
@@ -47,7 +49,7 @@ std::string slot_of(LeaseId lease, std::uint64_t nonce) {
   return hex(static_cast<std::uint64_t>(lease)) + "-" + hex(nonce);
 }
 
-// The lock has a lease of its own, and step 3 checks its key. So it needs no valid session.
+// The lock's machine may ignore the session's expiry, because step 3 compares the lock's key.
 Moment for_lock(Moment moment) {
   moment.valid_until = Instant::max();
   return moment;
@@ -55,15 +57,15 @@ Moment for_lock(Moment moment) {
 
 }  // namespace
 
-TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<Terms> terms,
+TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<AttemptState> state,
                          std::shared_ptr<Hints> hints, LeaseId lease, LeaseId lock_lease,
                          std::uint64_t nonce)
     : ClaimMachine("a task of " + worker.name, take.deadline),
       worker_(std::move(worker)),
       take_(take),
-      terms_(std::move(terms)),
+      state_(std::move(state)),
       hints_(std::move(hints)),
-      keys_(terms_->keys),
+      keys_(state_->keys),
       lease_(lease),
       claim_key_(keys_.claim(slot_of(lease, nonce))),
       lock_({.name = keys_.lock_name(),
@@ -71,14 +73,14 @@ TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<T
              .lease = lock_lease,
              .nonce = nonce}),
       search_(keys_, *hints_, worker_.done_bounds) {
-  terms_->slot = slot_of(lease, nonce);
-  terms_->lock_key = lock_.key();
+  state_->slot = slot_of(lease, nonce);
+  state_->lock_key = lock_.key();
 }
 
 // Step 1: take the lock. Its machine runs inside this one.
 void TaskMachine::start(Moment moment) {
   phase_ = Phase::waiting;
-  if (const std::optional<StartOutcome>& outcome = terms_->start) {
+  if (const std::optional<StartOutcome>& outcome = state_->start) {
     step_ = Step::start;
     is_start_in_doubt_ = outcome->is_in_doubt;
     lock_fence_ = outcome->lock_fence;
@@ -148,7 +150,7 @@ void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
     case Step::start:
       return on_start_answered(moment, *answer);
     case Step::hold:
-      if (key_at(*answer, 0).create_revision != terms_->fence.revision)
+      if (key_at(*answer, 0).create_revision != state_->fence.revision)
         return on_claim_gone(moment);
       return watch_claim(answer->revision);
   }
@@ -166,23 +168,23 @@ void TaskMachine::search(Moment moment) {
 }
 
 void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
-  Finding finding = search_.read(answer, moment.wall_clock_ms);
-  if (finding.kind == Kind::read_again) return search(moment);
-  if (leaves_without_task(finding) || step_ == Step::lock) return;
+  SearchResult found = search_.read(answer, moment.wall_clock_ms);
+  if (found.kind == Kind::read_again) return search(moment);
+  if (leaves_without_task(found) || step_ == Step::lock) return;
   if (key_at(answer, answer.results.size() - 1).create_revision != lock_fence_.revision) {
     return take_again({Errc::not_held, "the queue's lock was lost"});
   }
-  if (finding.kind == Kind::start) return start_task(moment, std::move(finding));
-  if (finding.kind != Kind::tidy) return wait_for_change(moment, answer.revision, finding);
+  if (found.kind == Kind::start) return start_task(moment, std::move(found));
+  if (found.kind != Kind::tidy) return wait_for_change(moment, answer.revision, found);
   step_ = Step::tidy;
-  send(moment.now, std::move(finding.txn));
+  send(moment.now, std::move(found.txn));
 }
 
-// Each transaction that adds tasks puts a key in state/, so no payload passes these watches.
-void TaskMachine::wait_for_change(Moment moment, std::int64_t revision, const Finding& finding) {
+// Each transaction that adds tasks puts a key in state/. Watching that avoids receiving payloads.
+void TaskMachine::wait_for_change(Moment moment, std::int64_t revision, const SearchResult& found) {
   if (changed_revision_ > revision) return search(moment);
   look_at_ = next_look(moment.now);
-  if (finding.pause) look_at_ = std::min<Instant>(look_at_, moment.now + *finding.pause);
+  if (found.pause) look_at_ = std::min<Instant>(look_at_, moment.now + *found.pause);
   if (std::exchange(is_watching_, true)) return;
   std::uint32_t id = kFirstWatch;
   for (const std::string& key : {keys_.state(), keys_.claim(), keys_.retry(), lock_.key()}) {
@@ -216,23 +218,23 @@ void TaskMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
 //
 // Both branches delete the lock's key, and the first one requires it. So if the answer is lost, the
 // same transaction can be sent again: whichever arrives first decides, and the claim shows how.
-void TaskMachine::start_task(Moment moment, Finding finding) {
+void TaskMachine::start_task(Moment moment, SearchResult found) {
   if (!moment.session_valid())
     return leave({Errc::session_lost, "the session ran out while waiting"});
   // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
-  Txn& txn = start_txn_ = {.compares = std::move(finding.txn.compares),
+  Txn& txn = start_txn_ = {.compares = std::move(found.txn.compares),
                            .success = {Delete{lock_.key()}},
                            .failure = {Delete{lock_.key()}}};
   txn.compares.push_back(created_at(lock_.key(), lock_fence_.revision));
-  append(txn.success, std::move(finding.txn.success));
-  add_to_start(moment, *terms_, std::move(finding.tasks.front()));
-  for (Record& task : std::span(finding.tasks).subspan(1)) {
-    const GroupMember member{hints_->group_nonces.back(), std::make_shared<Terms>(keys_)};
+  append(txn.success, std::move(found.txn.success));
+  add_to_start(moment, *state_, std::move(found.tasks.front()));
+  for (Record& task : std::span(found.tasks).subspan(1)) {
+    const GroupMember member{hints_->group_nonces.back(), std::make_shared<AttemptState>(keys_)};
     hints_->group_nonces.pop_back();
-    member.terms->slot = slot_of(lease_, member.nonce);
-    member.terms->lock_key = lock_.key();
-    add_to_start(moment, *member.terms, std::move(task));
-    terms_->group.push_back(member);
+    member.state->slot = slot_of(lease_, member.nonce);
+    member.state->lock_key = lock_.key();
+    add_to_start(moment, *member.state, std::move(task));
+    state_->group.push_back(member);
   }
   txn.success.insert(txn.success.end(), txn.failure.begin() + 1, txn.failure.end());  // the reads
   stop_watches();
@@ -242,14 +244,14 @@ void TaskMachine::start_task(Moment moment, Finding finding) {
 }
 
 // The operations are not nested, because etcd 3.4 does not check the rights of nested ones.
-void TaskMachine::add_to_start(Moment moment, Terms& terms, Record task) {
+void TaskMachine::add_to_start(Moment moment, AttemptState& state, Record task) {
   ++task.attempts;
-  task.slot = terms.slot;
+  task.slot = state.slot;
   task.worker = worker_.owner;
   task.worker.since_ms = moment.wall_clock_ms;
   task.retries = worker_.options.retries;
   task.retry_pause = worker_.options.retry_pause;
-  terms.record = task;
+  state.record = task;
 
   const std::string place = keys_.started(task.slot);
   const std::string claim = keys_.claim(task.slot);
@@ -262,10 +264,10 @@ void TaskMachine::add_to_start(Moment moment, Terms& terms, Record task) {
 
 // Gives each task its own reads.
 void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
-  // A key that a late request may create once more needs the session to watch for it.
+  // If a delayed request may create the lock's key again, the session has to watch for that.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
   lock_removal_.reset();
-  std::size_t next = answer.results.size() - (1 + terms_->group.size()) * kReadsOfStart;
+  std::size_t next = answer.results.size() - (1 + state_->group.size()) * kReadsOfStart;
   const auto next_reads = [&answer, &next] {
     TxnResult reads{answer.revision, answer.succeeded, {}};
     while (reads.results.size() < kReadsOfStart)
@@ -273,8 +275,8 @@ void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
     return reads;
   };
   const TxnResult own_reads = next_reads();
-  for (const GroupMember& member : terms_->group) {
-    member.terms->start = {next_reads(), is_start_in_doubt_, lock_fence_};
+  for (const GroupMember& member : state_->group) {
+    member.state->start = {next_reads(), is_start_in_doubt_, lock_fence_};
   }
   on_started(moment, own_reads);
 }
@@ -290,156 +292,48 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});
-  terms_->owes_give_back = !moment.session_valid();
-  if (terms_->owes_give_back)
+  state_->owes_give_back = !moment.session_valid();
+  if (state_->owes_give_back)
     return leave({Errc::session_lost, "the session ran out while waiting"});
 
-  terms_->record = Record::of(task);
-  terms_->record_revision = task.mod_revision;
-  terms_->added_revision = task.create_revision;
-  terms_->payload = key_at(answer, kReadPayload).value;
-  if (checkpoint.version != 0) terms_->checkpoint = checkpoint.value;
-  terms_->fence = {claim.create_revision};
-  terms_->granted_at = moment.now;
+  state_->record = Record::of(task);
+  state_->record_revision = task.mod_revision;
+  state_->added_revision = task.create_revision;
+  state_->payload = key_at(answer, kReadPayload).value;
+  if (checkpoint.version != 0) state_->checkpoint = checkpoint.value;
+  state_->fence = {claim.create_revision};
+  state_->granted_at = moment.now;
   phase_ = Phase::holding;
   step_ = Step::hold;
-  // A short task is spared the watch of its claim.
+  // Start watching the claim only after 25 ms, so that short tasks need no watch.
   seen_revision_ = answer.revision;
   retry_at_ = moment.now + session::kFastPathHold;
-  actions_.emplace_back(session::Granted{terms_->fence});
-}
-
-// Step 4: end the task. Without its claim the transaction only reads, so it can be repeated.
-Txn EndMachine::next(Clocks clocks) {
-  const std::string claim = keys_.claim(terms_->slot);
-  Txn txn{.compares = {created_at(claim, terms_->fence.revision)},
-          .failure = {Get{claim}, Get{keys_.task(record_.id)}, Get{keys_.done(0, record_.id)},
-                      Get{keys_.done(1, record_.id)}}};
-  if (yields()) txn.failure.emplace_back(Get{keys_.tail()});
-  is_reading_ = refusal_ || (yields() && !tail_version_);
-  if (is_reading_) return {.success = std::move(txn.failure)};
-  if (end_.kind != End::Kind::finish) {
-    // A worker that has outlived an earlier attempt may have changed the record.
-    txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
-    txn.success = end_.kind == End::Kind::fail
-                      ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)
-                      : put_back(clocks.wall_ms);
-    txn.success.emplace_back(Delete{claim});
-    return txn;
-  }
-  std::ranges::copy(end_.writes.compares, std::back_inserter(txn.compares));
-  txn.success = end_.writes.success;
-  append(txn.success, erase(keys_, record_));
-  if (is_store_full_) return txn;
-  session::Fields done;
-  done.set("fence", terms_->fence.revision);
-  done.set("added", terms_->added_revision);
-  txn.success.emplace_back(Txn{.compares = {{.key = keys_.generation(),
-                                             .target = Compare::Target::value,
-                                             .relation = Compare::Relation::greater,
-                                             .value = "1"}},
-                               .success = {Put{keys_.done(1, record_.id), done.encode()}},
-                               .failure = {Put{keys_.done(0, record_.id), done.encode()}}});
-  return txn;
-}
-
-bool EndMachine::yields() const {
-  return end_.is_quick && record_.quick_put_backs + 1 >= kQuickPutBacksToYield;
-}
-
-std::vector<Op> EndMachine::put_back(std::int64_t wall_ms) const {
-  Record record = record_;
-  record.quick_put_backs = end_.is_quick ? record.quick_put_backs + 1 : 0;
-  if (yields()) return after_yielding(keys_, record, tail_version_.value_or(0), terms_->fence);
-  return after_giving_back(keys_, record, terms_->slot, wall_ms);
-}
-
-void EndMachine::on_answer(Clocks, const TxnResult& answer) {
-  if (answer.succeeded && !is_reading_) {
-    TxnResult result = answer;
-    result.results.resize(end_.writes.success.size());
-    return end(std::move(result));
-  }
-  if (key_at(answer, 0).create_revision != terms_->fence.revision) return settle(answer);
-  if (refusal_) return fail(*refusal_);
-  if (end_.kind == End::Kind::finish) {
-    return fail({Errc::mismatch, "a condition did not hold, so the task is not finished"});
-  }
-  const KeyValue& task = key_at(answer, 1);
-  if (task.version == 0) return settle(answer);
-  if (yields()) tail_version_ = key_at(answer, 4).version;
-  record_ = Record::of(task);
-  record_revision_ = task.mod_revision;
+  actions_.emplace_back(session::Granted{state_->fence});
 }
 
 // The rest of this file handles lost answers, lost keys, a full store, a restore, and the waits
 // that end without a task.
 
-EndMachine::EndMachine(std::shared_ptr<Terms> terms, End end, Instant deadline, bool is_in_doubt)
-    : Exchange(deadline),
-      terms_(std::move(terms)),
-      keys_(terms_->keys),
-      end_(std::move(end)),
-      record_(terms_->record),
-      record_revision_(terms_->record_revision) {
-  is_in_doubt_ = is_in_doubt;
-}
-
-// The claim is gone, so no write of this attempt can arrive any more. Finds out whether one has.
-void EndMachine::settle(const TxnResult& answer) {
-  const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
-  const KeyValue& task = key_at(answer, 1);
-  const bool is_queued = task.create_revision == terms_->added_revision;
-  std::int64_t finished_by = 0;
-  for (const std::size_t index : {2, 3}) {
-    const auto done = session::Fields::of(key_at(answer, index).value);
-    if (done.number("added") == terms_->added_revision)
-      finished_by = done.number("fence").value_or(0);
-  }
-  const Record record = Record::of(task);
-  const bool has_finished = finished_by == terms_->fence.revision;
-  const bool is_abandoned =
-      is_queued && ((record.state() == TaskState::running && record.slot == terms_->slot) ||
-                    std::ranges::count(record.dead_slots, terms_->slot) > 0);
-
-  const bool is_finish = end_.kind == End::Kind::finish;
-  const bool has_not_written =
-      !may_have_written ||
-      (is_finish ? !has_finished && (is_queued || finished_by != 0) : has_finished || is_abandoned);
-  // While a worker keeps its lease, only it and an operator's removal delete its claim.
-  const bool has_written = !has_not_written && (is_finish ? has_finished : !terms_->owes_give_back);
-  if (has_written) return end(TxnResult{answer.revision, true, {}});
-  has_lost_claim_ = true;
-  if (has_not_written) {
-    return fail({Errc::not_held, "the task " + record_.id + " is not held any more"});
-  }
-  fail({Errc::unknown_outcome,
-        "an answer was lost, and the queue no longer shows how the attempt at " + record_.id +
-            " has ended"});
-}
-
-// A finish tries once more, with nothing but the user's writes and deletes.
-bool EndMachine::goes_on_when_full(const Error& refusal) {
-  if (std::exchange(is_store_full_, true) || end_.kind != End::Kind::finish) refusal_ = refusal;
-  return true;
-}
-
-// The lock's holder may wait for ever. So a worker that is to leave also looks while it is in line.
+// The lock's holder may wait for ever. So a take that ends when it finds no task also searches
+// while it waits for the lock.
 Instant TaskMachine::next_look(Instant now) const {
   if (take_.only_if_free) return now + kLookOfTry;
   return take_.until_empty ? now + kLookUntilEmpty : Instant::max();
 }
 
-bool TaskMachine::leaves_without_task(const Finding& finding) {
-  if (take_.until_empty && finding.kind == Kind::empty) {
+bool TaskMachine::leaves_without_task(const SearchResult& found) {
+  if (take_.until_empty && found.kind == Kind::empty) {
     leave({Errc::not_found, "the queue " + worker_.name + " has no task left"});
-  } else if (take_.only_if_free && (finding.kind == Kind::empty || finding.kind == Kind::wait)) {
+  } else if (take_.only_if_free && (found.kind == Kind::empty || found.kind == Kind::wait)) {
     leave({Errc::would_block, "no task of " + worker_.name + " can start now"});
   }
   return !underway();
 }
 
 Instant TaskMachine::timer() const {
+  CONCLAVE_CHECK(phase_ != Phase::holding || !lock_removal_, "a task's holder has left the lock");
+  CONCLAVE_CHECK(step_ >= Step::start || (!is_start_in_doubt_ && state_->group.empty()),
+                 "only step 3 starts tasks");
   if (!underway()) return ClaimMachine::timer();
   return std::min({ClaimMachine::timer(), look_at_, lock_.timer()});
 }
@@ -471,7 +365,7 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
   }
   if (is_transient || step_ == Step::hold) return retry(now, error);
   // The store may allow fewer operations than a group needs.
-  if (!is_full && !terms_->group.empty()) {
+  if (!is_full && !state_->group.empty()) {
     expect_refusal();
     hints_->no_groups_until = now + kPauseAfterRefusedGroup;
     return take_again(error);
@@ -482,10 +376,10 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
 
 void TaskMachine::on_lock_lost(Error error) {
   if (error.reason == ErrorReason::store_replaced) return on_restore();
-  terms_->has_lost_lease = error.code == Errc::session_lost;
-  const bool passes =
-      terms_->has_lost_lease || error.code == Errc::not_held || machine::is_store_full(error);
-  passes ? take_again(std::move(error)) : leave(std::move(error));
+  if (error.code == Errc::session_lost)
+    return take_again(std::move(error), Recovery::reopen_lock_session);
+  const bool is_transient = error.code == Errc::not_held || machine::is_store_full(error);
+  is_transient ? take_again(std::move(error)) : leave(std::move(error));
 }
 
 void TaskMachine::watch_claim(std::int64_t revision) {
@@ -497,18 +391,17 @@ void TaskMachine::watch_claim(std::int64_t revision) {
 
 void TaskMachine::on_claim_gone(Moment moment) {
   stop_watches();
-  // Step 4 may have deleted it, and only its answer tells.
-  if (terms_->is_ending) {
+  // Step 4 may have deleted the claim, and only the answer to step 4 can tell.
+  if (state_->is_ending) {
     retry_at_ = moment.now + machine::kRequestTimeout / 10;
     return;
   }
   if (!moment.session_valid()) return lose(session::overdue_renewal_error());
-  lose({Errc::not_held, "somebody has removed the task " + terms_->record.id + ", or its claim"});
+  lose({Errc::not_held, "somebody has removed the task " + state_->record.id + ", or its claim"});
 }
 
-// The store may have brought back any key of our leases, so the host ends both of them.
 void TaskMachine::on_restore() {
-  terms_->has_seen_restore = true;
+  state_->recovery = Recovery::close_sessions;
   on_session_lost(session::store_went_back_error());
 }
 
@@ -518,33 +411,33 @@ void TaskMachine::on_session_lost(const Error& reason) {
   phase_ = Phase::ended;
 }
 
-// This process has outlived its claim, so the task has not killed it.
+// The claim is gone but this process is alive, so the attempt must not count as a death.
 void TaskMachine::lose(Error reason) {
   phase_ = Phase::ended;
-  terms_->owes_give_back = true;
+  state_->owes_give_back = true;
   stop_watches();
   actions_.emplace_back(session::ClaimLost{std::move(reason)});
 }
 
-// Without step 4 the task stays in started/, where the next search takes it for a dead worker's.
+// Without step 4 the task stays in started/, where the next search treats it as a dead worker's.
 void TaskMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
   stop_watches();
-  if (terms_->has_ended || terms_->owes_give_back) return;
-  actions_.emplace_back(session::RemoveKey{claim_key_, terms_->fence.revision});
+  if (state_->has_ended || state_->owes_give_back) return;
+  actions_.emplace_back(session::RemoveKey{claim_key_, state_->fence.revision});
 }
 
-void TaskMachine::take_again(Error error) {
-  terms_->takes_again = true;
+void TaskMachine::take_again(Error error, Recovery recovery) {
+  state_->recovery = recovery;
   leave(std::move(error));
 }
 
 void TaskMachine::leave(Error error) {
   if (step_ == Step::start && (pending_ || is_start_in_doubt_)) {
-    terms_->owes_give_back = true;
-    for (const GroupMember& member : terms_->group) {
-      if (!member.terms->start) member.terms->owes_give_back = true;
+    state_->owes_give_back = true;
+    for (const GroupMember& member : state_->group) {
+      if (!member.state->start) member.state->owes_give_back = true;
     }
   }
   lock_.cancel();
@@ -578,14 +471,15 @@ void TaskMachine::stop_watches() {
 // Before step 3, a claim in our slot can only be that of an earlier task.
 void TaskMachine::list_keys(session::KeySet& keys) const {
   if (step_ == Step::start || step_ == Step::hold) keys.insert(claim_key_);
-  for (const GroupMember& member : terms_->group) keys.insert(keys_.claim(member.terms->slot));
+  for (const GroupMember& member : state_->group) keys.insert(keys_.claim(member.state->slot));
 }
 
 // A slot may be used again only if no record names it, and no late request can write its keys.
 bool TaskMachine::ended_cleanly() const {
-  const bool is_slot_free = step_ == Step::hold ? terms_->has_ended.load() : step_ != Step::start;
-  return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ && !terms_->takes_again &&
-         !terms_->owes_give_back && (terms_->start || lock_.ended_cleanly());
+  const bool is_slot_free = step_ == Step::hold ? state_->has_ended.load() : step_ != Step::start;
+  return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ &&
+         state_->recovery == Recovery::none && !state_->owes_give_back &&
+         (state_->start || lock_.ended_cleanly());
 }
 
 }  // namespace conclave::tasks

@@ -192,7 +192,7 @@ void TaskQueue::async_add(std::vector<NewTask> tasks, AddOptions options,
                            options = std::move(options), done = std::move(done)]() mutable {
     machine::mark_own_thread(store->executor());
     if (auto report = settle_at_once(name, added, options)) return done(*std::move(report));
-    tasks::start_exchange(
+    machine::start_txn_loop(
         *store,
         std::make_shared<tasks::AddMachine>(name, std::move(added), options,
                                             store->executor().now(), random_seed()),

@@ -62,8 +62,8 @@ enum class TaskState : std::uint8_t {
 struct TaskInfo {
   std::string id{};
   TaskState state = TaskState::waiting;
-  std::int64_t attempts = 0;  // that are used, including the one that runs
-  std::string reason{};       // of the last failure or death
+  std::int64_t attempts = 0;  // used so far, including a running one
+  std::string reason{};       // why the last attempt has failed, or that its worker has died
   HolderInfo worker{};        // of the latest attempt, which began at `since_ms`
   bool is_abandoned = false;  // it is `running`, but its worker has died
   std::int64_t due_ms = 0;    // when its pause ends, in milliseconds since 1970; 0: no pause
@@ -143,8 +143,8 @@ class TaskQueue {
   // only if the client is destroyed.
   void async_add(std::vector<NewTask> tasks, AddOptions options, Handler<AddReport> done) const;
 
-  // For operators. These block, and each of their requests waits 5 s at most. Errors: those of a
-  // transaction. After unknown_outcome the change may have been made.
+  // The following calls are for operators. They block, and each of their requests waits 5 s at
+  // most. Errors: those of a transaction. After unknown_outcome the change may have been made.
 
   // The names of all queues. It costs one read for each.
   static Result<std::vector<std::string>> names(Store& store);
@@ -155,7 +155,7 @@ class TaskQueue {
                                      const std::string& after = {}) const;
   // All tasks in that state. On etcd this is much faster than list() for one page after another.
   Result<std::vector<TaskInfo>> list_all(TaskState state) const;
-  // Errors of these three: not_found: the queue has no such task.
+  // The next three fail with not_found if the queue has no such task.
   Result<TaskInfo> find(const std::string& id) const;
   Result<std::string> payload(const std::string& id) const;
   Result<TaskDetails> details(const std::string& id) const;

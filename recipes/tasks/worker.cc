@@ -7,45 +7,15 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/tasks/give_back_machine.h"
 
 namespace conclave::tasks {
 namespace {
 
-// After the store has given no lease or has been full.
+// The pause after the store has failed to grant a lease, or has been full.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
 constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
-
-// Takes back an attempt that the store may count although it was not used.
-class GiveBackMachine final : public Exchange<void> {
- public:
-  explicit GiveBackMachine(std::shared_ptr<const Terms> terms)
-      : Exchange(Instant::max()), terms_(std::move(terms)) {}
-
- private:
-  // The transaction that starts the task can arrive for as long as the lock's key exists.
-  Txn next(Clocks) override {
-    is_reading_ = !write_;
-    if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);
-    return {.success = {Get{terms_->keys.task(terms_->record.id)}, Delete{terms_->lock_key}}};
-  }
-  void on_answer(Clocks clocks, const TxnResult& answer) override {
-    if (!is_reading_) return answer.succeeded ? end({}) : void();
-    const KeyValue& task = key_at(answer, 0);
-    Record record = Record::of(task);
-    // A lost attempt ends a row of quick put-backs.
-    if (record.slot == terms_->slot) record.quick_put_backs = 0;
-    std::vector<Op> ops = after_giving_back(terms_->keys, record, terms_->slot, clocks.wall_ms);
-    if (ops.empty()) return end({});
-    ops.emplace_back(Delete{terms_->keys.claim(terms_->slot)});
-    write_ = Txn{.compares = {modified_at(task.key, task.mod_revision)}, .success = std::move(ops)};
-  }
-  bool goes_on_when_full(const Error&) override { return true; }
-
-  std::shared_ptr<const Terms> terms_;
-  std::optional<Txn> write_;
-  bool is_reading_ = false;
-};
 
 Error cancelled() {
   return {Errc::cancelled, "the wait for a task was cancelled"};
@@ -60,11 +30,12 @@ struct Worker::Take {
   TakeConfig config;
   Taken done;
   Instant began_at;
-  std::shared_ptr<session::Claim> claim{};  // null while it waits for a group or a lease
-  Core lock_session{};                      // of `claim`
-  std::shared_ptr<const Terms> terms{};     // likewise
-  std::int64_t began_after_revision = 0;    // likewise
-  Instant queued_at{};                      // likewise
+  // These five are set when the take gets a claim. Before that, it waits for a group or a lease.
+  std::shared_ptr<session::Claim> claim{};
+  Core lock_session{};
+  std::shared_ptr<const AttemptState> state{};
+  std::int64_t began_after_revision = 0;
+  Instant queued_at{};
   bool is_cancelled = false;
   Executor::TimerId deadline_timer = 0;
   std::optional<std::stop_callback<Executor::Task>> on_stop{};
@@ -99,7 +70,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
                                             cancel(one);
                                           })] { executor.post(task); });
   if (config.deadline != Instant::max()) {
-    // A claim keeps its deadline itself.
+    // This timer matters only while the take has no claim, which has a timer of its own.
     take->deadline_timer =
         executor.run_at(config.deadline, with_take([this](const auto&) { advance(); }));
   }
@@ -108,7 +79,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
 
 void Worker::on_session_lost(const Error&) {
   const auto alive = shared_from_this();
-  // Nobody would remove our keys from the lock's queue without the first session.
+  // The tasks' session removes our keys from the lock's queue, so the lock's lease ends with it.
   if (lock_session_ && (lock_session_->is_lost() || session_->is_lost())) close_lock_session();
   advance();
 }
@@ -116,7 +87,7 @@ void Worker::on_session_lost(const Error&) {
 // The takes are members of the tasks' session, but these keys are on the lease of the lock's.
 void Worker::list_keys(session::KeySet& keys) const {
   for (const auto& take : takes_) {
-    if (take->claim) keys.insert(take->terms->lock_key);
+    if (take->claim) keys.insert(take->state->lock_key);
   }
 }
 
@@ -142,7 +113,7 @@ void Worker::advance() {
       const bool is_in_group = config_.options.group_starts && is_registered_ && pause_timer_ == 0;
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, now - take->began_at));
-    } else if (pause_timer_ != 0 || give_backs_ > 0 || is_closed_) {
+    } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
       // The queue may look empty until the attempt is given back.
     } else if (!lock_session_) {
       open_lock_session();
@@ -159,7 +130,7 @@ void Worker::advance() {
   while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
 }
 
-// A take that waits for a group sends no request, so those of the others tell about the cluster.
+// A take that waits for a group sends no request, so the other takes' requests reveal an outage.
 Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
@@ -167,9 +138,9 @@ Error Worker::timeout_of(const Take& take) const {
                                 store_.executor().now() - take.began_at);
 }
 
-// Gives a task of a group to the first waiting take. If that has left, the task is given back.
+// Gives a task of a group to the first waiting take. If no take waits, the task is given back.
 void Worker::pass_on(const Core& session, const GroupMember& member) {
-  if (!member.terms->start) return clean_up(session, member.terms);
+  if (!member.state->start) return clean_up(session, member.state);
   const auto waiting = std::ranges::find_if(
       takes_, [&session](const auto& take) { return !take->claim && take->session == session; });
   if (waiting != takes_.end()) return start(std::shared_ptr(*waiting), &member);
@@ -202,7 +173,7 @@ void Worker::open_lock_session() {
 void Worker::register_worker() {
   const Keys keys(config_.name);
   const LeaseId lease = lock_session_->lease();
-  // A key that ends in its lease would pass for a contender of etcd's recipes.
+  // Without the suffix, the key would end in its lease id, and look like a key of etcd's lock.
   Txn txn{.success = {Put{.key = keys.worker(hex(static_cast<std::uint64_t>(lease)) + "-worker"),
                           .value = config_.owner.encode(),
                           .lease = lease}}};
@@ -223,7 +194,8 @@ void Worker::register_worker() {
 }
 
 // A restore of etcd can bring back a key that we have removed, and go unnoticed. That key would
-// block the queue for as long as our lease lives. `suspects` had no take at the previous look.
+// block the queue for as long as our lease lives. `suspects` are the keys that no take owned at
+// the previous check.
 void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects) {
   const auto is_current = [this, lease] {
     return lock_session_ && lock_session_->lease() == lease;
@@ -235,7 +207,7 @@ void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspec
     std::vector<std::int64_t> strays;
     for (const KeyValue& kv : read_at(*answer, 0).kvs) {
       const auto owns_it = [&kv](const auto& take) {
-        return take->terms && take->terms->lock_key == kv.key &&
+        return take->state && take->state->lock_key == kv.key &&
                kv.create_revision > take->began_after_revision;
       };
       if (std::ranges::none_of(takes_, owns_it)) strays.push_back(kv.create_revision);
@@ -276,7 +248,7 @@ void Worker::on_setback(const Error& error) {
                                           }));
 }
 
-// The takes that wait under that lease begin again.
+// The takes that are in the lock's queue under the closed lease begin again.
 void Worker::close_lock_session() {
   const Core closed = std::exchange(lock_session_, nullptr);
   if (!closed) return;
@@ -297,56 +269,58 @@ void Worker::close_session(const Core& session, const Error& reason) {
 }
 
 void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member) {
-  const auto terms = member ? member->terms : std::make_shared<Terms>(Keys(config_.name));
+  const auto state = member ? member->state : std::make_shared<AttemptState>(Keys(config_.name));
   // A member's machine gets a lock key that never exists, since the leader's may be in use again.
   const LeaseId lock_lease = member ? 0 : lock_session_->lease();
   const auto claim = std::make_shared<session::Claim>(
       take->session,
-      [worker = config_, config = take->config, terms, hints = hints_, lock_lease](
+      [worker = config_, config = take->config, state, hints = hints_, lock_lease](
           LeaseId lease, std::uint64_t nonce) {
-        return std::make_unique<TaskMachine>(worker, config, terms, hints, lease, lock_lease,
+        return std::make_unique<TaskMachine>(worker, config, state, hints, lease, lock_lease,
                                              nonce);
       },
       /*reuses_keys=*/true);
   if (member) claim->use_nonce(member->nonce);
   take->claim = claim;
   take->lock_session = lock_session_;
-  take->terms = terms;
+  take->state = state;
   take->queued_at = store_.executor().now();
   take->began_after_revision = hints_->revision;
   claim->start([self = shared_from_this(), take,
-                terms](const Result<void>& granted) { self->on_taken(take, terms, granted); },
+                state](const Result<void>& granted) { self->on_taken(take, state, granted); },
                nullptr);
 }
 
-void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<Terms>& terms,
+void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<AttemptState>& state,
                       const Result<void>& granted) {
   // The group comes first. Once this take has no claim, a waiting take would queue for the lock.
-  for (const GroupMember& member : std::exchange(terms->group, {})) pass_on(take->session, member);
+  for (const GroupMember& member : std::exchange(state->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (lock_session_) lock_session_->note_release();
   if (granted) {
-    // A claim cancels its waits when it has ended.
+    // This wait never succeeds. It fails when the claim ends, and then cleans up.
     claim->add_wait({.attempt = [] { return false; },
                      .fail = [self = shared_from_this(), session = take->session,
-                              terms](const Error&) { self->clean_up(session, terms); }});
-    finish(take, std::make_shared<Attempt>(claim, terms));
-    if (config_.options.group_starts && !terms->start) advance();
+                              state](const Error&) { self->clean_up(session, state); }});
+    finish(take, std::make_shared<Attempt>(claim, state));
+    if (config_.options.group_starts && !state->start) advance();
     return;
   }
   Error error = granted.error();
-  // The take may have waited for a group much longer than its claim has known the cluster.
+  // The claim may be much younger than the take, and so know too little about an outage.
   if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
     error = timeout_of(*take);
   }
-  // Only close_lock_session() cancels a claim without the user's wish.
-  const bool takes_again = terms->takes_again || error.code == Errc::cancelled;
+  const bool has_lost_lock_lease = state->recovery == Recovery::reopen_lock_session;
+  // Unless the user has cancelled the take, close_lock_session() has.
+  const bool takes_again = state->recovery == Recovery::take_again || has_lost_lock_lease ||
+                           error.code == Errc::cancelled;
   if (take->config.only_if_free && error.code == Errc::timed_out) {
     error = {Errc::would_block, "another worker has kept the lock of " + config_.name};
   }
   if (machine::is_store_full(error)) on_setback(error);
   // The user may take again at once, so the give-back has to be under way by then.
-  clean_up(take->session, terms);
+  clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
   if (config_.options.group_starts && error.code == Errc::not_found) {
     // The queue was also empty during the wait of the takes that had begun before this search.
@@ -355,7 +329,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<T
         finish(other, error);
     }
   }
-  if (terms->has_lost_lease && take->lock_session == lock_session_) close_lock_session();
+  if (has_lost_lock_lease && take->lock_session == lock_session_) close_lock_session();
   advance();
 }
 
@@ -376,17 +350,17 @@ void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<At
   report_if_closed();
 }
 
-void Worker::clean_up(const Core& session, const std::shared_ptr<Terms>& terms) {
-  if (terms->owes_give_back && !terms->has_ended) {
-    ++give_backs_;
-    start_exchange(store_, std::make_shared<GiveBackMachine>(terms), {},
-                   [self = shared_from_this()](const Result<void>&) {
-                     --self->give_backs_;
-                     self->advance();
-                     self->report_if_closed();
-                   });
+void Worker::clean_up(const Core& session, const std::shared_ptr<AttemptState>& state) {
+  if (state->owes_give_back && !state->has_ended) {
+    ++open_give_backs_;
+    machine::start_txn_loop(store_, std::make_shared<GiveBackMachine>(state), {},
+                            [self = shared_from_this()](const Result<void>&) {
+                              --self->open_give_backs_;
+                              self->advance();
+                              self->report_if_closed();
+                            });
   }
-  if (!terms->has_seen_restore) return;
+  if (state->recovery != Recovery::close_sessions) return;
   close_session(session, session::store_went_back_error());
 }
 
@@ -401,7 +375,7 @@ void Worker::close(std::function<void()> done) {
 }
 
 void Worker::report_if_closed() {
-  if (!takes_.empty() || give_backs_ > 0 || closing_sessions_ > 0) return;
+  if (!takes_.empty() || open_give_backs_ > 0 || closing_sessions_ > 0) return;
   if (const auto done = std::exchange(on_closed_, nullptr)) done();
 }
 

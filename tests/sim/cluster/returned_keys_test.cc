@@ -94,7 +94,7 @@ class Emergency {
     const auto add = std::make_shared<tasks::AddMachine>(queue, std::vector<NewTask>{{.id = "one"}},
                                                          AddOptions(), world_.now(), 1);
     bool is_added = false;
-    tasks::start_exchange(store_, add, {}, [&](const Result<AddReport>&) { is_added = true; });
+    machine::start_txn_loop(store_, add, {}, [&](const Result<AddReport>&) { is_added = true; });
     run_until([&] { return is_added; });
     workers_.push_back(std::make_shared<tasks::Worker>(store_, tasks::WorkerConfig{.name = queue}));
     std::shared_ptr<tasks::Attempt> attempt;

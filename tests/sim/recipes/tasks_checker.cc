@@ -45,7 +45,7 @@ TasksChecker::History& TasksChecker::history_of(const std::string& id) {
 
 // Null if a restore has taken the attempt back.
 TasksChecker::Run* TasksChecker::find_run(const tasks::Attempt& attempt) {
-  const auto history = ledger_.histories.find(attempt.terms().payload);
+  const auto history = ledger_.histories.find(attempt.state().payload);
   if (history == ledger_.histories.end()) return nullptr;
   const auto run = std::ranges::find(history->second.runs, id_of(attempt), &Run::id);
   return run == history->second.runs.end() ? nullptr : &*run;
@@ -441,8 +441,8 @@ void TasksChecker::found_empty(Instant asked_at) {
 
 void TasksChecker::granted(const std::shared_ptr<tasks::Attempt>& attempt,
                            const SimExecutor& process) {
-  const tasks::Terms& terms = attempt->terms();
-  const std::string& id = terms.record.id;
+  const tasks::AttemptState& state = attempt->state();
+  const std::string& id = state.record.id;
   const Run* run = find_run(*attempt);
   if (const auto use = uses_.find(id_of(*attempt)); use != uses_.end())
     use->second.is_granted = true;
@@ -457,10 +457,10 @@ void TasksChecker::granted(const std::shared_ptr<tasks::Attempt>& attempt,
   }
   if (!has_claim && run->fate != Fate::removed && !run->is_restored && attempt->valid())
     fail("a valid handle of " + id + " has no claim");
-  if (terms.checkpoint != run->checkpoint) fail(id + " has started without its last checkpoint");
-  if (terms.record.attempts < run->number_min || terms.record.attempts > run->number_max)
-    fail("an attempt at " + id + " has the wrong number " + std::to_string(terms.record.attempts));
-  if (terms.checkpoint) simulation_.count("resumed");
+  if (state.checkpoint != run->checkpoint) fail(id + " has started without its last checkpoint");
+  if (state.record.attempts < run->number_min || state.record.attempts > run->number_max)
+    fail("an attempt at " + id + " has the wrong number " + std::to_string(state.record.attempts));
+  if (state.checkpoint) simulation_.count("resumed");
 }
 
 std::string TasksChecker::saves(const tasks::Attempt& attempt) {
@@ -477,7 +477,7 @@ void TasksChecker::saved(const std::string& checkpoint, const Result<void>& resu
 }
 
 Put TasksChecker::result_of(const tasks::Attempt& attempt) {
-  return {.key = std::string(kResults) + attempt.terms().payload, .value = "yes"};
+  return {.key = std::string(kResults) + attempt.state().payload, .value = "yes"};
 }
 
 void TasksChecker::ends(const tasks::Attempt& attempt, const tasks::End& end) {
@@ -489,7 +489,7 @@ void TasksChecker::ends(const tasks::Attempt& attempt, const tasks::End& end) {
 
 void TasksChecker::ended(const tasks::Attempt& attempt, const Result<TxnResult>& result) {
   Use& use = uses_[id_of(attempt)];
-  const std::string& payload = attempt.terms().payload;
+  const std::string& payload = attempt.state().payload;
   if (!result && result.error().code == Errc::unknown_outcome)
     return simulation_.count("end in doubt");
   if (use.end.value().kind != EndKind::finish) return;
@@ -518,7 +518,7 @@ void TasksChecker::drops(const tasks::Attempt& attempt) {
 void TasksChecker::check_handles() {
   for (const Handle& handle : handles_) {
     if (now() > handle.must_end_by && handle.attempt->valid())
-      fail("a handle of " + handle.attempt->terms().record.id +
+      fail("a handle of " + handle.attempt->state().record.id +
            " outlasts its removal or a restore");
   }
 }

@@ -34,7 +34,7 @@ class GroupingProcess final : public RecipeProcess {
     for (int i = 0; i < count; ++i) all.push_back({std::to_string(i)});
     const auto machine =
         std::make_shared<tasks::AddMachine>("q", all, AddOptions(), executor_.now(), 1);
-    tasks::start_exchange(client_, machine, {}, [](const auto&) {});
+    machine::start_txn_loop(client_, machine, {}, [](const auto&) {});
   }
 
   // Counts the result under the name of its error, and keeps a task.

@@ -21,7 +21,7 @@ void narrate(const World& world, const std::string& what) {
 }
 
 void narrate(const World& world, const tasks::Attempt& attempt, const std::string& what) {
-  narrate(world, attempt.terms().payload + " in " + attempt.terms().slot + ": " + what);
+  narrate(world, attempt.state().payload + " in " + attempt.state().slot + ": " + what);
 }
 
 }  // namespace
@@ -60,7 +60,7 @@ void TasksProcess::add(std::vector<NewTask> tasks) {
     narrate(world_, "adding " + std::to_string(tasks.size()) + " from " + tasks.front().payload);
     const auto machine = std::make_shared<tasks::AddMachine>(
         checker_.rules().name, tasks, options, executor_.now(), world_.random().next());
-    tasks::start_exchange(
+    machine::start_txn_loop(
         client_, machine, options.stop,
         [this, call, first = tasks.front().payload](const Result<AddReport>& report) {
           --adds_;
@@ -174,7 +174,7 @@ void TasksProcess::step(Thread& thread) {
                                      work(thread);
                                    });
   }
-  if (attempt.terms().payload.ends_with("kills")) return die();
+  if (attempt.state().payload.ends_with("kills")) return die();
   if (world_.chance(1, 30)) return drop(thread);
   if (!setting_.is_calm && world_.chance(1, 30)) {
     narrate(world_, attempt, "hangs");
@@ -186,9 +186,9 @@ void TasksProcess::step(Thread& thread) {
 }
 
 tasks::End TasksProcess::draw_end(const tasks::Attempt& attempt) {
-  if (world_.chance(attempt.terms().payload.ends_with("bounces") ? 8 : 1, 10))
+  if (world_.chance(attempt.state().payload.ends_with("bounces") ? 8 : 1, 10))
     return {.kind = tasks::End::Kind::put_back};
-  if (attempt.terms().payload.ends_with("fails") || world_.chance(1, 8)) {
+  if (attempt.state().payload.ends_with("fails") || world_.chance(1, 8)) {
     const std::string reason = "fence " + std::to_string(attempt.claim()->fence().revision);
     return {.kind = tasks::End::Kind::fail,
             .reason = reason,

@@ -47,8 +47,8 @@ TEST_F(Queue, FinishedIdsAreForgottenAfterTwoGenerations) {
 TEST_F(Queue, AGenerationAlsoEndsAfterItsNumberOfTasks) {
   add(numbered(3));
   drain();
-  for (const auto& [bound, kind] :
-       {std::pair{4, tasks::Finding::Kind::read_again}, std::pair{3, tasks::Finding::Kind::tidy}}) {
+  for (const auto& [bound, kind] : {std::pair{4, tasks::SearchResult::Kind::read_again},
+                                    std::pair{3, tasks::SearchResult::Kind::tidy}}) {
     tasks::Hints hints;
     tasks::Search search(tasks::Keys("q"), hints, {.tasks = bound});
     EXPECT_EQ(search.read(session::commit(store_, search.request(5)).value(), 5).kind, kind);

@@ -76,7 +76,7 @@ auto call_for_task(const Arguments& arguments, const Call& call) {
   std::optional<decltype(once())> result;
   runner::retry({}, Instant::max(), [&]() -> std::optional<Duration> {
     result = once();
-    if (*result || !runner::may_pass(result->error()) || arguments.has(kCommandTimeoutFlag))
+    if (*result || !runner::is_retryable(result->error()) || arguments.has(kCommandTimeoutFlag))
       return std::nullopt;
     return std::chrono::milliseconds(500);
   });

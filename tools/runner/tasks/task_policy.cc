@@ -232,7 +232,7 @@ class TaskLoop {
                     : task.fail_with_output(result.failure, ending.errors, kTaskEndTimeout);
       }
       // A lost task goes on elsewhere, unless its result was stored.
-      if (ended || !may_pass(ended.error()) || task.why_lost()) return std::nullopt;
+      if (ended || !is_retryable(ended.error()) || task.why_lost()) return std::nullopt;
       if (!has_told) supervisor_.tell("cannot end " + what + " yet: " + ended.error().message);
       return std::chrono::milliseconds(500);
     };
@@ -241,7 +241,7 @@ class TaskLoop {
       if (!result.failure.empty()) remark(failure + result.failure);
     } else if (ended.error().code == Errc::not_held) {
       if (!result.is_pause()) remark("lost " + what + " before its result was stored");
-    } else if (!may_pass(ended.error())) {
+    } else if (!is_retryable(ended.error())) {
       return ended;
     }
     return {};
@@ -273,7 +273,7 @@ void prepare_command(const WorkRequest& request, int error_output,
 
 }  // namespace
 
-bool may_pass(const Error& error) {
+bool is_retryable(const Error& error) {
   return status_of(error.code) == ExitStatus::unreachable || machine::is_store_full(error);
 }
 

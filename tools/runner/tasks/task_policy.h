@@ -32,6 +32,6 @@ struct WorkRequest {
 Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& request);
 
 // Whether the cluster is unreachable or its store is full, which a task waits out.
-bool may_pass(const Error& error);
+bool is_retryable(const Error& error);
 
 }  // namespace conclave::runner

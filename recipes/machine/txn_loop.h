@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <stop_token>
 #include <utility>
@@ -9,22 +10,19 @@
 #include <vector>
 
 #include "conclave/machine/operation.h"
-#include "conclave/session/handler.h"
 
-namespace conclave::tasks {
+namespace conclave::machine {
 
-using machine::Clocks;
-
-// The base of an operation (machine/operation.h) that sends one transaction after the other, and
+// The base of an operation (operation.h) that sends one transaction after the other, and
 // tries again until its deadline while the cluster is unreachable.
 template <class T>
-class Exchange {
+class TxnLoop {
  public:
   using Value = T;
-  using Fact = std::variant<machine::Ended<T>>;
-  using Action = std::variant<machine::SendTxn, machine::Ended<T>>;
+  using Fact = std::variant<Ended<T>>;
+  using Action = std::variant<SendTxn, Ended<T>>;
 
-  virtual ~Exchange() = default;
+  virtual ~TxnLoop() = default;
 
   void start(Clocks clocks) { send(clocks); }
   void give_up(Clocks, bool cancelled) {
@@ -42,9 +40,8 @@ class Exchange {
     }
     const Error& error = answer.error();
     const bool is_transient = machine::is_transient(error.code);
-    // etcd carries out the write that fills its database, although it refuses it.
-    const bool is_full = machine::is_store_full(error);
-    if (was_write && is_transient && machine::may_have_been_applied(error)) is_in_doubt_ = true;
+    const bool is_full = is_store_full(error);
+    if (was_write && is_transient && may_have_been_applied(error)) is_in_doubt_ = true;
     if (error.reason == ErrorReason::too_many_operations && goes_on_with_less())
       return send(clocks);
     if (!is_transient && !(is_full && was_write && goes_on_when_full(error))) return fail(error);
@@ -62,7 +59,7 @@ class Exchange {
   bool is_in_doubt() const { return is_in_doubt_; }
 
  protected:
-  explicit Exchange(Instant deadline) : deadline_(deadline) {}
+  explicit TxnLoop(Instant deadline) : deadline_(deadline) {}
 
   // The transaction to send: at the start, after an error, and after an answer that has not led to
   // end().
@@ -76,7 +73,7 @@ class Exchange {
 
   void end(Result<T> result) {
     has_ended_ = true;
-    actions_.emplace_back(machine::Ended<T>{std::move(result)});
+    actions_.emplace_back(Ended<T>{std::move(result)});
   }
   void fail(Error error) {
     if (is_in_doubt_) {
@@ -94,13 +91,12 @@ class Exchange {
     retry_at_ = Instant::max();
     Txn txn = next(clocks);
     is_writing_ = !is_read_only(txn);
-    actions_.emplace_back(
-        machine::SendTxn{0, std::move(txn), clocks.now + machine::kRequestTimeout});
+    actions_.emplace_back(SendTxn{0, std::move(txn), clocks.now + kRequestTimeout});
   }
 
   std::vector<Action> actions_;
   Error last_error_{Errc::unavailable, "no answer from the cluster"};
-  Backoff backoff_ = machine::kRetryBackoff;
+  Backoff backoff_ = kRetryBackoff;
   Instant retry_at_ = Instant::max();
   bool is_writing_ = false;  // the request that is under way is a write
   bool has_ended_ = false;
@@ -109,11 +105,11 @@ class Exchange {
 // Runs `operation` to its end, without blocking. Call it in a task of the store's executor. `done`
 // is called once, also if the client is destroyed.
 template <class Operation>
-void start_exchange(Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,
-                    Handler<typename Operation::Value> done) {
+void start_txn_loop(Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,
+                    std::function<void(Result<typename Operation::Value>)> done) {
   using Callback = std::stop_callback<Executor::Task>;
   struct Call {
-    std::shared_ptr<machine::OperationDriver<Operation>> driver;
+    std::shared_ptr<OperationDriver<Operation>> driver;
     std::unique_ptr<Callback> on_stop;
     std::unique_ptr<Callback> on_shutdown;
   };
@@ -121,7 +117,7 @@ void start_exchange(Store& store, std::shared_ptr<Operation> operation, const st
   if (executor.shutdown_token().stop_requested()) return done(forked_child_error());
   // The call and its driver own each other until the end.
   const auto call = std::make_shared<Call>();
-  call->driver = std::make_shared<machine::OperationDriver<Operation>>(
+  call->driver = std::make_shared<OperationDriver<Operation>>(
       store, std::move(operation),
       [call, done = std::move(done)](Result<typename Operation::Value> result) {
         *call = Call();
@@ -136,4 +132,4 @@ void start_exchange(Store& store, std::shared_ptr<Operation> operation, const st
   driver->start();
 }
 
-}  // namespace conclave::tasks
+}  // namespace conclave::machine

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "conclave/base/check.h"
+#include "conclave/machine/txn_loop.h"
+#include "conclave/tasks/attempt_state.h"
+
+namespace conclave::tasks {
+
+// Takes back an attempt that the store may count although it was not used.
+//
+// Invariant: the attempt has not ended by step 4. Each write compares the record that it has read.
+class GiveBackMachine final : public machine::TxnLoop<void> {
+ public:
+  explicit GiveBackMachine(std::shared_ptr<const AttemptState> state)
+      : TxnLoop(Instant::max()), state_(std::move(state)) {
+    CONCLAVE_CHECK(!state_->has_ended, "an attempt that has ended is not given back");
+  }
+
+ private:
+  // The read also deletes the lock's key, so that a delayed step 3 can no longer start the task.
+  Txn next(machine::Clocks) override {
+    is_reading_ = !write_;
+    if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);
+    return {.success = {Get{state_->keys.task(state_->record.id)}, Delete{state_->lock_key}}};
+  }
+  void on_answer(machine::Clocks clocks, const TxnResult& answer) override {
+    if (!is_reading_) return answer.succeeded ? end({}) : void();
+    const KeyValue& task = key_at(answer, 0);
+    Record record = Record::of(task);
+    // A lost attempt resets the count of quick put-backs.
+    if (record.slot == state_->slot) record.quick_put_backs = 0;
+    std::vector<Op> ops = after_giving_back(state_->keys, record, state_->slot, clocks.wall_ms);
+    if (ops.empty()) return end({});
+    ops.emplace_back(Delete{state_->keys.claim(state_->slot)});
+    write_ = Txn{.compares = {modified_at(task.key, task.mod_revision)}, .success = std::move(ops)};
+  }
+  bool goes_on_when_full(const Error&) override { return true; }
+
+  std::shared_ptr<const AttemptState> state_;
+  std::optional<Txn> write_;
+  bool is_reading_ = false;
+};
+
+}  // namespace conclave::tasks
