@@ -8,8 +8,8 @@
 
 namespace conclave::election {
 
-// What a Leadership needs from a candidate that takes part in hand-overs. Election::stand() gives
-// the term such a candidate. A program that only campaigns has none, and so links no failover.
+// The interface through which a Leadership takes part in hand-overs. Only Election::stand()
+// attaches a Campaign to a term, so a program that only calls campaign() links no failover code.
 class Campaign {
  public:
   Campaign() = default;

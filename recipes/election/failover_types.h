@@ -1,6 +1,6 @@
 #pragma once
 
-// The options and results of those methods of Election that belong to failover. Include election.h.
+// The options and results of Election's failover methods. Include election.h instead of this file.
 
 #include <cstdint>
 #include <functional>
@@ -14,10 +14,10 @@
 #include "conclave/session/fence.h"
 #include "conclave/session/queue.h"
 
-// The attribute of those methods. A build of the core alone has no headers of failover, and the
-// compiler then says why a call will not link. That stays a warning even with -Werror, because the
-// program does link if the linker drops the calling code. The pragma has to reach the calls, so it
-// holds for the rest of the including file.
+// CONCLAVE_FAILOVER marks Election's failover methods. In a core-only build, it makes the compiler
+// warn that a call to such a method will not link. The pragma keeps that a warning under -Werror,
+// because the program does link if the linker drops the calling code. The pragma must be in effect
+// at the calls, so it stays on for the rest of the including file.
 #if !__has_include("conclave/failover/candidate.h") && __has_cpp_attribute(gnu::warning)
 #pragma GCC diagnostic warning "-Wattribute-warning"
 #define CONCLAVE_FAILOVER \
@@ -32,7 +32,7 @@ namespace conclave {
 struct StandOptions {
   // When a term ends, the candidate with the highest priority leads. The longest wait breaks a tie.
   std::int64_t priority = 0;
-  // Asks a leader of a lower priority to resign, unless an operator has chosen that leader.
+  // Asks a lower-priority leader to resign, unless an operator has chosen that leader.
   bool preempt = false;
   // Fails at once if another candidate leads or waits, as try_campaign() does.
   bool only_if_free = false;
@@ -47,16 +47,16 @@ struct HandOver {
 // The options of Election::hand_over() and Election::step_down().
 struct HandOverOptions {
   // Overrides `max_lag` and `copies` (failover/candidate.h). The successor leads even if it is out
-  // of sync or behind, so the data that it lacks is lost. From then on, lag is measured from its
-  // position.
+  // of sync or behind, so the data that it lacks is lost. From then on, lag is measured from the
+  // successor's position.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
   // Called on the waiting thread if the successor is out of sync or behind, and the leader has no
   // `max_lag` that would prevent a loss of data. May be empty.
   std::function<void(const std::string&)> on_warning{};
-  // For step_down() during an upgrade: the machine that `rollout run --drain-host` has drained. If
-  // that machine has a drained candidate and another machine leads, step_down() changes nothing.
+  // For step_down() during an upgrade: the host that `rollout run --drain-host` has drained. If
+  // that host has a drained candidate and the leader is on another host, step_down() does nothing.
   std::string drained_host{};
 };
 
@@ -71,13 +71,13 @@ struct PauseOptions {
 
 struct PauseChange {
   bool changed = false;            // false: the election was already in that state
-  std::optional<Leader> leader{};  // the leader that the pause keeps, or the leader after resume()
+  std::optional<Leader> leader{};  // the paused leader, or the leader after resume()
 };
 
 // The options of Election::go_alone().
 struct GoAloneOptions {
-  // Proceeds even if a candidate lacks the leader's `copies`, and so could be promoted without the
-  // writes that the leader acknowledges alone.
+  // Proceeds even if a candidate does not have the leader's `copies` setting. Such a candidate
+  // could be promoted without the writes that the leader acknowledges while it has no replicas.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -85,8 +85,7 @@ struct GoAloneOptions {
 
 struct GoneAlone {
   Leader leader{};
-  bool is_alone =
-      false;  // false: enough replicas have caught up meanwhile, so it has ended already
+  bool is_alone = false;  // false if enough replicas have already caught up again
 };
 
 // One term in an election's history. Times are milliseconds since 1970 on the clock of the
@@ -109,9 +108,9 @@ struct TermRecord {
 };
 
 struct CandidateStatus {
-  // `info` and `age` are set only if `takes_part` is. `age` counts from the start of the term for a
-  // leader, and of the candidacy for others. A candidate that is not campaigning has position 0, no
-  // key, and at most the first 200 bytes of its value.
+  // `info` and `age` are set only if `takes_part` is true. `age` is the age of the term for a
+  // leader, and of the candidacy for others. A candidate that is not campaigning has position 0 and
+  // no key, and its value is cut to 200 bytes.
   Contender contender{};
   bool takes_part = false;  // the candidate supports priorities and hand-overs; etcdctl does not
   // nullopt: the candidate has no priority, its priority is unknown, or its promotion has failed.
@@ -119,7 +118,7 @@ struct CandidateStatus {
   bool preempts = false;
   std::string hindrance{};  // why this candidate is not campaigning; for display
 
-  // Whether the cluster remembers this candidate. The fields below are set only if it does.
+  // Whether the cluster has a stored record of this candidate. The fields below are set only if so.
   bool remembered = false;
   std::optional<std::int64_t> position{};  // the last position that the candidate has reported
   // How far `position` is below ElectionStatus::mark; never negative.
@@ -143,15 +142,15 @@ struct CandidateStatus {
   std::string check_error{};  // why the health check fails
   std::string hook_error{};   // why the last hook that changes the service's role has failed
   bool cannot_reach_leader = false;
-  std::string waiting{};    // why the first candidate in the queue does not lead yet; for display
-  std::int64_t copies = 0;  // see CandidateOptions::copies (failover/candidate.h)
-  bool has_lost_data = false;  // the position has fallen; reported only with `copies` or in a pause
+  std::string waiting{};       // why the first in the queue is not leading yet; for display
+  std::int64_t copies = 0;     // see CandidateOptions::copies (failover/candidate.h)
+  bool has_lost_data = false;  // `position` went backwards; set only with `copies` or in a pause
   // `position`, `priority` and `lag` are only the last known values, because the candidate is not
   // running or cannot read its position.
   bool is_position_stale = false;
   // How much the service has received but not applied. It is 0 unless the replay is slow.
   std::int64_t replay_lag = 0;
-  // How `max_lag`, or the TTL in failsafe mode, differs from the leader's; for display.
+  // For display: how this candidate's `max_lag` or failsafe-mode TTL differs from the leader's.
   std::string differences{};
 };
 
@@ -177,7 +176,7 @@ struct ElectionStatus {
   std::vector<CandidateStatus> candidates{};  // in the order of the queue, the leader first
   std::vector<CandidateStatus> aside{};       // running candidates that are not campaigning
   bool leader_acts = false;  // the first candidate was promoted, or is a client such as etcdctl
-  std::optional<std::string> successor{};  // the value of a pending hand-over's successor
+  std::optional<std::string> successor{};  // the successor's value, during a hand-over
   std::vector<std::string> strays{};       // see QueueState
 
   std::vector<CandidateStatus> absent{};  // remembered candidates that have no process now
@@ -186,12 +185,12 @@ struct ElectionStatus {
   std::optional<std::int64_t> max_lag{};  // the smallest `max_lag` of the running candidates
   std::optional<PauseStatus> pause{};
   std::int64_t copies = 0;  // the smallest `copies` of the running candidates, ignoring 0
-  // With `copies`: if the leader failed now, no candidate could take over without force.
+  // True if `copies` is in use and no candidate could take over from the leader without force.
   bool lacks_successor = false;
   std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
   bool is_alone = false;  // the leader commits without replicas, because of go_alone()
-  // With `copies`: the value of the present or last leader, if it may have acknowledged writes with
-  // fewer copies and the replicas have not caught up since. No replica leads without those writes.
+  // Set if `copies` is in use, and the present or last leader may have acknowledged writes that too
+  // few replicas have so far. Holds that leader's value. No replica leads without those writes.
   std::optional<std::string> unreplicated_on{};
   // How many replicas can acknowledge the leader's writes, if its hooks report that.
   std::optional<std::int64_t> acknowledgers{};

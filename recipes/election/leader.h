@@ -14,7 +14,7 @@ struct Leader {
   std::string value;
   Fence fence;
   LeaseId lease = 0;
-  std::int64_t mod_revision = 0;  // of its last proclamation
+  std::int64_t mod_revision = 0;  // the revision at which the leader last proclaimed `value`
 
   friend bool operator==(const Leader&, const Leader&) = default;
 };

@@ -9,7 +9,7 @@
 
 namespace conclave {
 
-// Runs the machine on the executor, and lets any thread read its view.
+// Runs a LeaderCacheMachine on the executor, and lets any thread read the latest view.
 class LeaderCache::Core final : public machine::Driver<Core> {
  public:
   Core(Store& store, const std::string& name, bool with_state)
@@ -88,7 +88,7 @@ LeaderCache& LeaderCache::operator=(LeaderCache&& other) noexcept {
 
 LeaderCache::~LeaderCache() {
   if (!core_) return;
-  // The task gets the last reference, because a watch must be closed on the executor's thread.
+  // Move the last reference into the task, so that the watches are closed on the executor's thread.
   Executor& executor = core_->executor();
   const std::shared_ptr<void> memory = executor.keep_in_memory();
   executor.post([core = std::move(core_)] { core->stop(); });

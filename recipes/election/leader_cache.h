@@ -16,7 +16,7 @@
 namespace conclave {
 
 struct LeaderCacheOptions {
-  // False: follow only who leads, which needs no right to read the state.
+  // If false, the cache tracks only who leads, and needs no permission to read the leader's state.
   bool with_state = true;
   // How long open() waits for the cluster.
   Timeout open_timeout = std::chrono::seconds(30);
@@ -24,33 +24,34 @@ struct LeaderCacheOptions {
 
 // What a LeaderCache knows about its election.
 struct LeaderView {
-  std::optional<Leader> leader{};  // nullopt: nobody leads, or the cache has read nothing yet
-  // What this leader has published in this term; see Leadership::publish(). nullopt: nothing yet.
+  std::optional<Leader> leader{};  // nullopt if nobody leads, or before the cache's first read
+  // The state that `leader` has published in this term, if any; see Leadership::publish().
   std::optional<std::string> state{};
   // True if the cache is following the changes, and the cluster has answered within the last 10 s.
   // The cache asks every 5 s, so it takes several seconds to notice an outage.
   bool current = false;
-  // Why the cluster does not answer, or refuses to. The cache keeps trying. If the user only lacks
-  // the right to read the state, this names the right, `state` is nullopt, and `current` holds.
+  // The error while the cluster is unreachable or refuses the reads. The cache keeps retrying. If
+  // the user lacks only the permission to read the state, this error names that permission, `state`
+  // is nullopt, and `current` stays true.
   std::optional<Error> problem{};
 };
 
-// Answers "who leads now?" from this process's memory, with the state that the leader has
-// published. It needs no session and no thread of yours. To see every leader in order, use an
-// Observer (election.h) instead.
+// Keeps an election's leader, and the state that the leader has published, in this process's
+// memory. The cache needs no session, and you need not give it a thread. To see every leader in
+// order, use an Observer (election.h) instead.
 //
-// Promises: a view never has the state of another term than its leader's. While the cluster is
-// unreachable the last view stays, and is not `current`. The cache then catches up, also after a
-// compaction, a wipe or a restore.
+// Promises: a view's state always belongs to the term of the view's leader. While the cluster is
+// unreachable, the cache keeps the last view, with `current` false. Afterwards the cache catches
+// up, even after a compaction, a wipe or a restore.
 //
-// Caveats. Even a current view lags a little, so the leader may have been replaced. A Candidate is
-// the `leader` before its on_leader has returned; to wait until it is ready, wait for its state.
-// When a term ends, its state can disappear a moment before its leader does.
+// Caveats. Even a current view lags a little, so the leader may have been replaced. A Candidate
+// appears as `leader` before its on_leader has returned; to know that it is ready, wait for its
+// state. When a term ends, the state can disappear from the view a moment before the leader does.
 //
-// Permissions: read on "<name>/", and for the state on the key "+elect/<name>/state".
+// Permissions: read access to "<name>/", and with `with_state` also to "+elect/<name>/state".
 //
-// Threads: any. Lifetime: the Client (or Store) should outlive it. You may only destroy or assign
-// to a moved-from cache.
+// Any thread may call the methods. The Client (or Store) should outlive the cache. You may only
+// destroy or assign to a moved-from cache.
 //
 //   Result<LeaderCache> masters = LeaderCache::open(client, "master");
 //   if (!masters) return masters.error();
@@ -58,29 +59,29 @@ struct LeaderView {
 //   if (view.leader && view.state == "ready") forward(request, view.leader->value);
 class LeaderCache {
  public:
-  // Blocks until the view is current. Errors: timed_out, unavailable: the cluster did not answer in
-  // time; permission_denied and other refusals by the store; cancelled; invalid_argument.
+  // Blocks until the view is current. Fails with timed_out or unavailable if the cluster does not
+  // answer in time. Other errors: cancelled, invalid_argument, and refusals like permission_denied.
   static Result<LeaderCache> open(Store& store, const std::string& name,
                                   const LeaderCacheOptions& options = {},
                                   const std::stop_token& stop = {});
   // Does not block, so a program can start while the cluster is unreachable. The view is empty and
-  // not `current` until the cluster has answered. Errors appear as its `problem`.
+  // not `current` until the cluster has answered. Errors appear in the view's `problem`.
   LeaderCache(Store& store, const std::string& name, const LeaderCacheOptions& options = {});
 
   LeaderCache(LeaderCache&& other) noexcept = default;
   LeaderCache& operator=(LeaderCache&& other) noexcept;
   ~LeaderCache();
 
-  // The newest view. It does not ask the cluster.
+  // Returns the newest view from memory, without asking the cluster.
   LeaderView view() const;
 
-  // Blocks until the view differs from `seen`, and returns it: the leader, its state or `current`
-  // has changed, or a problem has begun or ended. A slow caller skips the views in between. Begin
-  // with an empty view. Errors: cancelled: `stop` was requested; timed_out: `deadline` has passed;
-  // cancelled or invalid_argument: the Client was destroyed.
+  // Blocks until the view differs from `seen`, and returns the new view. Views differ in `leader`,
+  // `state`, `current`, or in whether there is a `problem`. A slow caller skips the views in
+  // between. Pass an empty view in the first call. Fails with cancelled if `stop` is requested,
+  // with timed_out at `deadline`, and with cancelled or invalid_argument if the Client is gone.
   Result<LeaderView> next(const LeaderView& seen, const std::stop_token& stop = {},
                           std::optional<Instant> deadline = {}) const;
-  // The same with a handler; see session/handler.h. Destroying the cache cancels the wait.
+  // Like next(), but calls `done`; see session/handler.h. Destroying the cache cancels the wait.
   void async_next(LeaderView seen, AsyncOptions options, Handler<LeaderView> done) const;
 
  private:

@@ -9,7 +9,7 @@
 namespace conclave::election {
 namespace {
 
-machine::PrefixFollower lasting_follower(machine::FollowOptions options) {
+machine::PrefixFollower retrying_follower(machine::FollowOptions options) {
   options.retries_refusals = true;
   return machine::PrefixFollower(std::move(options));
 }
@@ -20,8 +20,8 @@ LeaderCacheMachine::LeaderCacheMachine(const std::string& name, bool with_state,
                                        std::string_view key_namespace)
     : name_(name), key_namespace_(key_namespace) {
   ranges_.push_back(
-      {lasting_follower(machine::FollowOptions::of_prefix(session::queue_prefix(name)))});
-  if (with_state) ranges_.push_back({lasting_follower({.key = state_key(name)})});
+      {retrying_follower(machine::FollowOptions::of_prefix(session::queue_prefix(name)))});
+  if (with_state) ranges_.push_back({retrying_follower({.key = state_key(name)})});
 }
 
 void LeaderCacheMachine::start(Instant now) {
@@ -79,7 +79,7 @@ std::vector<LeaderCacheMachine::Action> LeaderCacheMachine::take_actions() {
   return actions;
 }
 
-// The role that only asks who leads may read the queue alone, and still gets a current answer.
+// A user may have permission to read the queue but not the state. The view is then still current.
 bool LeaderCacheMachine::lacks_right_to_state() const {
   const std::optional<Error>& problem = ranges_.back().follower.problem();
   return ranges_.size() > 1 && problem && problem->reason == ErrorReason::missing_right;

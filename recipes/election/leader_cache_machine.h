@@ -12,13 +12,13 @@
 
 namespace conclave::election {
 
-// Follows an election's queue and its state, which lie in two ranges. They need not be at the same
-// revision, because a state names its term.
+// Watches two key ranges: an election's queue, and the leader's published state. The two need not
+// be read at the same revision, because the stored state says which term it belongs to.
 class LeaderCacheMachine {
  public:
   using Action = std::variant<machine::SendGet, machine::StartWatch, machine::StopWatch>;
 
-  // `key_namespace` only serves to name a missing right in full.
+  // `key_namespace` is used only to show the full key in the error about a missing permission.
   LeaderCacheMachine(const std::string& name, bool with_state, std::string_view key_namespace);
 
   void start(Instant now);
@@ -29,7 +29,7 @@ class LeaderCacheMachine {
   std::vector<Action> take_actions();
   Instant timer() const;
 
-  // As of the last take_actions(). Without further input, the view is stale from stale_at() on.
+  // The view as of the last take_actions(). Without further input, it becomes stale at stale_at().
   LeaderView view() const;
   Instant stale_at() const;
 
@@ -45,7 +45,8 @@ class LeaderCacheMachine {
 
   std::string name_;
   std::string key_namespace_;
-  // The queue, and the state if it is wanted. The index is a watch's id, and a request's last bit.
+  // Index 0 is the queue, and index 1 the state if `with_state` is set. The index also serves as
+  // the range's watch id, and as the lowest bit of its request ids.
   std::vector<Range> ranges_;
 };
 

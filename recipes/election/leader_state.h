@@ -17,23 +17,23 @@ namespace conclave::session {
 class Claim;
 }
 
-// The state that a leader publishes. KEYS.md has its format, and README.md the reasons for it.
+// Reads and writes a leader's published state. KEYS.md has the format, and README.md the design.
 namespace conclave::election {
 
 inline std::string state_key(std::string_view name) {
   return std::string(roots::kElections) + session::encode_part(name) + "/state";
 }
 
-// The same for the election in which `queue_key` is a candidate's key.
+// Like state_key(), but takes the election's name from a candidate's key.
 inline std::string state_key_of(std::string_view queue_key) {
   return state_key(queue_key.substr(0, queue_key.rfind('/')));
 }
 
-// The write that publishes `state` for the term of `guard`. It has no effect after that term, or
-// after a write with a higher `counter`, so it may arrive at any time.
+// Returns the transaction that publishes `state` for the term of `guard`. A late arrival is
+// harmless: it has no effect once the term has ended or a higher `counter` has been written.
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state);
 
-// The state in the key's value, if `leader` has published it in its present term.
+// Returns the state in the value `stored`, or nullopt unless `leader` published it in this term.
 std::optional<std::string> state_of(const Leader& leader, std::string_view stored);
 
 // See Leadership::publish() and Leadership::async_publish().

@@ -13,9 +13,9 @@
 namespace conclave::election {
 namespace {
 
-// Deletes a term's state. It first reads that the term's key is gone, because no write of the state
-// can succeed from then on. The deletion requires that the state is unchanged since that read, so
-// it spares the next leader's state, however late it arrives.
+// Deletes the state that a leader has published. It first waits until a read shows that the
+// leader's key is gone, because the leader cannot write the state after that. The delete requires
+// that the state is unchanged since that read, so a late delete cannot hit the next leader's state.
 class StateRemoval {
  public:
   struct Finished {};
@@ -39,7 +39,8 @@ class StateRemoval {
   void on_read(Instant now, const TxnResult& answer) {
     const std::vector<KeyValue>& own = std::get<GetResult>(answer.results.at(0)).kvs;
     const std::vector<KeyValue>& state = std::get<GetResult>(answer.results.at(1)).kvs;
-    // Our key is still being deleted, unless a pause has moved it to another lease.
+    // If our key is still on our lease, wait for its deletion. Otherwise a pause has moved the key,
+    // and the state must stay.
     if (!own.empty()) return own.front().lease == lease_ ? try_later(now) : finish();
     if (state.empty() || session::Fields::of(state.front().value).text("key") != key_) {
       return finish();
@@ -50,10 +51,10 @@ class StateRemoval {
   }
 
   void on_error(Instant now, const Error& error) {
-    const bool may_end = machine::is_transient(error.code) || machine::is_store_full(error) ||
-                         error.reason == ErrorReason::login_refused;
-    if (may_end) return try_later(now);
-    // Whoever may not delete the state has probably not been allowed to publish it.
+    const bool is_retryable = machine::is_transient(error.code) || machine::is_store_full(error) ||
+                              error.reason == ErrorReason::login_refused;
+    if (is_retryable) return try_later(now);
+    // Do not report this refusal: a user who may not delete the state probably published none.
     if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }
@@ -75,7 +76,7 @@ class StateRemoval {
   std::vector<Action> actions_;
 };
 
-// Runs a StateRemoval when a turn has ended. The session owns it, as one of its companions.
+// Runs a StateRemoval after a leader's term has ended. The session owns this object.
 class StateRemover final : public machine::Driver<StateRemover>, public session::SessionMember {
  public:
   static void follow(const std::shared_ptr<session::Claim>& turn, const std::string& state_key) {
@@ -85,11 +86,11 @@ class StateRemover final : public machine::Driver<StateRemover>, public session:
     std::shared_ptr<SessionMember>& companion = session.companions()[name];
     if (const auto former = std::static_pointer_cast<StateRemover>(companion)) {
       if (former->turn_.lock() == turn) return;
-      former->stop();  // the term goes on after a pause, with another turn
+      former->stop();  // the term has resumed after a pause, with a new Claim
     }
     const auto remover = std::make_shared<StateRemover>(turn, state_key, name);
     companion = remover;
-    // A claim cancels its waits when it has ended.
+    // This wait never succeeds. The claim cancels it when the claim ends, which starts the removal.
     turn->add_wait({.attempt = [] { return false; },
                     .fail = machine::if_alive(
                         *remover, [self = remover.get()](const Error&) { self->start(); })});
@@ -102,7 +103,7 @@ class StateRemover final : public machine::Driver<StateRemover>, public session:
         name_(std::move(name)),
         removal_(turn->key(), std::move(state_key), session_.lease()) {}
 
-  // The state goes with the lease.
+  // The store deletes the state together with the lease, so nothing is left to do.
   void on_session_lost(const Error& /*reason*/) override { stop(); }
 
  private:

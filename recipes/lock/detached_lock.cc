@@ -21,15 +21,15 @@ using locks::TokenRequest;
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
 constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
-// Derives the lease id from the nonce, so that a token can find its lease after its key is deleted.
+// Derives the lease id from the key's nonce, so a token finds its lease after the key is gone.
 LeaseId detached_lease_of(const Guard& held) {
   const auto nonce =
       leading_integer<std::uint64_t>(held.key().substr(held.key().rfind('-') + 1), 16);
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// Moves a held lock's keys to a lease of their own. On success `turn` is not released, which would
-// delete them. The session keeps it, so that it can remove a key that a delayed request recreates.
+// Moves a held lock's keys to a new lease. On success, `turn` is not released, since that would
+// delete the keys. The session keeps `turn`, to remove any key that a delayed request recreates.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),

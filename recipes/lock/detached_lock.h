@@ -47,19 +47,20 @@ struct [[nodiscard]] DetachedLock {
   // The lock is held until this time on this host's clock, unless someone releases or removes it.
   Instant valid_until;
 
-  // Blocks until the lock is held and detached. Errors: as for Mutex::acquire() and try_acquire().
-  // invalid_argument: the TTL is out of range. unknown_outcome: the cluster stopped responding in
-  // the last step; the session then removes the lock, or the lock expires after `ttl`.
+  // Blocks until the lock is held and detached. Fails as Mutex::acquire() and try_acquire() do, or
+  // with invalid_argument if the TTL is out of range. After unknown_outcome (the cluster stopped
+  // responding while detaching), the session removes the lock, or the lock expires after `ttl`.
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
                                       const DetachOptions& options,
                                       const AcquireOptions& wait = {});
   static Result<DetachedLock> try_acquire(Session& session, const std::string& name,
                                           const DetachOptions& options);
 
-  // The calls below act on all locks of the token, and `name` may be any of them. They retry until
-  // `timeout`. They fail with invalid_argument if the token is malformed, with refused if the lock
-  // is not detached, and with not_held, changing nothing, if the token is stale. After unavailable
-  // or unknown_outcome, call them again.
+  // The calls below act on all locks of the token, and `name` may be any of those locks. They retry
+  // until `timeout`; after unavailable or unknown_outcome, call them again. Other errors:
+  //   invalid_argument   the token is malformed
+  //   refused            the lock is not detached
+  //   not_held           the token is stale, and nothing was changed
 
   // Restarts the TTL, and returns the new `valid_until`. This works even if the store is full.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,

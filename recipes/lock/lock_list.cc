@@ -97,7 +97,7 @@ class ContenderScan {
           {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
-    // If the leases could not be listed, guess by size: ids that a server chooses exceed 40 bits.
+    // Without the list of leases, guess: a lease id that a server chose has more than 40 bits.
     return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
   }
 
@@ -125,8 +125,8 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   return listed;
 }
 
-// A lock that has strayed into the queue of a running election with hooks must not hide that
-// election. Without the right to read the election's keys, the queue counts as a lock.
+// Marks a queue as an election if an election with hooks is running there, even if the queue also
+// has a lock's key. If the user may not read the election's keys, the queue stays a lock.
 void recognize_elections(Store& store, LockList& list) {
   if (std::ranges::count(list.queues, QueueKind::lock, &ListedQueue::kind) == 0) return;
   const auto root_of = [](const ListedQueue& one) {

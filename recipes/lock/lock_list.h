@@ -10,8 +10,8 @@
 
 namespace conclave {
 
-// What a queue is used for. This library's keys have the use in their names. A key from etcdctl or
-// etcd's Go client counts as a lock key if its value is empty, and as an election key otherwise.
+// What a queue is used for. This library writes the kind into each key's name. A key from etcdctl
+// or etcd's Go client counts as a lock key if its value is empty, and as an election key otherwise.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
   election,  // no key in the queue belongs to a lock, or an election with hooks is running
@@ -32,8 +32,8 @@ struct LockList {
 // Lists all held locks and elections whose names begin with `prefix`, as of a single revision.
 //
 // Caveats. The call scans all keys that begin with `prefix`, and needs permission to read them. It
-// recognizes this library's keys, and keys that end in a lease id, as those of etcdctl and Go's
-// concurrency package do. Use Mutex::list() to see contenders with other kinds of keys.
+// recognizes this library's keys, and keys that end in a lease id, which etcdctl and Go's
+// concurrency package create. Use Mutex::list() to see contenders with other kinds of keys.
 //
 // Blocks for at most 5 s per request, and fails if a read fails. `store` may be a Client.
 Result<LockList> list_locks(Store& store, const std::string& prefix = {});

@@ -31,8 +31,8 @@ Instant surely_alive_until(Instant sent_at, Duration ttl) {
 
 // The state machine of a TokenRequest (see machine/operation.h). It retries until the deadline.
 //
-// It first reads the lock's key, and the keys of any other locks that were taken with that lock. It
-// checks their create revisions, so that a stale token cannot affect a later holder. Then:
+// The machine first reads the lock's key, and the keys of any locks that were taken with that lock.
+// It checks the keys' create revisions, so that a stale token cannot affect a later holder. Then:
 //
 // - detach grants a new lease and moves the keys to it. The keys keep their places in the queues.
 // - renew renews that lease, and release revokes it. Both work even if the store is full.

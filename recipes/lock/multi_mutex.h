@@ -53,7 +53,7 @@ struct MultiMutexOptions {
 };
 
 // Takes up to 32 locks at once: either all of them or none. Two contenders cannot deadlock, in
-// whatever order they name the locks, because each joins all its queues in a single transaction.
+// whatever order they name the locks, because a contender joins all its queues in one transaction.
 //
 // Caveats. While a MultiMutex waits for one lock, it keeps its place in the other queues, so later
 // contenders wait behind it. It can still deadlock with a process that holds one lock and then asks

@@ -95,7 +95,7 @@ bool SharedMutex::lock_for(bool shared, Timeout timeout) {
 }
 
 void SharedMutex::unlock() noexcept {
-  // Declared first, so that the blocking release in its destructor runs after mutex_ is unlocked.
+  // Declared before `guard`, so that the blocking release runs after mutex_ has been unlocked.
   decltype(held_)::node_type released;
   const std::lock_guard guard(mutex_);
   const auto [first, end] = held_.equal_range(std::this_thread::get_id());

@@ -36,8 +36,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 
   bool shared() const { return shared_; }
 
-  // A guard or transaction that a writer has created fails after downgrade(). This keeps a delayed
-  // write from taking effect while readers hold the lock.
+  // A writer's guards and transactions fail once the writer has called downgrade(). This keeps a
+  // delayed write from taking effect while readers hold the lock.
   Guard guard() const;
   GuardedTxn txn() const;
 
@@ -68,8 +68,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 // writer waits for all earlier readers and writers.
 //
 // Caveats. A reader that acquires the lock a second time deadlocks if a writer has queued in
-// between. A new reader reads the keys of all readers between it and the nearest writer, so
-// acquiring gets slower as their number grows.
+// between. A new reader has to fetch the keys of all readers back to the nearest writer, so
+// acquiring gets slower as the number of readers grows.
 //
 // Any thread may call the methods. The Session should outlive the SharedMutex.
 //
@@ -130,14 +130,14 @@ class SharedMutex {
   }
   void unlock_shared() noexcept { unlock(); }
 
-  // Any thread may ask these at any time, as with a Mutex.
+  // These work like Mutex's fence(), valid() and lost(). Any thread may call them at any time.
   Fence fence() const;
   bool valid() const;
   std::stop_token lost() const;
 
-  // Returns the handle of the lock that this thread has taken with the methods above, so that it
-  // can call fence(), txn() or downgrade(). Both unlock methods release it, even after a downgrade.
-  // Aborts the process if this thread holds no such lock.
+  // Returns the handle of the lock that this thread took with lock(), lock_shared() or a try_lock
+  // call. Use it for fence(), txn() or downgrade(). Either unlock method releases the lock, even
+  // after a downgrade. Aborts the process if this thread holds no such lock.
   ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND;
 
  private:

@@ -83,7 +83,7 @@ class Abandonable {
 // when the io_context is destroyed.
 class Waits final : public boost::asio::execution_context::service {
  public:
-  // Asio identifies the service by this member. Its constructor is empty, so it cannot throw.
+  // Asio identifies the service by this member. The id's constructor is empty, so it cannot throw.
   // NOLINTNEXTLINE(bugprone-throwing-static-initialization)
   static inline boost::asio::execution_context::id id;
 
@@ -131,8 +131,8 @@ class Operation final : public Abandonable {
   using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
 
  public:
-  // False for plain callbacks and futures, which have no io_context. Asking them for one would
-  // start Asio's global thread pool.
+  // False for plain callbacks and futures, which have no io_context. Querying their executor for a
+  // context would start Asio's global thread pool.
   static constexpr bool kHasContext =
       !std::is_same_v<AsioExecutor, boost::asio::system_executor> && !requires {
     typename AsioHandler::future_type;
@@ -185,7 +185,7 @@ class Operation final : public Abandonable {
   }
 
  private:
-  // The members that refer to the io_context, and so must be destroyed before it.
+  // These members refer to the io_context, so they must be destroyed before the io_context is.
   struct Pending {
     explicit Pending(AsioHandler given)
         : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
@@ -459,7 +459,7 @@ auto async_release(Held& held, Token&& token) {
       std::forward<Token>(token));
 }
 
-// The same for Permit::release_paused().
+// Like async_release(), but calls Permit::async_release_paused().
 template <class Held, class Token>
 auto async_release_paused(Held& permit, Token&& token) {
   return asio_detail::initiate<Result<void>>(

@@ -20,11 +20,11 @@ namespace conclave {
 //   async_ calls, and calls that never block   work as usual
 //   destructors, including the Client's        finish their work in the background
 //   release, resign, withdraw, leave, close    finish in the background, and return unknown_outcome
-//   commit_and_release()                       does the same
+//   commit_and_release()                       finishes in the background, returns unknown_outcome
 //   next() and wait()                          return a result that is ready, or else fail as below
 //   all other blocking calls                   fail with invalid_argument; lock() etc. throw
 //
-// Both errors have the reason ErrorReason::would_deadlock.
+// In these cases, unknown_outcome and invalid_argument have the reason ErrorReason::would_deadlock.
 //
 // While a handler blocks, no session is renewed and no other handler runs. Blocking calls on other
 // threads still return when they time out or are stopped, with ErrorReason::loop_blocked.
@@ -32,8 +32,8 @@ namespace conclave {
 // The handler is called exactly once, with the result that the blocking call would return. Closing
 // the Session or destroying the Client ends a wait with session_lost. Destroying an Observer or a
 // Directory ends its waits with cancelled. A Mutex, Election or Semaphore may be destroyed during
-// the wait. The handler never runs inside the async_ call, except in a forked child or after the
-// Client has been destroyed. It then gets invalid_argument.
+// the wait. The handler runs inside the async_ call only in a forked child, or after the Client has
+// been destroyed. In those two cases, the handler gets invalid_argument.
 //
 //   mutex.async_acquire({.stop = stop}, [](Result<Lock> lock) {
 //     if (lock) hand_to_a_worker(*std::move(lock));

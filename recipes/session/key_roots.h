@@ -23,8 +23,8 @@ struct Root {
   // If true, `conclave mirror --once` keeps the leases of these keys when it copies them, and the
   // web console shows the keys to visitors who have not logged in.
   bool is_recipe = true;
-  // True if every key under the prefix has a lease. When such a key is absent from the source
-  // cluster, `conclave mirror` deletes its copy even without having seen the deletion.
+  // True if every key under the prefix has a lease. If such a key is missing in the source cluster,
+  // `conclave mirror` deletes the copy, even if the mirror never saw the key being deleted.
   bool is_always_leased = false;
 };
 inline constexpr Root kAll[] = {

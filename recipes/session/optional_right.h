@@ -2,8 +2,8 @@
 
 namespace conclave::session {
 
-// While it exists, this thread's calls of store_calls.h can do without the rights that they need.
-// So the client does not report it as a fault if one is missing; see store/expected_refusal.h.
+// While this object exists, the client does not report a missing permission as a fault when this
+// thread calls a function of store_calls.h. See store/expected_refusal.h.
 class ScopedOptionalRight {
  public:
   explicit ScopedOptionalRight(bool is_optional = true);

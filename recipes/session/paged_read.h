@@ -9,11 +9,11 @@
 
 namespace conclave::session {
 
-// A long read at one revision fails if that revision is compacted meanwhile.
+// With at_one_revision, a long read fails if its revision is compacted before the last page.
 enum class Pages : std::uint8_t { at_one_revision, each_at_newest };
 
-// Reads the range of `get` in pages of `get.limit` keys, for as long as `take` returns true. `take`
-// may move from the page. Blocks. Errors: those of a read, and of `take`.
+// Reads the range of `get` in pages of `get.limit` keys, and passes each page to `take`, which may
+// move from it. Blocks until the range ends, `take` returns false, or a read or `take` fails.
 inline Result<void> read_in_pages(Store& store, Get get, Pages pages,
                                   const std::function<Result<bool>(GetResult& page)>& take) {
   for (;;) {
@@ -28,7 +28,7 @@ inline Result<void> read_in_pages(Store& store, Get get, Pages pages,
   }
 }
 
-// The same for the keys below `prefix`, at one revision.
+// Reads the keys below `prefix` in pages of `page_keys` keys, all at one revision.
 inline Result<void> read_in_pages(Store& store, const std::string& prefix, std::int64_t page_keys,
                                   const std::function<Result<bool>(GetResult& page)>& take) {
   return read_in_pages(store, {.key = prefix, .range_end = prefix_end(prefix), .limit = page_keys},

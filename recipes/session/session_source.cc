@@ -15,7 +15,7 @@ namespace {
 
 using machine::if_alive;
 
-// Limits the requests to a store that fails to grant or revoke a lease.
+// The pause before retrying a failed grant or revoke of a lease, so as not to flood the store.
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
 
 }  // namespace
@@ -149,16 +149,16 @@ void SessionSource::count_wait(InPause in_pause, Duration waited) const {
   if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
 }
 
-// A waiter often learns of a lost lease before its session does. It then sees only that its key was
-// deleted, and fails with not_held. The cause may be a wipe or a restore, so both errors are
-// followed by requeue_delay(), even if the session still looks valid.
+// A waiter may see its key deleted before the session notices that the lease is lost, and then
+// fails with not_held instead of session_lost. Either error may come from a wipe or a restore, so
+// the retry waits for requeue_delay() after both, even if the session still looks valid.
 bool SessionSource::prepare_retry(const Core& session, const Error& error) {
   if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
   if (error.reason == ErrorReason::session_closed) return false;
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   {
     const std::lock_guard lock(mutex_);
-    // A newer session has a delay of its own.
+    // The session has been replaced already, and on_opened() has set the delay for the new one.
     if (session != latest_) return true;
     usable_at_ = usable_at;
   }
@@ -178,7 +178,7 @@ void SessionSource::wake_at(Instant when) {
 }
 
 void SessionSource::wake() {
-  // The lock keeps the notification from coming between a waiter's look at the clock and its sleep.
+  // Lock the mutex, or a waiter that has checked the clock but is not asleep yet would miss this.
   const std::lock_guard lock(mutex_);
   changed_.notify_all();
   async_waits_->wake();
@@ -211,10 +211,10 @@ void SessionSource::open_after(Duration pause) {
 }
 
 void SessionSource::on_opened(const Result<void>& opened) {
-  // The delay counts from now, because a former holder also needs the store to learn of its loss.
+  // Count the delay from now: a former holder cannot learn of its loss while the store is down.
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   std::unique_lock lock(mutex_);
-  // The task that stop_reopening() has posted closes `opening_`.
+  // No cleanup is needed here, because stop_reopening() has posted a task that closes `opening_`.
   if (is_closed_) return;
   if (!opened) {
     open_error_ = opened.error();

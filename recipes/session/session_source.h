@@ -19,11 +19,12 @@
 
 namespace conclave::session {
 
-// What a wait for a session does during the pause that follows a loss.
+// After a session is lost, acquisitions pause for requeue_delay(). This says what a caller that
+// waits for a session does during that pause.
 enum class InPause : std::uint8_t {
   wait,
-  fail,    // with would_block, as a try does
-  ignore,  // for a caller that acquires nothing
+  fail,    // fail with would_block, as try_acquire() does
+  ignore,  // return the session at once; for a caller that acquires nothing
 };
 
 struct SessionWait {
@@ -36,22 +37,22 @@ inline InPause in_pause_for(bool only_if_free) {
   return only_if_free ? InPause::fail : InPause::wait;
 }
 
-// Gives each acquisition of a lock, a permit or a leadership the session on which it runs.
+// Provides the session for each acquisition of a lock, a permit or a leadership.
 //
-// The source of a plain Session always gives the same session. The source of a lasting Session
-// opens a new session after each loss, and repeats the acquisitions that the loss has interrupted.
-// It lets acquisitions use a new session only after requeue_delay().
+// For a plain Session, that is always the same session. For a lasting Session, the source opens a
+// new session after each loss, and retries the acquisitions that the loss has interrupted.
+// Acquisitions may use the new session only after requeue_delay().
 //
-// Threads: any thread may call the public methods. Lifetime: shared. A lasting source stays alive,
-// and keeps opening sessions, until stop_reopening() is called or the client is destroyed.
+// Any thread may call the public methods. Ownership is shared. A lasting source stays alive, and
+// keeps opening sessions, until stop_reopening() is called or the client is destroyed.
 class SessionSource final : public SessionMember,
                             public std::enable_shared_from_this<SessionSource> {
  public:
   using Core = std::shared_ptr<SessionCore>;
 
-  // `first` has been opened. Later sessions get `reopen_with`; nullopt: there are no later ones.
+  // `first` must be open. If `reopen_with` is set, a lost session is reopened with that config.
   static std::shared_ptr<SessionSource> make(Core first, std::optional<SessionConfig> reopen_with);
-  // Only for make().
+  // Call make() instead. The constructor is public only for std::make_shared.
   SessionSource(Core first, std::optional<SessionConfig> reopen_with);
 
   Executor& executor() const { return first_->executor(); }
@@ -61,12 +62,12 @@ class SessionSource final : public SessionMember,
   // Ends all waits for a session. Returns the latest session, which the caller has to close.
   Core stop_reopening();
 
-  // Returns the Result of `attempt(session)`, which blocks until it has acquired something.
-  // `limits` must have the attempt's own stop token and deadline.
+  // Calls `attempt(session)`, which blocks until it has acquired something, and returns its Result.
+  // `limits` must have the same stop token and deadline as `attempt` uses.
   template <class Attempt>
   std::invoke_result_t<Attempt, const Core&> acquire(const SessionWait& limits, Attempt attempt) {
     if (!reopen_with_) return attempt(first_);
-    // Another thread may destroy the handles while this one waits.
+    // Keep this source alive: another thread may destroy the user's handles during the wait.
     const auto keep_alive = shared_from_this();
     for (;;) {
       const Result<Core> session = wait_for_session(limits);
@@ -85,7 +86,7 @@ class SessionSource final : public SessionMember,
     call->limits = limits;
     call->attempt = std::move(attempt);
     call->done = std::move(done);
-    // An executor that shuts down drops its tasks, which would leave the handler uncalled.
+    // An executor drops its tasks when it shuts down, so call the handler from here in that case.
     call->on_shutdown.emplace(executor().shutdown_token(), [weak = std::weak_ptr(call)] {
       if (const auto waiting = weak.lock()) waiting->finish(destroyed_client_error());
     });
@@ -93,7 +94,7 @@ class SessionSource final : public SessionMember,
   }
 
  private:
-  // One async_acquire() of a lasting source, over all its attempts.
+  // The state of one async_acquire() on a lasting source, which is kept from attempt to attempt.
   template <class T>
   struct Call {
     void finish(Result<T> result) {
@@ -119,14 +120,14 @@ class SessionSource final : public SessionMember,
 
   Result<Core> wait_for_session(const SessionWait& limits);
   void async_wait_for_session(const SessionWait& limits, Handler<Core> done);
-  // Returns whether an attempt that has failed on `session` with `error` is to be repeated.
+  // Returns true if an attempt that has failed on `session` with `error` should be retried.
   bool prepare_retry(const Core& session, const Error& error);
 
-  // These two need mutex_. outcome() returns nullopt while the caller has to keep waiting.
+  // Hold mutex_ to call these two. outcome() returns nullopt if the caller has to keep waiting.
   std::optional<Result<Core>> outcome(InPause in_pause) const;
   Error error_of_ended_wait(InPause in_pause, bool was_cancelled, Duration waited) const;
 
-  // These run in the executor's tasks.
+  // These methods run on the executor.
   void follow(const Core& session);
   void on_session_lost(const Error& reason) override;
   void open_after(Duration pause);
@@ -139,7 +140,7 @@ class SessionSource final : public SessionMember,
 
   const Core first_;
   const std::optional<SessionConfig> reopen_with_;
-  // Only the executor's tasks use these three.
+  // These three fields are used only on the executor, so they need no mutex.
   Core opening_;
   LastingRefusal refusal_;
   std::shared_ptr<machine::WaitList> async_waits_;
@@ -148,7 +149,7 @@ class SessionSource final : public SessionMember,
   std::condition_variable_any changed_;
   Core latest_;
   Instant usable_at_ = Instant::min();  // no acquisition begins before this time
-  std::optional<Error> open_error_;     // of the latest attempt to open a session
+  std::optional<Error> open_error_;     // set if the latest attempt to open a session has failed
   bool is_closed_ = false;
 };
 

@@ -32,7 +32,7 @@ bool WriteOrder::needs_repeat(const Txn& sent, const TxnResult& answer) {
 Result<TxnResult> WriteOrder::commit(Store& store, const Txn& txn, const std::string& key,
                                      Duration timeout) {
   const Instant deadline = Timeout(timeout).deadline_from(store.executor().now());
-  // A read costs less than a write that is bound to fail.
+  // No revision is known yet, so read one. That is cheaper than a write whose compare would fail.
   if (revision_ == 0) {
     const Result<GetResult> seen = read(store, {.key = key, .keys_only = true}, timeout);
     if (!seen) return seen.error();

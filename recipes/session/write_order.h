@@ -10,29 +10,30 @@
 
 namespace conclave::session {
 
-// The condition that nobody has put `key` after `revision`. A key that is absent meets it.
+// Returns a compare that succeeds if `key` is absent, or has not been written after `revision`.
 Compare unchanged_since(std::string key, std::int64_t revision);
 
-// A write that got no answer may still be applied much later. To keep it from undoing a newer one,
-// each write requires that its key is unchanged since a revision that the writer saw before sending
-// it. That takes a second request only if a late write, or somebody else, has changed the key.
+// Keeps a delayed write from overwriting a newer one. A write that got no answer may be applied
+// much later, so each write requires that its key is unchanged since a revision that the writer has
+// seen. A second request is needed only if a delayed write or another client changed the key.
 //
-// A writer must not skip a write because the store has that value, if its last write got no answer.
+// After an unanswered write, always send the next write, even if the store already has its value.
 //
-// One object may serve several keys. Threads: any.
+// One object may serve several keys. Any thread may call the methods.
 class WriteOrder {
  public:
-  // The store must have had `revision` already. A recent one saves the second request.
+  // `revision` must be one that the store has reached. The more recent, the rarer a second request.
   explicit WriteOrder(std::int64_t revision = 0) : revision_(revision) {}
   void note_revision(std::int64_t revision) { revision_ = revision; }
 
-  // Adds the condition to `txn`, which writes `key`, and a read of the key to its failure branch.
+  // Returns `txn` with an unchanged_since() compare for `key`, and a read of `key` on failure.
   Txn ordered(Txn txn, const std::string& key) const;
-  // Takes the answer to a transaction from ordered(). Returns true if the key had changed. The
-  // writer then calls ordered() again, unless it has sent a newer value meanwhile.
+  // Call this with the answer to a transaction from ordered(). Returns true if the key had changed.
+  // The writer must then retry with ordered(), unless it has sent a newer value meanwhile.
   bool needs_repeat(const Txn& sent, const TxnResult& answer);
 
-  // Does all of that, and blocks for `timeout` at most. Errors: as in store.h.
+  // Commits `txn` through ordered(), and retries while needs_repeat() is true. Blocks for at most
+  // `timeout`. store.h lists the errors.
   Result<TxnResult> commit(Store& store, const Txn& txn, const std::string& key, Duration timeout);
 
  private:

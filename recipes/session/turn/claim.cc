@@ -9,7 +9,7 @@
 namespace conclave::session {
 namespace {
 
-// A healthy store may take this long to answer, so a shorter wait proves no outage.
+// A healthy store may take this long to answer, so a shorter timeout is not reported as an outage.
 constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
 
 Error overdue_error() {
@@ -30,7 +30,7 @@ struct LastCommit {
   Store::Done<TxnResult> done;
   std::vector<RemoveKey> keys{};
   Result<TxnResult> answer = TxnResult();
-  int open_parts = 2;  // the transaction and the release
+  int open_parts = 2;  // counts down as the transaction and the release finish
 };
 
 }  // namespace
@@ -75,7 +75,8 @@ bool Claim::is_overdue() const {
   return due != Instant::max() && executor().now() >= due;
 }
 
-// A heartbeat and the loss both replace the same limit, so only one of them can happen.
+// A heartbeat races with check_heartbeat(), which gives the claim up. Both compare-and-swap
+// `heartbeat_due_`, so only one of them wins.
 void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) {
   if (!executor().runs_here()) return;
   const Instant now = executor().now();
@@ -83,7 +84,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
   Instant former = heartbeat_due_;
   while (now < former && !heartbeat_due_.compare_exchange_weak(former, due)) {
   }
-  // The running timer finds a later time by itself, so frequent calls cost no tasks.
+  // A later deadline needs no new task, because the timer rereads `heartbeat_due_` when it fires.
   if (former <= due) return;
   caller_runs::post_to_own_thread(executor(),
                                   [self = shared_from_this(), on_overdue = std::move(on_overdue)] {
@@ -94,7 +95,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
 
 void Claim::check_heartbeat() {
   executor().cancel(std::exchange(heartbeat_timer_, 0));
-  // A claim that has lost one of several keys is not `held_`, but still has the others.
+  // Check the phase, not `held_`: a claim that has lost one of several keys still holds the others.
   if (machine_->phase() != ClaimMachine::Phase::holding) return;
   Instant due = heartbeat_due_;
   if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
@@ -104,14 +105,14 @@ void Claim::check_heartbeat() {
     return;
   }
   if (on_overdue_) on_overdue_();
-  // The holder hears of the loss before the next one can get in.
+  // Report the loss before releasing, so that the holder is told before the next waiter gets in.
   report(ClaimLost{overdue_error()});
   machine_->release();
   run();
 }
 
 std::optional<Error> Claim::why_lost() const {
-  // A loss is published before `held_` is cleared.
+  // Read `held_` first: `is_lost_` is set before `held_` is cleared, so no loss can be missed.
   const bool is_held = held_;
   if (is_lost_) return first_loss_;
   if (is_held && is_overdue()) return overdue_error();
@@ -148,7 +149,7 @@ void Claim::end_hold(Instant deadline, std::function<void()> done) {
   const auto ended = [done = std::move(done)](const auto&) { done(); };
   if (!resign_) return release(deadline, ended);
   resign_();
-  // The claim cancels its waits when it has ended.
+  // This wait never succeeds. The claim cancels it when the claim ends, which calls `done`.
   add_wait({.deadline = deadline, .attempt = [] { return false; }, .fail = ended});
 }
 
@@ -158,18 +159,19 @@ void Claim::commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult>
                          done](const Result<TxnResult>& answer) {
     self->end_hold(deadline, [done, answer] { done(answer); });
   };
-  // This is the answer to a guard that has failed.
+  // If the claim is no longer held, answer as if the transaction's guard had failed.
   if (is_lost_ || machine_->phase() != ClaimMachine::Phase::holding) return end_with(TxnResult());
   if (std::exchange(has_last_commit_, true)) return done(TxnResult());
   if (resign_) return store().txn(std::move(txn), deadline, end_with);
 
-  // The release can end first, by its deadline or with the session. Only the answer tells whether
-  // the write was made, so the user hears of it when both have come.
+  // The release can finish first, if it times out or the session ends. Only the transaction's
+  // answer says whether the write was applied, so `done` is called when both have finished.
   const auto last = std::make_shared<LastCommit>(LastCommit{std::move(done)});
   withheld_ = &last->keys;
   release(deadline, [last](const Result<void>&) { last->finish_part(); });
   withheld_ = nullptr;
-  // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
+  // Put the deletes first: conclaved recognizes a release by its first operation, and then lets the
+  // next writes share one disk sync.
   for (const RemoveKey& own : last->keys) txn.success.emplace(txn.success.begin(), Delete{own.key});
   store().txn(std::move(txn), deadline,
               [self = shared_from_this(), last](Result<TxnResult> answer) {
@@ -184,10 +186,10 @@ void Claim::settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnRes
   if (has_deleted) {
     answer->results.erase(answer->results.begin(), answer->results.begin() + std::ssize(keys));
   } else {
-    returns_nonce_ = false;  // the transaction may still be under way
+    returns_nonce_ = false;  // the transaction may still be applied, so do not reuse the keys
   }
   for (const RemoveKey& own : keys) {
-    // An uncertain key may be created once more, and its removal watches for that.
+    // A delayed request may recreate an `uncertain` key, so let remove_key() watch for that.
     if (has_deleted && !own.uncertain) {
       on_removed(own.key == key_, {.found = true, .first_attempt = true});
     } else {
@@ -201,7 +203,7 @@ void Claim::on_session_lost(const Error& reason) {
   machine_->on_session_lost(reason);
   run();
   if (remover_) return;
-  // A session that has ended removes nothing.
+  // A session that has ended deletes no more keys, so stop waiting for the removals.
   removals_ = 0;
   if (ended_) finish_wait(take_error(ended_));
   if (release_done_) finish_release(Error{Errc::session_lost, reason.message, reason.reason});
@@ -275,7 +277,7 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
-  // After a last commit, the hand-over that `resign_` completes deletes the key.
+  // This is no real loss: after commit_and_release(), the hand-over in `resign_` deletes the key.
   if (resign_ && has_last_commit_) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
@@ -294,7 +296,8 @@ void Claim::count_hold() {
   if (since) store().monitor()->count_hold(executor().now() - *since);
 }
 
-// Before the user hears of the end, who may begin the next claim at once.
+// Call this before telling the user that the claim has ended, so that the user's next claim can
+// reuse the nonce.
 void Claim::return_nonce_if_clean() {
   if (!returns_nonce_ || removals_ > 0 || !machine_->ended_cleanly()) return;
   returns_nonce_ = false;
@@ -307,7 +310,7 @@ void Claim::on_removed(bool own_key, Removed removed) {
   if (!removed.found || !removed.first_attempt) returns_nonce_ = false;
   return_nonce_if_clean();
   if (release_done_ && removals_ == 0 && loss_) {
-    // One of several keys was taken away; the others have stayed until now.
+    // One of several keys was lost earlier. The others are deleted now, so report that loss.
     finish_release(take_error(loss_));
   } else if (release_done_ && removals_ == 0) {
     finish_release(own_key_found_ ? Result<void>{}

@@ -41,8 +41,8 @@ Error ClaimMachine::timeout_error() const {
   return {Errc::unavailable, last_error_.message, last_error_.reason};
 }
 
-// A claim never waits for something that will not come. The driver asks for the timer after each
-// step, so this is the place to check that.
+// Also checks that the claim is not stuck, waiting for something that will never happen. The checks
+// are here because the driver calls timer() after each step.
 Instant ClaimMachine::timer() const {
   CONCLAVE_CHECK(phase_ != Phase::entering || pending_ || retry_at_ != Instant::max(),
                  "a contender that enters has a request under way, or will send one");

@@ -13,7 +13,7 @@ namespace conclave::session {
 namespace {
 
 // One asynchronous acquisition. It waits for a slot in the session's EntryGate, which limits
-// concurrent requests, and then starts the Claim. Their callbacks keep this object alive.
+// concurrent requests, and then starts the Claim. The pending callbacks keep this object alive.
 class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
  public:
   AsyncWait(std::shared_ptr<Claim> claim, Claim::Done done)
@@ -75,7 +75,8 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
 // How long a release waits for the store if nobody receives its result, as in a destructor.
 constexpr Duration kQuietTimeout = std::chrono::seconds(1);
 
-// One blocking acquisition. If it fails or throws, a lock that is granted anyway is released.
+// One blocking acquisition. If the claim is granted after the wait has failed or thrown, this class
+// releases the claim.
 class BlockingWait {
  public:
   BlockingWait(const std::shared_ptr<Claim>& claim, const ClaimWait& options)
@@ -85,10 +86,10 @@ class BlockingWait {
     start();
     const std::stop_callback on_stop(options_.stop, [this] { cancel(); });
     try {
-      return wait(/*tells=*/options_.on_status != nullptr);
+      return wait(/*reports_status=*/options_.on_status != nullptr);
     } catch (...) {
       cancel();
-      if (wait(/*tells=*/false)) give_back(claim_, options_.give_back_unused);
+      if (wait(/*reports_status=*/false)) give_back(claim_, options_.give_back_unused);
       throw;
     }
   }
@@ -96,26 +97,27 @@ class BlockingWait {
  private:
   struct Shared : Reply<Result<void>> {
     using Reply::Reply;
-    std::atomic<bool> has_moved = false;  // set when the waiter or holder ahead of us changes
+    std::atomic<bool> queue_moved = false;  // set when the waiter or holder ahead of us changes
   };
 
-  static void give_back(const std::shared_ptr<Claim>& claim, const std::function<void()>& own_way) {
-    caller_runs::post_to_own_thread(claim->executor(), [claim, own_way] {
+  static void give_back(const std::shared_ptr<Claim>& claim,
+                        const std::function<void()>& custom_release) {
+    caller_runs::post_to_own_thread(claim->executor(), [claim, custom_release] {
       machine::mark_own_thread(claim->executor());
-      if (own_way) return own_way();
+      if (custom_release) return custom_release();
       claim->release(claim->executor().now() + kQuietTimeout, [](const Result<void>&) {});
     });
   }
 
   void start() {
     Claim::Done done = [claim = claim_, shared = shared_,
-                        own_way = options_.give_back_unused](const Result<void>& granted) {
-      if (!shared->set(granted) && granted) give_back(claim, own_way);
+                        custom_release = options_.give_back_unused](const Result<void>& granted) {
+      if (!shared->set(granted) && granted) give_back(claim, custom_release);
     };
     std::function<void()> waiting;
     if (options_.on_status) {
       waiting = [shared = shared_] {
-        shared->has_moved = true;
+        shared->queue_moved = true;
         shared->nudge();
       };
     }
@@ -134,7 +136,7 @@ class BlockingWait {
     shared_->nudge();
   }
 
-  Result<void> wait(bool tells) {
+  Result<void> wait(bool reports_status) {
     // Allow extra time, because a failed acquisition deletes its keys before it reports the error.
     Patience patience(executor_, Claim::kRemovalGrace + Patience::kUsualSlack);
     while (!shared_->is_answered()) {
@@ -143,21 +145,21 @@ class BlockingWait {
       std::optional<Duration> length =
           patience.next_wait(is_cancelled_ ? Instant::min() : deadline);
       if (!length) return give_up();
-      if (tells && tell_at_) length = std::min(*length, *tell_at_ - executor_.now());
+      if (reports_status && report_at_) length = std::min(*length, *report_at_ - executor_.now());
       shared_->sleep_for(*length);
-      if (tells && !is_cancelled_ && !shared_->is_answered()) tell_if_due();
+      if (reports_status && !is_cancelled_ && !shared_->is_answered()) report_if_due();
     }
     return shared_->take();
   }
 
-  void tell_if_due() {
+  void report_if_due() {
     const Instant now = executor_.now();
-    const bool has_moved = shared_->has_moved.exchange(false);
-    if (!has_moved && now < tell_at_.value_or(Instant::max())) return;
-    const bool is_stale = has_moved || now >= stale_at_;
+    const bool queue_moved = shared_->queue_moved.exchange(false);
+    if (!queue_moved && now < report_at_.value_or(Instant::max())) return;
+    const bool is_stale = queue_moved || now >= stale_at_;
     const std::int64_t keys = options_.on_status(now - started_, is_stale);
     if (is_stale) stale_at_ = now + status_lifetime(keys);
-    tell_at_ = executor_.now() + status_pause(options_.status_interval);
+    report_at_ = executor_.now() + status_pause(options_.status_interval);
   }
 
   Result<void> give_up() {
@@ -173,7 +175,7 @@ class BlockingWait {
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>(executor_);
   const Instant started_ = executor_.now();
   std::atomic<bool> is_cancelled_ = false;
-  std::optional<Instant> tell_at_;  // when to call on_status next; unset until we have to wait
+  std::optional<Instant> report_at_;  // when to call on_status next; unset until we have to wait
   Instant stale_at_ = Instant::min();
 };
 

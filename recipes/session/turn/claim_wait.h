@@ -25,12 +25,12 @@ constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};
-  // Must match the ClaimMachine's deadline. It lets the caller time out if the executor is blocked.
+  // Must equal the ClaimMachine's deadline. With it, the wait times out even on a blocked executor.
   std::optional<Instant> deadline{};
-  // An optional progress callback, which runs on the waiting thread. It is called once another
-  // contender is found ahead, whenever that contender changes, and every `status_interval`. If
-  // `stale` is true, it should read the queue again. It returns the number of keys that the store
-  // scanned for the read.
+  // An optional progress callback, which runs on the waiting thread. It is called when a contender
+  // is first found ahead, whenever that contender changes, and every `status_interval`. If `stale`
+  // is true, the callback should read the queue again. The callback returns the number of keys that
+  // the store scanned for that read.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
   // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
@@ -48,10 +48,10 @@ Duration status_pause(Timeout interval);
 // Returns the error for a blocking call that gave up because the executor did not respond in time.
 Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
 
-// Starts `claim` and blocks until it is granted. Fails with the error of its ClaimMachine, or with
-// that of error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked
-// child or on the executor's thread. If `on_status` throws, the wait is cancelled and the exception
-// is rethrown.
+// Starts `claim` and blocks until it is granted. Fails with the ClaimMachine's error, or with
+// error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked child or
+// on the executor's thread. If `on_status` throws, the wait is cancelled and the exception is
+// rethrown.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
 // Like wait_for(), but calls `done` instead of blocking. Give the ClaimMachine the same deadline.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);

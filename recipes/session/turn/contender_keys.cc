@@ -85,7 +85,7 @@ void ContenderKeys::note_create_answer(const TxnResult& answer) {
 void ContenderKeys::note_create_error(const Error& error) {
   forbid_reuse();
   if (is_transient(error.code) && machine::may_have_been_applied(error)) note_unanswered_create();
-  // etcd carries out the write that fills its database, although it returns this error.
+  // etcd applies the write that exceeds its quota, even though it returns resource_exhausted.
   if (error.code == Errc::resource_exhausted && !is_uncertain()) creation_ = Creation::created;
 }
 

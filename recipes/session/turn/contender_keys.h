@@ -24,8 +24,8 @@ struct OwnKey {
   std::string key;
   WatchId watch;
   State state = State::unwatched;
-  // For a reader: all older keys above this create revision are known to be other readers, so reads
-  // skip them. It is 0 if no such keys are known.
+  // A reader uses this to skip other readers: every key between this create revision and ours is
+  // known to be a reader's. 0 means that nothing can be skipped.
   std::int64_t skip_above = 0;
 };
 
@@ -46,7 +46,7 @@ inline Watch watch_of_key(std::string key, std::int64_t after) {
 }
 
 // The keys of one contender, one for each lock that it takes. This class builds the requests that
-// create, read, watch and remove them, and interprets the responses. TurnMachine sends the
+// create, read, watch and remove the keys, and interprets the responses. TurnMachine sends the
 // requests.
 class ContenderKeys {
  public:
@@ -60,30 +60,30 @@ class ContenderKeys {
   }
   Result<void> check_names() const;
 
-  // Returns a transaction that reads the queues and creates our keys. If our keys already exist, it
-  // only reads them, so it is safe to retry after a lost response.
+  // Returns a transaction that reads the queues and creates our keys. If our keys already exist,
+  // the transaction only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
-  // The `queue` of SendTxn for that transaction. It is empty if a compare is likely to fail, which
-  // would cost all merged requests a second call.
+  // Returns SendTxn::queue for create_txn(), or "" if TxnMerger must not merge the request. A
+  // compare that is likely to fail rules out merging, as all merged requests would be sent again.
   std::string queue_to_merge(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }
-  // Removes keys that have our names but that we did not create, and returns true if there were
-  // any. A restored backup can bring back such keys, and their earlier owner may have been a
-  // reader.
+  // Removes keys that have the same names as ours but that we did not create. Returns true if there
+  // were any. A restored backup can bring back such keys, and we cannot adopt them, because their
+  // earlier owner may have been a reader.
   bool remove_restored(const TxnResult& answer);
   std::int64_t create_revision() const { return create_revision_; }  // 0: unknown
 
-  // Builds a read of our own keys and of the older keys in each queue. split_read() separates them.
+  // Builds a read of our keys and of the older keys in each queue. split_read() splits the answer.
   Txn read_txn(bool serializable = false);
   std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
   // Returns one result per queue, starting at index `first`, or an empty span if any is missing.
   Reads reads_at(const TxnResult& answer, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
-  // Call this if there is no predecessor. Returns true, and prepares the next read_txn(), if older
-  // keys are still unread, or if a former holder's key must be deleted first (see is_debris()).
+  // Call this if no predecessor was found. Returns true if some older keys are still unread, or if
+  // a former holder's key must be deleted first (see is_debris()). The next read_txn() does that.
   bool needs_another_read(Reads queues);
   bool predecessor_has_left(const std::vector<Event>& events) const;
 
@@ -103,7 +103,7 @@ class ContenderKeys {
   bool are_reusable() const;
 
  private:
-  // `unanswered` never changes again, since a request with no response may create the keys later.
+  // `unanswered` is final, because a request that got no response may create the keys at any time.
   enum class Creation : std::uint8_t { not_created, created, unanswered };
 
   bool is_uncertain() const { return creation_ == Creation::unanswered; }
@@ -117,8 +117,8 @@ class ContenderKeys {
   std::int64_t create_revision_ = 0;
   std::size_t lost_count_ = 0;
   bool keys_not_reusable_ = false;
-  // The number of keys per read. One would not be enough, because keys of nested locks ("a/b"
-  // inside "a") may lie between our key and its predecessor.
+  // The number of keys per read. A single key would not be enough, because keys of nested locks
+  // ("a/b" inside "a") may lie between our key and its predecessor.
   std::int64_t page_size_ = 4;
   std::string debris_;  // a former holder's key without a lease, which the next read_txn() deletes
 };

@@ -10,14 +10,14 @@ namespace {
 
 // At most this many waiters watch the whole queue, because each release wakes all of them.
 constexpr std::int64_t kMostQueueFollowers = 4;
-// Queues longer than this skip the fast path. It can cost an extra scan of the whole queue, and the
-// wait would outlast kFastPathWait anyway.
+// A waiter in a longer queue than this skips the fast path. The fast path can cost an extra scan of
+// the whole queue, and the wait would outlast kFastPathWait anyway.
 constexpr std::int64_t kLongQueue = 2000;
 
 }  // namespace
 
-// Only locks use the fast path. An election's terms are long, and a transfer of leadership deletes
-// the keys of waiting candidates, which must notice that at once.
+// Elections do not use the fast path. Their terms are long, and a waiting candidate must notice at
+// once when a transfer of leadership deletes its key.
 void FastPath::start(Instant now) {
   if (config_.is_lock()) state_ = State::not_following;
   ends_at_ = now + kFastPathWait;
@@ -51,7 +51,7 @@ FastPath::Outcome FastPath::on_notice(Instant now, const WatchNotice& notice) {
     return NeedsRead();
   }
   if (has_begun) {
-    // Read the queue again if the watch started after our last read, since it has missed events.
+    // If the watch started after our last read, events may be missing, so read the queue again.
     const bool has_gap = notice.revision > read_revision_;
     return has_gap ? NeedsRead() : Outcome();
   }
@@ -86,7 +86,7 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // Every linearizable read ends both of these states.
+  // In these two states, the grant rests on watch events or a serializable read, not on a quorum.
   if (is_following() || reads_serializably()) unfollow(State::granted_without_quorum);
 }
 

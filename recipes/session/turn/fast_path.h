@@ -11,14 +11,14 @@ namespace conclave::session {
 // Saves requests when a lock is awaited or held only briefly. Instead of starting its own watches,
 // the contender subscribes to ("follows") a watch that its session keeps open (kept_watches.h). The
 // first few waiters subscribe to the whole queue, so they can take the lock without another read.
-// The others subscribe to their predecessor's key, and then read the queue from their member's own
-// copy, which saves the round trips to a quorum. ../README.md explains why late news is safe.
+// The others subscribe to their predecessor's key, and then do a serializable read of the queue,
+// which needs no round trip to a quorum. ../README.md explains why delayed events are safe.
 class FastPath {
  public:
   struct NeedsRead {};
   struct NeedsSerializableRead {};
-  // The result of on_notice(): nothing to do, the queue must be read again, the updated list of
-  // keys ahead of ours (Reads), or our own key is lost (KeyLoss).
+  // The result of on_notice(). Reads is the updated list of keys ahead of ours, KeyLoss means that
+  // our own key is lost, and monostate means that there is nothing to do.
   using Outcome = std::variant<std::monostate, NeedsRead, NeedsSerializableRead, Reads, KeyLoss>;
 
   FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)
@@ -28,8 +28,8 @@ class FastPath {
   // Subscribes to events after `revision`. Returns false instead if the queue is too long.
   bool follow(const Predecessor& predecessor, std::int64_t revision);
   Outcome on_notice(Instant now, const WatchNotice& notice);
-  // Whether the answer to a serializable read has come too late, or from a member that lags behind
-  // the event that led to the read. False for any other read.
+  // Returns true if the answer to a serializable read is unusable: the fast path's time is up, or
+  // the answer is older than the event that triggered the read. Returns false for other reads.
   bool is_stale(Instant now, std::int64_t revision) const;
   void on_granted(Instant now);
   void stop_following() { unfollow(State::not_following); }

@@ -10,11 +10,12 @@ namespace conclave::session {
 namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
-// The events of this many revisions are replayed to a new subscriber, since an event can arrive
-// before the response that makes a waiter subscribe. A semaphore's batch has many in one revision.
+// A new subscriber gets the events of this many recent revisions, since an event can arrive before
+// the response that makes a waiter subscribe. The limit counts revisions, not events, because a
+// semaphore's batch has many events in one revision.
 constexpr int kRecentRevisions = 8;
-// A watch without subscribers is closed after this many responses, since reopening it is cheaper. A
-// range watch gets a higher limit, because it also sees events while this session holds the lock.
+// A watch without subscribers is closed after this many notices, since reopening is cheaper than
+// receiving more. A range watch has a higher limit, since it also gets events while we hold a lock.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 
@@ -48,7 +49,7 @@ struct KeptWatches::Kept {
 
   Name name;
   std::unique_ptr<WatchHandle> handle;
-  // `recent` has every event after this revision. It is nullopt until the watch has started.
+  // `recent` has every event after the revision `since`, which is unset until the watch starts.
   std::optional<std::int64_t> since;
   std::vector<Event> recent;
   std::map<std::uint64_t, Subscriber> subscribers;
@@ -121,7 +122,7 @@ void KeptWatches::on_notice(Kept& kept, const WatchNotice& notice) {
       break;
     case WatchNotice::Kind::events: {
       if (!kept.since) {
-        // The server did not say at which revision the watch began, so treat this one as its start.
+        // The server did not report the watch's start revision, so use this notice's revision.
         kept.since = notice.revision;
         return kept.notify(watch_began_at(notice.revision));
       }

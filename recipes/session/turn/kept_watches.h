@@ -18,8 +18,8 @@ namespace conclave::session {
 // Each watch starts at the current revision, because etcd serves past events only every 100 ms. A
 // watch without subscribers is closed after a second, or after a few events.
 //
-// Use it only on the executor's thread. Call clear() on that thread before another thread destroys
-// this object.
+// Use this class only on the executor's thread. Call clear() on that thread before another thread
+// destroys the object.
 class KeptWatches {
   struct Kept;
 
@@ -28,7 +28,7 @@ class KeptWatches {
   struct Subscription {
     std::weak_ptr<Kept> kept{};
     std::uint64_t id = 0;
-    // Notices that arrived before subscribe(). Handle them before those that the sink receives.
+    // Notices that arrived before subscribe(). Handle these before any notice that the sink gets.
     std::vector<WatchNotice> earlier{};
   };
 
@@ -36,9 +36,9 @@ class KeptWatches {
   KeptWatches(const KeptWatches&) = delete;
   KeptWatches& operator=(const KeptWatches&) = delete;
 
-  // Sends the events after revision `after` to `sink`. The first notice is `created`. If its
-  // revision is above `after`, the events in between are missing. If `only_key` is set, the sink
-  // gets only those batches of events that include this key.
+  // Sends the events after revision `after` to `sink`. The first notice is `created`. If that
+  // notice's revision is above `after`, the events in between are missing. If `only_key` is set,
+  // the sink gets only the batches of events that include this key.
   Subscription subscribe(Watch watch, std::int64_t after, Sink sink,
                          const std::string& only_key = {});
   void unsubscribe(Subscription& subscription);

@@ -10,7 +10,7 @@
 namespace conclave::session {
 namespace {
 
-// Returns the contender's position in the first of the locks `names` that it does not hold yet.
+// Returns the contender's position in the queue of the first lock in `names` that it still awaits.
 Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::string>& names,
                                       int last_position) {
   Result<QueuePlace> place = QueuePlace();
@@ -63,8 +63,8 @@ Result<std::shared_ptr<Claim>> wait_on_session(const std::shared_ptr<SessionCore
   return turn;
 }
 
-// Turns a wait whose deadline has passed into a try, and gives the turn the wait's deadline.
-void settle_deadline(Instant now, TurnConfig& config, AsyncOptions& options) {
+// Copies the wait's deadline into `config`. If the deadline has passed, the lock is tried once.
+void apply_deadline(Instant now, TurnConfig& config, AsyncOptions& options) {
   if (options.deadline.value_or(Instant::max()) <= now) {
     config.only_if_free = true;
     options.deadline = now + kTryTimeout;
@@ -101,7 +101,7 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   const bool reuses_keys = config.is_lock() && !config.needs_new_key;
-  // A claim makes its machine once.
+  // The claim calls this only once, so `config` can be moved.
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;
     config.nonce = nonce;
@@ -116,7 +116,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource
                                              TurnConfig config, const AcquireOptions& options) {
   return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
                          [&](const std::shared_ptr<SessionCore>& session) {
-                           // Only a lasting session may need the settings for another attempt.
+                           // Copy `config` only for a lasting session, which may retry.
                            return wait_on_session(
                                session, source->is_lasting() ? config : std::move(config), options);
                          });
@@ -132,7 +132,7 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& so
 
 void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
-  settle_deadline(source->executor().now(), config, options);
+  apply_deadline(source->executor().now(), config, options);
   const SessionWait limits{options.stop, options.deadline, in_pause_for(config.only_if_free)};
   auto attempt = [config = std::move(config), options](const std::shared_ptr<SessionCore>& session,
                                                        Handler<std::shared_ptr<Claim>> ended) {
@@ -143,7 +143,7 @@ void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfi
 
 void async_wait_for_turn(const std::shared_ptr<SessionCore>& session, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
-  settle_deadline(session->executor().now(), config, options);
+  apply_deadline(session->executor().now(), config, options);
   async_wait_on_session(session, std::move(config), std::move(options), std::move(done));
 }
 

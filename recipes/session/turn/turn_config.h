@@ -26,7 +26,7 @@ struct TurnConfig {
   std::vector<std::string> also{};    // further locks to take together with `name`
   std::string enters_with{};          // if set, the wait fails with mismatch unless this key exists
   bool needs_new_key = false;         // do not reuse the key of an earlier contender
-  // An election fails with session_lost if a restore has removed its key. A lock always does.
+  // If set, a candidate fails with session_lost when a restore removes its key, as a lock does.
   bool reports_restore = false;
 
   bool is_lock() const { return kind == TurnKind::lock; }

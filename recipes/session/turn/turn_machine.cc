@@ -6,9 +6,9 @@
 //   3. watches the predecessor, and goes back to step 2 when that key is deleted,
 //   4. holds the lock once it has no predecessor, and deletes its key to release the lock.
 //
-// It is safe because a new key always has a higher create revision, so nobody can get ahead of a
-// contender that has seen no predecessor. The contender gets its turn at most once, and only while
-// its session is valid and it has lost none of its keys.
+// The algorithm is safe because a new key always has a higher create revision, so nobody can get
+// ahead of a contender that has seen no predecessor. A contender gets the lock at most once, and
+// only while its session is valid and it has lost none of its keys.
 //
 // These steps come first in this file, and the handling of failures follows. `fast_path_` only
 // saves requests.
@@ -38,7 +38,7 @@ void TurnMachine::start(Moment moment) {
 }
 
 void TurnMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
-  if (std::exchange(asks_about_election_, false)) return on_election_read(moment.now, answer);
+  if (std::exchange(checks_election_, false)) return on_election_read(moment.now, answer);
   if (!answer) return on_request_failed(moment.now, answer.error());
   answered_ = true;
   backoff_.reset();
@@ -66,7 +66,7 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   CONCLAVE_CHECK(underway(), "a contender gets its turn once, and only during the wait");
   phase_ = Phase::waiting;
   if (const auto predecessor = keys_.find_predecessor(queues)) {
-    if (ask_about_election(moment.now, queues)) return;
+    if (check_for_election(moment.now, queues)) return;
     return wait_behind(moment.now, *predecessor);
   }
   if (keys_.needs_another_read(queues)) return reread_queue(moment.now);
@@ -107,11 +107,11 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   }
 }
 
-// Reads the queue again, because the predecessor's deletion alone does not grant the lock. Older
-// contenders may remain, and our own key may be gone too: events of two watches have no fixed
-// order.
+// Reads the queue again. The predecessor's deletion alone does not grant the lock, because older
+// contenders may remain. Our own key may be gone too, and we might not know that yet, since the
+// events of two watches arrive in no fixed order.
 void TurnMachine::reread_queue(Instant now) {
-  asks_about_election_ = false;
+  checks_election_ = false;
   fast_path_.stop_following();
   send(now, keys_.read_txn());
 }
@@ -141,35 +141,35 @@ void TurnMachine::release() {
   keys_.remove();
 }
 
-// The rest of this file handles names that an election has, failed requests, lost keys, timeouts
+// The rest of this file handles name clashes with elections, failed requests, lost keys, timeouts
 // and the fast path.
 
-// A lock that waits in the queue of an election with hooks would block its next failover. So a lock
-// that finds a candidate ahead looks for the records that only such an election has.
-bool TurnMachine::ask_about_election(Instant now, Reads queues) {
+// A lock waiting in the queue of an election with hooks would block the next failover. So if a
+// candidate is ahead, read the election's "m/" records, which only an election with hooks has.
+bool TurnMachine::check_for_election(Instant now, Reads queues) {
   if (!config_.is_lock() || config_.only_if_free) return false;
-  for (; cleared_names_ < keys_.size(); ++cleared_names_) {
-    const OwnKey& own = keys_[cleared_names_];
+  for (; checked_names_ < keys_.size(); ++checked_names_) {
+    const OwnKey& own = keys_[checked_names_];
     const auto is_candidate = [&own](const KeyValue& kv) {
       return kind_of_key(own.prefix, kv.key) == TurnKind::election;
     };
-    if (std::ranges::none_of(std::get<GetResult>(queues[cleared_names_]).kvs, is_candidate))
+    if (std::ranges::none_of(std::get<GetResult>(queues[checked_names_]).kvs, is_candidate))
       continue;
     const std::string records = std::string(roots::kElections) + encode_part(own.name) + "/m/";
     Txn txn;
     txn.success.emplace_back(Get{.key = records, .range_end = prefix_end(records), .limit = 1});
     send(now, std::move(txn));
-    asks_about_election_ = true;
+    checks_election_ = true;
     return true;
   }
   return false;
 }
 
-// A user who may not read the election's keys goes on waiting, and `status` names the lock.
+// If the user may not read the election's keys, keep waiting. `conclave status` reports the clash.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
   if (!answer) expect_refusal();
-  const std::string& name = keys_[cleared_names_++].name;
+  const std::string& name = keys_[checked_names_++].name;
   const auto* records = answer && !answer->results.empty()
                             ? std::get_if<GetResult>(&answer->results.front())
                             : nullptr;
@@ -239,7 +239,7 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
   }
 }
 
-// A holder of several locks keeps the others until release(), since it may still be using them.
+// A holder that loses one of several locks keeps the rest until release(): they may be in use.
 void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
   if (own.state == OwnKey::State::lost) return;
   const Error error = keys_.note_loss(own, loss);

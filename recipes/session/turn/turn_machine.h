@@ -46,7 +46,7 @@ class TurnMachine final : public ClaimMachine {
   void on_queue_read(Moment moment, const TxnResult& answer);
   void hold(Instant now);
 
-  bool ask_about_election(Instant now, Reads queues);
+  bool check_for_election(Instant now, Reads queues);
   void on_election_read(Instant now, const Result<TxnResult>& answer);
 
   void on_request_failed(Instant now, const Error& error);
@@ -66,9 +66,9 @@ class TurnMachine final : public ClaimMachine {
   FastPath fast_path_{config_, keys_, actions_};
   bool needs_empty_queue_ = config_.only_if_free;
   std::string predecessor_;
-  std::size_t cleared_names_ = 0;  // this many of the lock's names belong to no election with hooks
-  bool asks_about_election_ = false;  // the latest request is about the name after those
-  std::int64_t read_revision_ = 0;    // the revision of the last response that showed our keys
+  std::size_t checked_names_ = 0;   // how many of keys_ are known not to clash with an election
+  bool checks_election_ = false;    // the latest request is check_for_election()'s read
+  std::int64_t read_revision_ = 0;  // the revision of the last response that showed our keys
 };
 
 }  // namespace conclave::session

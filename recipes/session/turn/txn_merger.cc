@@ -12,26 +12,28 @@
 namespace conclave::session {
 namespace {
 
-// With no more unanswered requests than this, merging would cost more than it saves.
-constexpr std::size_t kUncrowdedParts = 8;
-// A transaction may have 128 operations, and a part has two at most.
+// Merging starts above this many unanswered requests. With fewer, it costs more than it saves.
+constexpr std::size_t kMergeThreshold = 8;
+// A transaction may have 128 operations, and each merged request has at most two.
 constexpr std::size_t kMostParts = 64;
-// The answer to a merged transaction brings many new requests, so the next one waits for it.
+// How long to gather requests. Wait longer while a merged transaction is in flight, because its
+// answer triggers many new requests.
 constexpr Duration kLingerBehindMerge = std::chrono::milliseconds(1);
 constexpr Duration kLingerOfFirstMerge = std::chrono::microseconds(100);
-// A missing right, or a low limit of operations, would cause the same refusal again.
+// Stop merging for this long after a refusal, since a missing permission or a low limit on
+// operations would cause the same refusal again.
 constexpr Duration kPauseAfterRefusal = std::chrono::minutes(1);
 
 }  // namespace
 
 void TxnMerger::send(machine::SendTxn request, Store::Done<TxnResult> done) {
   if (request.queue.empty() || !store_.lacks_batches()) {
-    send_gathered();  // or a try could overtake the release of its own lock
+    send_gathered();  // first, or a try_acquire() could overtake the release of the same lock
     return machine::send_txn(store_, std::move(request.txn), request.deadline, std::move(done));
   }
   Part part{std::move(request), std::move(done)};
   const Instant now = store_.executor().now();
-  const bool is_crowded = ++unanswered_parts_ > kUncrowdedParts;
+  const bool is_crowded = ++unanswered_parts_ > kMergeThreshold;
   if (!is_crowded || now < paused_until_ || overlaps_gathered(part.request.queue)) {
     send_gathered();
     return send_alone(std::move(part));
@@ -58,7 +60,7 @@ void TxnMerger::send_alone(Part part) {
              });
 }
 
-// The operations are not nested, because etcd 3.4 does not check the rights of nested ones.
+// The operations are not nested, because etcd 3.4 checks no permissions in nested transactions.
 void TxnMerger::send_gathered() {
   if (gathered_.empty()) return;
   store_.executor().cancel(std::exchange(linger_timer_, 0));
@@ -83,9 +85,10 @@ void TxnMerger::send_gathered() {
 void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
   const bool is_refused = !answer && !machine::is_transient(answer.error().code);
   if (is_refused) paused_until_ = store_.executor().now() + kPauseAfterRefusal;
-  // etcd carries out the write that fills its database, although it refuses it.
+  // After a failed compare or a refusal, resend each request alone. A full store is the exception,
+  // because etcd applies the write that exceeds its quota even though it returns an error.
   if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
-    expect_refusal();  // the part that is to blame gets a refusal of its own
+    expect_refusal();  // the request that caused the refusal will be refused again when sent alone
     for (Part& part : parts) send_alone(std::move(part));
     return send_gathered();
   }

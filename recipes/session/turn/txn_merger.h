@@ -11,24 +11,24 @@
 
 namespace conclave::session {
 
-// Saves calls when many threads of one session use different locks on etcd. Requests that create
-// and delete their keys become one transaction, which has all their compares and all their
-// operations for success. If a compare fails, nothing has happened, and each is sent again alone.
-// Merged requests share their revision. They also share a lost answer, and a full store's refusal.
+// Saves calls to etcd when many threads of one session use different locks. The requests that
+// create and delete lock keys are merged into one transaction, with all their compares and success
+// operations. If a compare fails, nothing is applied, and each request is sent again alone. Merged
+// requests get the same revision, and all fail if the answer is lost or the store is full.
 //
 // Invariants:
-// - Of the queues in one transaction, none lies within another. Two keys of one queue must never
-//   share a create revision, because both would hold the lock.
-// - A request is sent again only if the store has surely not carried it out.
-// - A request waits for others only while the session is crowded, and for a millisecond at most.
+// - No two requests in a transaction are for the same queue, or for nested queues. If two keys of
+//   one queue had the same create revision, both would hold the lock.
+// - A request is sent again only if the store has certainly not applied it.
+// - A request is delayed only while many requests are unanswered, and for at most a millisecond.
 //
-// Threads: the executor's tasks. Lifetime: shared; the Store must outlive it.
+// Use this class only on the executor. Ownership is shared, and the Store must outlive the merger.
 class TxnMerger final : public std::enable_shared_from_this<TxnMerger> {
  public:
   explicit TxnMerger(Store& store) : store_(store) {}
 
   Store& store() const { return store_; }
-  // Like machine::send_txn(). Only a request that names its `queue` is merged.
+  // Like machine::send_txn(), but may merge the request with others if `request.queue` is set.
   void send(machine::SendTxn request, Store::Done<TxnResult> done);
 
  private:
@@ -45,7 +45,7 @@ class TxnMerger final : public std::enable_shared_from_this<TxnMerger> {
   Store& store_;
   std::vector<Part> gathered_;
   Executor::TimerId linger_timer_ = 0;
-  std::size_t unanswered_parts_ = 0;  // including the gathered ones
+  std::size_t unanswered_parts_ = 0;  // includes the requests in `gathered_`
   std::size_t unanswered_merges_ = 0;
   Instant paused_until_ = Instant::min();
 };
