@@ -14,12 +14,12 @@ namespace conclave::registry {
 std::string canonical_host(std::string host);
 // Validates and normalizes a host that a user has given. Returns invalid_argument if it is invalid.
 Result<std::string> checked_host(const std::string& host);
-// Whether a result of canonical_host() leads every machine to itself.
+// Whether `host`, a result of canonical_host(), is a loopback address or "localhost".
 inline bool is_loopback_host(std::string_view host) {
   return host.starts_with("127.") || host == "::1" || host == "localhost";
 }
-// Detects an address with a "%", which release 0.1 accepted although no host name has one. Some
-// gateways and DNS resolvers reject a whole list over one such address, so it is not sent to them.
+// Detects an address with a "%", which is invalid in a host name but was accepted by release 0.1.
+// Bridges do not hand these out: one can make a gateway or a DNS resolver reject a whole list.
 inline bool has_impossible_host(std::string_view address) {
   return address.find('%') != std::string_view::npos;
 }

@@ -19,11 +19,11 @@ namespace {
 using registry::checked_host;
 using registry::EntryName;
 
-constexpr std::int64_t kKeysOfPage = 2000;
+constexpr std::int64_t kKeysPerPage = 2000;
 
 Result<void> for_each_key(Store& store, const std::string& prefix,
                           const std::function<Result<void>(const KeyValue&)>& take) {
-  const Get first{.key = prefix, .range_end = prefix_end(prefix), .limit = kKeysOfPage};
+  const Get first{.key = prefix, .range_end = prefix_end(prefix), .limit = kKeysPerPage};
   return session::read_in_pages(store, first, session::Pages::each_at_newest,
                                 [&take](const GetResult& page) -> Result<bool> {
                                   for (const KeyValue& kv : page.kvs) {
@@ -48,8 +48,7 @@ Result<std::vector<InstanceName>> find_instances(Store& store, const KeyTest& is
   return found;
 }
 
-// Computes the new value of a key that overrides an instance's status or weight. "" deletes the
-// key.
+// Computes the new value of an override key from its current one. An empty result deletes the key.
 using OverrideEdit = std::function<std::string(const KeyValue&)>;
 Result<void> edit_override(Store& store, const std::string& key, const OverrideEdit& edit) {
   for (;;) {
@@ -76,8 +75,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
   return names;
 }
 
-// Takes the top layer off an override of this host. Several rollouts may have drained the host, so
-// their layers below it go too.
+// Returns the override's value without its latest drain of `host`. Several rollouts may have
+// drained the same host, so their drains directly beneath the latest are removed too.
 std::string cleared(KeyValue kv, const std::string& host) {
   for (;;) {
     kv.value = registry::without_host_decision(kv, host);
@@ -86,8 +85,8 @@ std::string cleared(KeyValue kv, const std::string& host) {
   }
 }
 
-// Applies `clear` to the drains of election candidates, and adds those that it changes to
-// `names`. If the user lacks permission to read the elections, it does nothing and succeeds.
+// Applies `clear` to the drain keys of election candidates, and adds the changed ones to `names`.
+// Succeeds without a change if the user lacks permission to read the elections.
 Result<void> undrain_candidates(Store& store, const OverrideEdit& clear,
                                 std::vector<InstanceName>& names) {
   constexpr std::string_view kDrainFolder = "/s/drain/";
@@ -125,16 +124,17 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
-  // An operator who has drained the host means that drain, and not those of rollouts.
-  const auto is_operators = [](const EntryName&, const KeyValue& kv, const std::string& at) {
+  // If an operator has drained the host, undo only that drain, and leave the drains of rollouts.
+  const auto is_by_operator = [](const EntryName&, const KeyValue& kv, const std::string& at) {
     return registry::host_mark_of(kv).host == at && registry::host_mark_of(kv).owner.empty();
   };
-  auto own = edit_overrides(store, is_operators, *wanted, [&](const KeyValue& kv) {
-    return is_operators({}, kv, *wanted) ? registry::without_host_decision(kv, *wanted) : kv.value;
+  auto own = edit_overrides(store, is_by_operator, *wanted, [&](const KeyValue& kv) {
+    return is_by_operator({}, kv, *wanted) ? registry::without_host_decision(kv, *wanted)
+                                           : kv.value;
   });
   if (!own || !own->empty()) return own;
-  // A rollout's drain names one address of the machine, but covers the instances at all of them.
-  // Several machines may have an instance at one address, and then it stands for none of them.
+  // A rollout's drain names one address of a machine, but covers its instances at all addresses.
+  // Find the drain that covers this address. If several do, the address is ambiguous: use none.
   std::set<std::pair<std::string, std::string>> drains;  // host and owner
   std::string next_key;
   const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {

@@ -40,7 +40,8 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 // that was set for a single instance after decide_host() is kept.
 //
 // If there is no decide_host() to undo, the call ends a rollout's drain of this host, or of the
-// machine that has an instance there. Its election candidates have "+elect/NAME" as their service.
+// machine that has an instance at this address. The result then also lists that machine's drained
+// election candidates, with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
 // Returns the entries of `conclave elect --register` whose current leader is on this host.

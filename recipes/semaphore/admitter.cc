@@ -10,8 +10,8 @@
 
 namespace conclave::semaphore {
 
-// The limit that the caller asked for is checked against the stored limit only until they have
-// matched once. So the wait does not fail if an operator changes the limit later.
+// Compares the requested limit with the stored limit only until the two have matched once. A waiter
+// therefore does not fail if an operator changes the limit later.
 Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& stored) {
   if (*config_.limit_has_matched && stored) config_.demand.limit = stored->limit;
   Result<StoredLimit> limit = limit_for(config_.demand, stored);
@@ -32,8 +32,8 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = demand.transient && limit.mod_revision == 0;
-  // The record of a run outlives its holder, so a transient semaphore creates none until there is
-  // a checkpoint to keep.
+  // A run's record would outlive the holder and leave garbage behind. So a transient semaphore
+  // creates that record only when there is a checkpoint to keep.
   terms.has_run =
       carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
@@ -83,7 +83,7 @@ Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64
   } else if (run.counted) {
     run = Run{.mod_revision = run.mod_revision};  // so that a new failure is counted too
   }
-  // If the deadline is unchanged, reuse the previous holder's timer key, or its lack of one.
+  // If the deadline is unchanged, keep the previous holder's timer key, and do not add a new one.
   if (own.deadline_ms == previous.deadline_ms) {
     own.timer = previous.timer.empty() ? "" : requests_.keys().timer(demand.id);
   }

@@ -12,12 +12,13 @@ namespace conclave::semaphore {
 
 std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
                                   std::int64_t now_ms) {
-  // With a failure budget each holder needs a run, which only its own process writes.
+  // With a failure budget, do not batch: each holder must write the record of its own run.
   if (seen.behind.empty() || was_refused_ || limit.limit.failure_budget > 0) return {};
   int& restricted = config_.cache->batches_of_own_waiters;
   const bool only_own_waiters = restricted > 0;
   if (only_own_waiters) --restricted;
-  // A waiter that found no stored limit has not been checked against the limit in force.
+  // A waiter that found no stored limit names the limit that it expects, in `transient_limit`. That
+  // value has not been checked yet, so it is compared with ours below.
   const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
   std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;
   for (const auto& [ticket, passed] : seen.ahead) room -= passed.weight;
@@ -45,7 +46,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
     fields.set("slot", slot);
     fields.set("since_ms", std::max(now_ms, fields.bounded_number("since_ms")));
     fields.set("batch", std::ssize(admitted) + 1);
-    // A waiter's key ends with its lease, so this compare also ensures that the lease exists.
+    // The waiter's key expires with its lease, so this also checks that the lease exists.
     Txn admission;
     admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
     const std::string holder_key = requests_.keys().holder_of_waiter(waiter->key);

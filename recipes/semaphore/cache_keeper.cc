@@ -10,13 +10,13 @@
 namespace conclave::semaphore {
 namespace {
 
-// The session owns this object, as one of its companions.
+// Updates a SessionCache, and drops it when unused. SessionCore::companions() owns this object.
 class CacheKeeper final : public session::SessionMember {
  public:
   CacheKeeper(session::SessionCore& session, std::string holders_prefix)
       : session_(session),
         holders_prefix_(std::move(holders_prefix)),
-        // With its highest bit set, a nonce has 16 hexadecimal digits.
+        // Set the highest bit, so that every nonce has 16 hexadecimal digits.
         next_nonce_(session.draw_nonce() | std::uint64_t{1} << 63) {}
 
   void add_contender(PermitConfig& config) {
@@ -31,10 +31,10 @@ class CacheKeeper final : public session::SessionMember {
   void on_session_lost(const Error& /*reason*/) override { stop(); }
 
  private:
-  // Receiving one notice costs about as much as reading this many holders.
+  // Receiving one watch notice costs about as much as reading this many holders.
   static constexpr std::int64_t kHoldersPerNotice = 16;
 
-  // The table tolerates missed deletions, so a watch that starts late needs no repair.
+  // Watches for released permits. The watch may start late: HolderTable tolerates missed deletions.
   void follow_releases() {
     const Watch releases{
         .key = holders_prefix_, .range_end = prefix_end(holders_prefix_), .no_put = true};
@@ -46,7 +46,7 @@ class CacheKeeper final : public session::SessionMember {
 
   void on_notice(const WatchNotice& notice) {
     std::shared_ptr<HolderTable>& table = cache_->holders;
-    // The store may have been restored, and may then have other holders.
+    // A compaction may be a sign of a restore, which can bring back holders that the table lacks.
     if (notice.kind == WatchNotice::Kind::compacted) table.reset();
     if (!table || ++notices_since_use_ > 2 + table->size() / kHoldersPerNotice) {
       return session_.watches().unsubscribe(subscription_);
@@ -63,7 +63,7 @@ class CacheKeeper final : public session::SessionMember {
     }
     timer_ = 0;
     stop();
-    // This destroys the keeper. Contenders that still wait or hold go on using the cache.
+    // This destroys `*this`. Contenders that still wait or hold a permit keep the cache alive.
     session_.companions().erase(std::string(holders_prefix_));
   }
 

@@ -5,13 +5,13 @@
 
 namespace conclave::semaphore {
 
-// Gives a new contender the cache that its session has for the semaphore, and a nonce. The session
-// drops the cache some seconds after its last new contender. While the cache has a table of
-// holders, the session follows their releases, as long as that is cheaper than reading them again.
+// Sets `config.cache` to the session's cache for this semaphore, and assigns `config.nonce`. The
+// session drops the cache a few seconds after the last call. While the cache has a table of
+// holders, the session watches for releases, unless rereading the holders would be cheaper.
 //
-// The nonces that are drawn for one cache count down from a random number. So the contenders'
-// holder keys have a common prefix, which one watch covers, and tickets of the same revision sort
-// in the order of the requests.
+// The nonces of one cache count down from a random number. The session's holder keys therefore
+// share a prefix, so that one watch covers them all. Also, queue keys that are made from the same
+// revision sort in the order of the requests.
 //
 // Call it on the session's executor.
 void join_session_cache(session::SessionCore& session, PermitConfig& config);

@@ -11,9 +11,9 @@
 
 namespace conclave::semaphore {
 
-// Counts holders that failed, died or missed their deadline against the semaphore's failure budget.
-// The first waiter does this before it takes a permit. Otherwise it could replace a holder whose
-// failure should have frozen the semaphore.
+// Charges the semaphore's failure budget for each holder that failed, died or missed its deadline.
+// The first waiter does this before it takes a permit. Otherwise the waiter could replace a holder
+// whose failure should have frozen the semaphore.
 class FailureCounter {
  public:
   explicit FailureCounter(PermitRequests& requests) : requests_(requests) {}

@@ -12,9 +12,9 @@
 
 namespace conclave::semaphore {
 
-// The weights and slots of a semaphore's holders. The table has every holder that existed at
-// revision(). It may also have holders that had left by then, so an admission that is based on the
-// table can be too cautious, but cannot exceed the limit.
+// Caches the weights and slots of a semaphore's holders. The table has every holder that existed at
+// revision(), and may also have some that were already released. So it can overestimate the usage,
+// but an admission that is based on the table never exceeds the limit.
 class HolderTable {
  public:
   // `holders` are the keys that a read at `revision` has found below Keys::holders.
@@ -23,12 +23,12 @@ class HolderTable {
   // Advances to `revision`, which must not be below revision(). `changed` must include every holder
   // that was written after revision().
   void advance(std::int64_t revision, const std::vector<KeyValue>& changed);
-  // Takes note of a deleted holder. The holder leaves the table when the table reaches the event's
-  // revision.
+  // Records that a holder's key was deleted. The holder is removed from the table once advance()
+  // reaches the event's revision.
   void note_deletion(const Event& event);
 
-  // What the holders take up, apart from those whose keys are in `released`. `zone_prefix` is the
-  // prefix of the keys that count towards Usage::zone_weight, or empty if none do.
+  // Returns the used weight and the free slots, ignoring the holders whose keys are in `released`.
+  // Keys that begin with `zone_prefix` count towards Usage::zone_weight; none do if it is empty.
   Usage usage(const std::string& zone_prefix, const std::set<std::string>& released = {}) const;
   std::int64_t revision() const { return revision_; }
   std::int64_t size() const { return static_cast<std::int64_t>(entries_.size()); }
@@ -45,7 +45,7 @@ class HolderTable {
   std::size_t prefix_size_;
   std::int64_t revision_;
   std::map<std::string, Entry> entries_{};
-  std::map<std::string, std::int64_t> deleted_at_{};  // the revisions of the noted deletions
+  std::map<std::string, std::int64_t> deleted_at_{};  // the revision at which each key was deleted
 };
 
 }  // namespace conclave::semaphore

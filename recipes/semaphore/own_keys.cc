@@ -13,8 +13,8 @@ void OwnKeys::note_admitted(std::int64_t create_revision) {
 void OwnKeys::note_error(Request::Kind request, const Error& error) {
   if (request == Request::Kind::read || request == Request::Kind::other_write) return;
   if (error.code == Errc::unavailable || error.code == Errc::permission_denied) return;
-  // After another refusal the keys may exist, for etcd carries out the write that fills it. But
-  // only a request without an answer can create them later.
+  // Even a refused write may have created its keys: etcd applies the write that exceeds its quota.
+  // But only after a transient error can the request still be in flight and create them later.
   unanswered_.insert(request);
   if (machine::is_transient(error.code)) may_arrive_late_ = true;
 }
@@ -30,8 +30,8 @@ bool OwnKeys::may_be_admitted_from_queue() const {
   return requests_.is_admissible() && queued_;
 }
 
-// A delayed entry can create the waiter's key at any time. Another waiter may then admit that key
-// before the session has removed it.
+// A delayed request to join the queue can create our queue key at any time. Another waiter may then
+// grant us a permit before our session has removed that key.
 bool OwnKeys::may_be_admitted_after_late_entry() const {
   return requests_.is_admissible() && has_unanswered_entry();
 }
@@ -41,7 +41,7 @@ void OwnKeys::remove_all() {
                         may_be_admitted_from_queue() || may_be_admitted_after_late_entry();
   // Keep a permit that was taken over from an earlier process, because its work is unfinished.
   if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
-  // In this case, the removal of the holder's key deletes the key at the gate as well.
+  // If another waiter may have admitted us, remove_holder() above deletes our queue key too.
   if (may_be_admitted_from_queue()) queued_ = false;
   remove_from_queues();
 }
@@ -60,19 +60,19 @@ void OwnKeys::remove_from_queues() {
 void OwnKeys::remove_holder(RunEnd run_end) {
   const bool late = unanswered_.contains(Request::Kind::admission);
   const bool durable = config_.demand.durable;
-  const bool ends_place_at_gate = (late && durable) || may_be_admitted_from_queue();
+  const bool removes_gate_key = (late && durable) || may_be_admitted_from_queue();
   const bool may_appear = (late && !durable) || may_be_admitted_after_late_entry();
   session::RemoveKey removal{.key = requests_.holder_key(),
                              .create_revision = holder_revision_,
                              .uncertain = may_appear && may_arrive_late_,
                              .outlives_session = durable,
-                             .prerequisite = ends_place_at_gate ? requests_.gate_key() : ""};
+                             .prerequisite = removes_gate_key ? requests_.gate_key() : ""};
   if (!requests_.receipt_key().empty()) {
     removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
   }
   const PermitTerms& terms = *config_.terms;
   const std::string timer = requests_.keys().timer(config_.demand.id);
-  // In a transient semaphore, the first checkpoint creates the run.
+  // In a transient semaphore, saving the first checkpoint creates the run's record.
   const bool may_have_run = terms.has_run || !terms.checkpoint_key.empty();
   if (terms.has_run && run_end == RunEnd::unused && terms.replaced_run) {
     removal.with.emplace_back(Put{.key = terms.run_key, .value = terms.replaced_run->encode()});

@@ -42,7 +42,7 @@ class OwnKeys {
   bool queued_ = false;
   std::int64_t holder_revision_ = 0;  // the create revision of the holder's key, or 0 if unknown
   std::set<Request::Kind> unanswered_{};
-  bool may_arrive_late_ = false;  // one of those may still be under way
+  bool may_arrive_late_ = false;  // a request in `unanswered_` may still be in flight
 };
 
 }  // namespace conclave::semaphore

@@ -16,7 +16,7 @@
 
 namespace conclave::semaphore {
 
-// After an outage, waiters pause this long, so that holders can write back permits the store lost.
+// After an outage, waiters pause this long, so that holders can write back any lost permits.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
 // Monitors a permit that belongs to one host and has no lease, and writes it back if the store
@@ -29,9 +29,9 @@ inline constexpr std::chrono::seconds kReinstatementGrace{5};
 // gone but its receipt exists, then an operator, a deadline or another host has revoked the permit.
 //
 // If both keys are gone, either the holder has finished or the store has lost data. The host's disk
-// may be out of date, so a third key decides. It is never deleted, and holds a number that grows
-// with each permit for this id. If that number is missing or lower than ours, data was lost. The
-// permit is then written back, even above the limit, because the host is still working.
+// may be out of date, so the keeper checks a third key. That key is never deleted, and holds a
+// number that grows with each permit for this id. If the number is missing or lower than ours, data
+// was lost. Since the host is still working, the permit is then written back, even above the limit.
 class PermitKeeper {
  public:
   enum class Goal : std::uint8_t {
@@ -68,7 +68,7 @@ class PermitKeeper {
   // Returns a token that fires when the permit is found to be revoked. It fires even if the thread
   // that handles this object's events is blocked on disk I/O.
   std::stop_token lost() const { return lost_.get_token(); }
-  // Whether a write-back of the permit, or the job's result, was sent. Call them only after Ended.
+  // Whether the keeper has tried to write back the permit, or the result. Call only after Ended.
   bool has_reinstated() const { return has_reinstated_; }
   bool has_sent_result() const { return has_sent_result_; }
 
@@ -87,12 +87,12 @@ class PermitKeeper {
   explicit PermitKeeper(Goal goal) : goal_(goal) {}
 
   virtual Txn read_request() const = 0;
-  // Parses and saves the response to read_request(), for use by the next three functions.
+  // Parses and saves the response to read_request(), for on_held(), reinstate() and conclude().
   virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) = 0;
   // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
-  // Called when the permit is gone. If the job is over, it must call send() or end() and return
+  // Called when the permit is gone. If the job is over, this must call send() or end(), and return
   // true.
   virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void on_updated(std::int64_t /*revision*/) {}

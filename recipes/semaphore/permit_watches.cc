@@ -29,9 +29,9 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
   bool shares_queue_watch = seen.older_lease == config_.lease;
   if (requests_.is_admissible() && obstacle.kind == Obstacle::Kind::older_waiter) {
-    // Include our own key. A batch can admit us without the waiter ahead, if that one joined late.
+    // Watch our own key too: a batch can admit us but miss the waiter ahead, if that joined late.
     ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
-    // A watch of the whole queue reports each batch, which pays only if few batches come before us.
+    // Watching the whole queue wakes us for every batch, so do it only if few batches are ahead.
     const std::int64_t batch = config_.cache->batch_size;
     if (batch > 1 && seen.older_count <= kMostBatchesAhead * batch) shares_queue_watch = true;
   }
@@ -47,7 +47,7 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
 
 // The waiters of one session share a watch of the whole queue, and a watch of their holder keys.
 void PermitWatches::follow_queue(const Reading& seen) {
-  constexpr std::size_t kCountingDigits = 8;  // of the nonce; see cache_keeper.h
+  constexpr std::size_t kCountingDigits = 8;  // the nonce's last digits; see cache_keeper.h
   const std::string queue = seen.older.substr(0, seen.older.rfind('/') + 1);
   actions_.emplace_back(session::Follow{
       {.key = queue, .range_end = prefix_end(queue), .no_put = true}, seen.revision, seen.older});

@@ -34,7 +34,7 @@ class PermitWatches {
   void watch_ahead(const Reading& seen, const Obstacle& obstacle);
   void watch_all(Instant now, const Reading& seen, const Obstacle& obstacle, bool may_be_at_gate);
   void watch_holder(std::int64_t after) { watch(kOwnKey, {.key = requests_.holder_key()}, after); }
-  // Remembers for the session's later waiters how many were admitted together with this one.
+  // Records the size of the batch that admitted us, as an estimate for the session's later waiters.
   void note_batch(std::int64_t size);
   void stop_following();
   void stop_all();
@@ -45,9 +45,9 @@ class PermitWatches {
   // revision. etcd delivers events to such a watch up to 100 ms late. The caller should then read
   // the store again, unless an event arrives within kLateWatchGrace.
   bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
-  // These look at a notice of the session's watches. The first returns the contender's holder key
-  // if another waiter has just created it. The second tells whether that event is probably about to
-  // come, because the contender's key at the gate is gone.
+  // Both functions inspect a notice from the session's shared watches. own_admission_in() returns
+  // our holder key if another waiter has just created it, or else nullptr. announces_admission()
+  // returns true if our queue key was deleted, which usually means that the holder key will follow.
   const KeyValue* own_admission_in(session::WatchId id, const WatchNotice& notice) const;
   bool announces_admission(session::WatchId id, const WatchNotice& notice) const;
   bool has_event_after(std::int64_t revision) const { return event_revision_ > revision; }
@@ -66,9 +66,9 @@ class PermitWatches {
   std::vector<session::ClaimAction>& actions_;
   Mode mode_ = Mode::session_watch;
   Instant fast_path_end_ = Instant::max();
-  bool following_ = false;           // the contender is subscribed to a watch of its session
-  bool follows_admissions_ = false;  // one such watch reports the session's new holders
-  std::map<session::WatchId, std::pair<std::string, std::string>> watched_keys_{};  // the ranges
+  bool following_ = false;           // we are subscribed to one of the session's shared watches
+  bool follows_admissions_ = false;  // we are also subscribed to the watch of new holder keys
+  std::map<session::WatchId, std::pair<std::string, std::string>> watched_keys_{};  // key ranges
   std::int64_t event_revision_ = 0;
 };
 

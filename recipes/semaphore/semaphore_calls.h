@@ -15,14 +15,14 @@ namespace conclave::semaphore {
 // Like Semaphore::status(), with the same errors, but faster because it does not read the waiters.
 Result<SemaphoreState> status_without_queue(Store& store, const std::string& name);
 
-// Adds the new failures to the stored count. Call it before removing a run or its holder. Otherwise
-// a semaphore that status() has shown as frozen by that run's failure would admit holders again.
+// Adds new failures to the stored count. Call this before removing a run or its holder. Otherwise
+// the run's failure would be forgotten, and a semaphore that status() showed as frozen would thaw.
 Result<void> count_failures(Store& store, const std::string& name,
                             Duration timeout = std::chrono::seconds(5));
 
-// These read and write a checkpoint without a Permit, as a holder's child process must. `txn` is an
-// uncommitted transaction with the permit's Guard, and `key` comes from Keys::checkpoint(). The
-// errors are those of Permit::save_checkpoint().
+// Read and write a checkpoint without a Permit object, for use in a holder's child process. `txn`
+// is an uncommitted transaction with the permit's Guard, and `key` comes from Keys::checkpoint().
+// The errors are those of Permit::save_checkpoint().
 Result<std::optional<std::string>> read_checkpoint(GuardedTxn txn, const std::string& key,
                                                    Duration timeout = std::chrono::seconds(5));
 Result<void> write_checkpoint(const GuardedTxn& txn, const std::string& key,

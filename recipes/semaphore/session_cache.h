@@ -7,21 +7,21 @@
 
 namespace conclave::semaphore {
 
-// What the contenders of one session have learned about a semaphore. It only saves requests: each
-// transaction that relies on the cache compares what it relies on. The contenders use the cache on
-// the session's executor, and cache_keeper.h decides how long it lives.
+// State of one semaphore that all contenders of a session share, to save requests. Stale data is
+// safe, because each transaction has compares for the cached values that it relies on. Use the
+// cache only on the session's executor. cache_keeper.h decides how long the cache lives.
 struct SessionCache {
-  // The holders, if there are too many to read them for each admission. Otherwise null.
+  // The cached holders. Null unless there are too many holders to read them for each admission.
   std::shared_ptr<HolderTable> holders{};
 
-  // For QuickEntry.
-  std::int64_t revision = 0;  // the highest that a contender has seen
-  int queue_is_busy_for = 0;  // counts down with each waiter that finds nobody ahead
+  // QuickEntry uses these two fields to join a busy queue with fewer requests.
+  std::int64_t revision = 0;  // the highest store revision that a contender has seen
+  int queue_is_busy_for = 0;  // the queue counts as busy until this many waiters find nobody ahead
 
-  // For PermitWatches: about how many waiters were admitted together lately.
+  // The approximate size of recent batches. PermitWatches uses it to choose a watch.
   std::int64_t batch_size = 1;
 
-  // For Batch: so many further batches include only waiters of this session.
+  // After a refused batch, this many further batches admit only this session's waiters.
   int batches_of_own_waiters = 0;
 };
 

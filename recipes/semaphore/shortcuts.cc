@@ -8,9 +8,9 @@
 namespace conclave::semaphore {
 namespace {
 
-// How long the oldest waiter may leave its room unused. The time grows with the place in the queue,
-// so that the waiters do not all pass at once.
-Duration patience_behind(const Reading& seen) {
+// Returns how long the oldest waiter may leave a free permit unused before we overtake it. Waiters
+// further back in the queue wait longer, so that they do not all overtake at once.
+Duration overtake_delay(const Reading& seen) {
   return std::chrono::milliseconds(std::min<std::size_t>(500 + 50 * seen.ahead.size(), 2000));
 }
 
@@ -35,8 +35,7 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
   }
   requests_.draw_ticket(seen.revision, *limit);
   // Join the queue before recording failures or taking a durable permit. These writes have no
-  // lease, so they need a compare on our queue key to stop them from landing after we have given
-  // up.
+  // lease. A compare on our queue key keeps them from being applied after we have given up.
   const bool counts = seen.first && limit->limit.failure_budget > 0;
   if (counts && !uncounted_failures(seen, now_ms).empty()) return std::nullopt;
   const bool room = has_room_after_waiters(seen, *limit);
@@ -51,7 +50,7 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
 std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen) {
   if (seen.ahead.empty()) return wait_behind(now, seen);
   const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
-  // The limit may change again before a waiter is first, so only a try fails here.
+  // The limit may change again before we are first in the queue, so only try_acquire() fails here.
   if (!limit) return config_.only_if_free ? Step(limit.error()) : wait_behind(now, seen);
   const bool room = has_room_after_waiters(seen, *limit);
   if (!room && config_.only_if_free) return no_room(*limit);
@@ -62,11 +61,12 @@ std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen
   if (is_confirmed && room) return std::nullopt;
   return Obstacle{.kind = Obstacle::Kind::older_waiter,
                   .key = seen.older,
-                  .recheck_at = (is_confirmed ? now : stall_->since) + patience_behind(seen)};
+                  .recheck_at = (is_confirmed ? now : stall_->since) + overtake_delay(seen)};
 }
 
-// Each admission fails one that another waiter has on its way. So a stall counts only from the
-// latest admission on, or a stream of passing waiters could starve one that is merely slow.
+// Tracks how long the oldest waiter has been stalled. The time restarts with each new holder,
+// because a new holder makes the oldest waiter's pending transaction fail. Otherwise a stream of
+// overtaking waiters could starve a waiter that is only slow.
 void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit) {
   const auto& [ticket, waiter] = *seen.ahead.rbegin();
   const Demand oldest{.weight = waiter.weight, .zone = waiter.zone};
@@ -78,11 +78,11 @@ void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredL
       (!stall_->is_confirmed && seen.latest_admission > stall_->revision)) {
     stall_ = Stall{.ticket = ticket, .since = now, .revision = seen.revision};
   }
-  if (now >= stall_->since + patience_behind(seen)) stall_->is_confirmed = true;
+  if (now >= stall_->since + overtake_delay(seen)) stall_->is_confirmed = true;
 }
 
-// A dead waiter causes no event, and a release must not wake the whole queue. So a waiter looks
-// again by a timer: the more seldom, the further back it is and the longer nothing has moved.
+// A dead waiter causes no watch event, and a release must not wake the whole queue, so waiters also
+// poll. The interval grows with our position in the queue, and with the time since the queue moved.
 Obstacle QueueBypass::wait_behind(Instant now, const Reading& seen) {
   constexpr std::int64_t kAlwaysNearWaiters = 32;
   constexpr Duration kPausePerWaiter = std::chrono::milliseconds(500);
@@ -119,7 +119,7 @@ Request QuickEntry::first_request() const {
 }
 
 Request QuickEntry::entry(const Reading& seen) const {
-  // Only a first attempt may be brief, because a later one has to look for what the first has done.
+  // Only the first attempt may use the cheaper request: a retry must look for the first's write.
   const bool expects_others = seen.level == Level::outside && !seen.first && !config_.only_if_free;
   return expects_others && requests_.is_admissible() ? requests_.enter_briefly()
                                                      : requests_.enter();
@@ -136,7 +136,7 @@ std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& 
 void QuickEntry::remember(const Reading& seen, const Request& request) {
   constexpr int kBusyEntries = 4;
   SessionCache& cache = *config_.cache;
-  // The store has gone back, as after a restore, so all that the session has learned is void.
+  // The store's revision has decreased, as after a restore, so the whole cache is invalid.
   if (seen.revision < request.session_revision) cache = {};
   cache.revision = std::max(cache.revision, seen.revision);
   if (request.kind != Request::Kind::entry || seen.own_gate == 0) return;
@@ -153,9 +153,9 @@ bool HolderCache::needs_full_read(const Reading& seen) {
     cached.reset();
     return true;
   }
-  // A zone's first waiter reads only the holders of its zone.
+  // Do not cache what a waiter in a zone's queue has read: it covers only that zone's holders.
   if (!seen.table || seen.level == Level::zone) return false;
-  // Failures show only in the runs, so a contender with a failure budget always reads everything.
+  // With a failure budget the cache is useless: each admission must read all runs to find failures.
   const bool is_useful = seen.limit && seen.limit->limit.failure_budget == 0 &&
                          seen.holder_count >= config_.fewest_cached_holders &&
                          seen.table->size() <= 2 * seen.holder_count;
@@ -194,7 +194,7 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   // The events may be stale, and a delayed request may have added an older waiter.
   for (const std::string& key : released) request.txn.compares.push_back(absent(key));
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
-  // Our read may be hours old. A waiter with an old ticket may have joined within the batch since.
+  // Our read may be hours old. Check that no waiter has since joined between the batch's members.
   if (request.admits_others) {
     const auto others = static_cast<std::size_t>(config_.terms->own.batch - 1);
     request.txn.compares.push_back({.key = seen->behind.at(others - 1).key,

@@ -20,12 +20,12 @@ class QueueBypass {
   // holder has the same id, takes over its permit if that is durable, and otherwise waits for it.
   std::optional<Step> on_arrival(const Reading& seen, Request::Kind last_request,
                                  std::int64_t now_ms);
-  // Decides for a contender that is not first. If the oldest waiter has room and does not take it,
-  // it may be dead. After a while, the contender then passes, if there is room for it and for all
-  // who are ahead. Without that room a try fails, and any other contender keeps waiting.
+  // Decides what a contender does behind other waiters. An oldest waiter that leaves a free permit
+  // unused may be dead. After a delay the contender overtakes it, if the limit has room for the
+  // contender and all waiters ahead. Without that room, try_acquire() fails and acquire() waits.
   std::optional<Step> behind_waiters(Instant now, const Reading& seen);
-  // Call this before a read that a timer has caused. Only such a read begins the surveys, so a
-  // queue that moves pays nothing for them.
+  // Call this before a read that the poll timer triggers. Near the head of the queue, it turns on
+  // surveys: reads of all holders and all waiters ahead. A moving queue never pays for surveys.
   void survey_if_near() {
     if (is_near_ && !config_.only_if_free) requests_.set_surveying(true);
   }
@@ -33,11 +33,11 @@ class QueueBypass {
   bool has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const;
 
  private:
-  // An oldest waiter that has had room since `since`, while nobody was admitted.
+  // Records that the oldest waiter has left a free permit unused, while nobody else was admitted.
   struct Stall {
     std::string ticket;
     Instant since;
-    std::int64_t revision = 0;  // the store's, at that time
+    std::int64_t revision = 0;  // the store's revision at `since`
     bool is_confirmed = false;
   };
 
@@ -49,12 +49,12 @@ class QueueBypass {
   PermitRequests& requests_;
   Admitter& admitter_;
   std::optional<Stall> stall_{};
-  std::int64_t older_count_ = 0;  // in the latest reading
+  std::int64_t older_count_ = 0;  // the number of waiters ahead of us at the latest read
   Instant older_count_since_{};
-  bool is_near_ = false;  // so few are ahead that a survey is worth its cost
+  bool is_near_ = false;  // few enough waiters are ahead that reading them all is worth the cost
 };
 
-// Saves requests on the way into a queue that the session has lately found busy. The contender does
+// Joins the queue with fewer requests if the session has recently found it busy. The contender does
 // not check whether it could skip the queue: it reads only the limit, and then the waiter ahead.
 class QuickEntry {
  public:
@@ -62,7 +62,7 @@ class QuickEntry {
       : config_(config), requests_(requests) {}
 
   Request first_request() const;
-  // Returns the entry of a contender that has drawn its ticket, and has seen `seen`.
+  // Returns the request that joins the queue. Call PermitRequests::draw_ticket() first.
   Request entry(const Reading& seen) const;
   // Call this with each response. Returns nullopt if the normal algorithm can go on from `seen`.
   std::optional<Step> on_response(const Reading& seen, const Request& request);
@@ -74,14 +74,14 @@ class QuickEntry {
   const PermitRequests& requests_;
 };
 
-// Decides when the session keeps a table of the holders, and when a contender cannot rely on it.
+// Decides when the session caches the holders, and when a contender must read them all again.
 class HolderCache {
  public:
   HolderCache(const PermitConfig& config, const QueueBypass& bypass)
       : config_(config), bypass_(bypass) {}
 
-  // Call this with each response. Returns true if the contender has to read the store again before
-  // it decides. The table is then gone, so that read covers all holders.
+  // Call this with each response. Returns true if the contender must read the store again before it
+  // decides. In that case the cached table has been dropped, so the next read covers all holders.
   bool needs_full_read(const Reading& seen);
 
  private:

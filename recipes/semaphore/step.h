@@ -24,10 +24,10 @@ struct Request {
   Level level = Level::outside;  // the queue that the transaction reads
   Txn txn{};
   bool admits_others = false;
-  bool is_brief = false;   // it reads only the limit, or only the waiter ahead
-  bool is_survey = false;  // see PermitRequests::set_surveying()
-  // If set, the transaction reads only the holders that were written after `known_revision`, and
-  // the others come from this table.
+  bool is_brief = false;   // the transaction reads only the limit, or only the waiter ahead
+  bool is_survey = false;  // the transaction also reads all holders and all waiters ahead
+  // If set, the transaction reads only the holders that were written after `known_revision`. This
+  // table supplies the other holders.
   std::shared_ptr<HolderTable> known_holders{};
   std::int64_t known_revision = 0;
   std::int64_t session_revision = 0;  // SessionCache::revision when the request was sent

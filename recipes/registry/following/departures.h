@@ -27,7 +27,7 @@ class Departures {
     order_.pop_front();
   }
 
-  // Returns true if `kv` is a version of a remembered key from before that key was deleted.
+  // Returns true if `kv` is an old version of a key that is known to have been deleted since.
   bool contains(const KeyValue& kv) const {
     const auto found = last_revisions_.find(identity_of(kv));
     return found != last_revisions_.end() && kv.mod_revision <= found->second;

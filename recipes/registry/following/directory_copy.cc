@@ -117,7 +117,7 @@ std::filesystem::path copy_path(const std::filesystem::path& given,
 }
 
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
-  // Unlike an unreadable copy, such a file is somebody else's, and must not be replaced.
+  // A file this large cannot be our cache file. Return `refused`, so that it is not overwritten.
   if (std::error_code unknown;
       std::filesystem::file_size(path, unknown) > kStoreCopyBytesMax && !unknown) {
     return Error{Errc::refused, path.string() + " is " + over_limit_text(kStoreCopyBytesMax)};

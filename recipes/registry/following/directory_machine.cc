@@ -5,12 +5,12 @@
 namespace conclave::registry {
 namespace {
 
-// No response from the store for kOutage counts as an outage. Healthy instances may lose their
-// leases right after one, so instances whose keys vanish within kGracePeriod stay listed.
+// An outage is a time of more than kOutage without a response from the store. Healthy instances may
+// lose their leases just after an outage, so those that vanish within kGracePeriod stay listed.
 constexpr Duration kOutage = std::chrono::seconds(8);
 constexpr Duration kGracePeriod = std::chrono::seconds(10);
 constexpr std::int64_t kPageSize = 1000;
-// Rereading keys to verify the cache is kept slow, since a cluster may have thousands of watchers.
+// Limits the background reads that verify the cache, as there may be thousands of watchers.
 constexpr std::int64_t kSampledBytesPerSecond = 100;
 // After publishing a view, wait this long per unit of DirectoryState::view_cost(). This keeps the
 // share of time spent on building views small, however large they are.
@@ -19,8 +19,8 @@ constexpr Duration kPausePerCost = std::chrono::microseconds(1);
 // stopped responding. A gateway must learn of a draining instance before its drain time ends.
 constexpr Duration kGatewayProbeInterval = std::chrono::seconds(1);
 constexpr Duration kOtherServicesInterval = std::chrono::seconds(2);
-// Lengthens the interval between reads of the whole registry, per key. All gateways make these
-// reads after an outage, so a large registry must be read less often.
+// The interval between reads of the whole registry grows by this much for each key. All gateways
+// make these reads after an outage, so a large registry must be read less often.
 constexpr Duration kPausePerOtherKey = std::chrono::microseconds(100);
 
 machine::FollowOptions range_of(const DirectoryConfig& config,

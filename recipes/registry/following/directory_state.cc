@@ -1,6 +1,6 @@
-// A change touches only its own entry, and adjusts the counts and indexes beside it. So these must
-// always agree with the entries, or a view would keep or drop the wrong instances. Tests count a
-// service again whenever its view is built.
+// Updates are incremental: a change to one entry also adjusts the counts and indexes. These must
+// always agree with the entries, or a view would keep or drop the wrong instances. In tests,
+// refresh() checks the counts whenever it builds a service's view.
 
 #include "conclave/registry/following/directory_state.h"
 
@@ -14,11 +14,11 @@
 namespace conclave::registry {
 namespace {
 
-// The key of a dead instance stays for its TTL. Two keys with one address that stand side by side
-// for much longer than the usual TTL both belong to living instances.
+// If two instances have shared an address for this long, both are taken to be alive. The key of a
+// dead instance would have expired, since the usual TTL is much shorter.
 constexpr Duration kSharingTime = std::chrono::minutes(1);
-// After a wipe, a new key has a low revision, like one from a backup. If it stands for this long,
-// somebody renews its lease.
+// A key with a low revision may come from a backup, or may be new in a wiped store. If the key
+// still exists after this time, a live process must be renewing its lease.
 constexpr Duration kDoubtTime = std::chrono::minutes(10);
 
 }  // namespace
@@ -52,7 +52,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key)) gone.push_back(key);
   }
-  // In the store's order: an instance then goes before its override, which says how it left.
+  // Erase in key order, so that an instance's override is still known when the instance is erased.
   std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
@@ -96,7 +96,7 @@ void DirectoryState::yield_to(std::int64_t revision, const std::vector<KeyValue>
     if (!other) continue;
     for (const auto& [service, id] : missing_at(other->address)) {
       const std::int64_t written = services_.at(service).missing.find(id)->written;
-      // A store that has not reached that revision was wiped or restored since.
+      // If the store's revision is below `written`, the store has been wiped or restored since.
       const bool is_newer = kv.mod_revision > written || revision < written;
       if (service != name->service && is_newer) drop_missing(service, id);
     }
@@ -163,7 +163,7 @@ void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) 
   }
   if (!is_new) return;
   Address& address = addresses_.at(instance.address);
-  // load() brings the arrivals in any order.
+  // load() passes instances in key order, so this arrival may be older than the recorded ones.
   Arrival arrival{instance.service, entry.written, now};
   if (arrival.revision >= address.last.revision) std::swap(arrival, address.last);
   if (arrival.service != address.last.service &&
@@ -188,7 +188,7 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   const bool is_instance = name.kind == EntryName::Kind::instance;
   const bool got = before.gets_requests();
   const bool gets = entry.gets_requests();
-  // Draining is believed: it lasts for seconds, so it is news rather than a part of the backup.
+  // Trust a "draining" status: it lasts only seconds, so it is unlikely to come from a backup.
   const bool is_outdated = is_instance && origin.is_rolled_back && !gets && entry.announced &&
                            entry.announced->status != InstanceStatus::draining;
   const bool stays =
@@ -256,7 +256,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
       read(decode_instance(*name, kv), entry.announced);
     } else {
       read(decode_override(kv), entry.decided);
-      // load() brings an override after its instance, even if the override is older.
+      // load() passes even an older override after its instance, so keep the higher revision.
       if (entry.announced) entry.revision = std::max(entry.revision, entry.written);
     }
   });
@@ -305,16 +305,16 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 }
 
 bool DirectoryState::was_large(const Service& service) const {
-  // The service may have been scaled down, and then the loss of a single instance is just a crash.
+  // Require two missing instances: a single one may be a crash in a service that was scaled down.
   if (service.most_available >= rule_.min && service.missing.count() > 1) return true;
-  // An override tells of a planned absence, also of one that began before this directory did. It
-  // may be that of a former primary, so the directory must have seen several instances at once.
+  // Also count instances that an override has taken out, even if this directory never saw them up.
+  // An override may belong to a former primary, so require that several instances were up at once.
   const auto absent = std::ranges::count_if(
       service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
   return service.most_available > 1 && service.missing.count() + absent >= rule_.min;
 }
 
-// Merges the stale instances into the last view; both are sorted by id.
+// Updates the service's view by merging in the changed instances. Both lists are sorted by id.
 void DirectoryState::refresh(Service& service) const {
   const auto count = [&service](auto is_counted) {
     return std::ranges::count_if(service.entries, is_counted,

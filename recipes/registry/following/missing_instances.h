@@ -34,7 +34,7 @@ class MissingInstances {
   void keep(const std::string& id) { not_kept_.erase(id); }
   // Calls keep() for all missing instances, and returns the ids of those not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
-  // While this is set, all missing instances count as kept. Returns the ids that a change affects.
+  // While set, all missing instances count as kept. Returns the ids whose is_kept() changes.
   std::set<std::string> set_last_resort(bool is_set) {
     return std::exchange(is_last_resort_, is_set) != is_set ? not_kept_ : std::set<std::string>();
   }
@@ -45,8 +45,8 @@ class MissingInstances {
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.
   std::int64_t count() const { return std::ssize(by_id_); }
-  // Returns the size that the service should have. That is its largest size, counting available and
-  // missing instances, just before an instance vanished, minus the one_has_left() calls since then.
+  // Returns how many instances the service should have: its largest size (available plus missing)
+  // just before one of the missing instances vanished, minus the orderly departures since then.
   std::int64_t expected() const;
 
  private:

@@ -90,8 +90,8 @@ Result<void> MissingKey::write(const BridgeReport& report, const std::stop_token
       std::string(roots::kMissing) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
   const Result<TxnResult> done =
       session::commit(store_, {.success = {Put{key, value, lease}}}, kMissingRequestTimeout);
-  // Bridges may not read these keys, so a write cannot compare a revision. Instead, one that may
-  // still arrive is left behind with its key and its lease.
+  // A write with an unknown outcome could arrive late and overwrite a newer report. A compare
+  // cannot prevent that, since bridges may not read these keys. So switch to a new lease and key.
   if (!done && done.error().code == Errc::unknown_outcome) {
     session_.reset();
     written_.clear();

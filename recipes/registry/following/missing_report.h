@@ -30,11 +30,11 @@ namespace conclave::registry {
 using MissingAddresses = std::map<std::string, std::string>;
 using MissingByService = std::map<std::string, MissingAddresses>;
 
-// What bridges tell of themselves.
+// The problems that a bridge reports to operators.
 struct BridgeReport {
   MissingByService missing{};
-  // Pairs of a service and a text about a gateway that no longer follows it. An empty name stands
-  // for all services.
+  // The gateways that can no longer be updated, as pairs of a service's name and a message for the
+  // operator. An empty name means all services.
   std::set<std::pair<std::string, std::string>> stuck{};
 
   friend bool operator==(const BridgeReport&, const BridgeReport&) = default;
@@ -78,9 +78,9 @@ class MissingKey {
   std::string written_;
 };
 
-// Returns all reports as one. Some missing instances may just have registered again.
-// Blocks for one read. Returns an empty report on an error, because the user might lack permission
-// to read these keys.
+// Reads the reports of all bridges and merges them. An instance listed as missing may just have
+// registered again. Blocks for one read. Returns an empty report on an error, because the user
+// might lack permission to read these keys.
 BridgeReport read_bridge_reports(Store& store);
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service);
 
