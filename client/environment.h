@@ -21,13 +21,16 @@ namespace conclave {
 //   CONCLAVE_AUTO_SYNC_INTERVAL                      auto_sync_interval, such as 1m; 0s is off
 //
 // An empty variable counts as unset. If the environment sets no endpoints, the unset variables come
-// from /etc/conclave/connection.conf, or from the file that CONCLAVE_SETTINGS_FILE names. Otherwise
-// that file is ignored, so that its credentials go to no other cluster. Its namespace is then
-// ignored too, without a warning: set CONCLAVE_NAMESPACE beside the endpoints. A user or a
-// certificate in the environment never gets the file's password or key. The defaults of
-// ClientOptions apply if the default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or
-// /dev/null. Unlike the command, this call fails if the named file does not exist, or if the
-// process may not search the file's directory.
+// from the settings file: /etc/conclave/connection.conf, or the file that CONCLAVE_SETTINGS_FILE
+// names. A user or a certificate from the environment is never combined with the file's password or
+// key.
+//
+// If the environment sets endpoints, the file is ignored, so that its credentials are not sent to
+// another cluster. The file's namespace is silently ignored too, so also set CONCLAVE_NAMESPACE.
+//
+// The defaults of ClientOptions apply if the default file does not exist, or if
+// CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command, this call fails if the named file
+// does not exist, or if the process may not search the file's directory.
 //
 // The file has shell variables, NAME=VALUE. The manual's page on installing has the format.
 //
@@ -35,12 +38,12 @@ namespace conclave {
 // runs your program, and your program runs as another user, the password file cannot be read. Give
 // such a program a password file of its own.
 //
-// If `variable` is set, the call asks it for each variable instead of the process's environment.
-// Otherwise no other thread may call setenv() meanwhile.
+// If you pass `variable`, the call uses that function to look up variables, instead of the
+// process's environment. Otherwise no other thread may call setenv() during the call.
 //
-// Errors name the variable, and the file and line if it was set there. invalid_argument: a value is
-// malformed, or a user has no password or two; io: a file cannot be read, or the settings file has
-// no CONCLAVE_ENDPOINTS.
+// Errors name the variable, and also the file and line if the variable was set in a file.
+//   invalid_argument: a value is malformed, or a user has no password or two passwords.
+//   io: a file cannot be read, or the settings file has no CONCLAVE_ENDPOINTS.
 //
 //   Result<ClientOptions> options = client_options_from_environment();
 //   if (!options) return options.error();

@@ -1,5 +1,5 @@
 #pragma once
 
-// Another name of the header below, for programs that include it from here.
+// Forwards to the header below, so that programs can keep including it by this path.
 
 #include "conclave/store/types.h"

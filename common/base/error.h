@@ -16,23 +16,23 @@ namespace conclave {
 // The names are part of the interface: code may switch on them. The text that comes with an Error
 // is for people and may change.
 enum class Errc {
-  // Nothing is held and nothing was changed; ask again if you like.
+  // Nothing was acquired and nothing was changed. You may try again.
   would_block = 1,
   timed_out,
   cancelled,
-  // No server, or no leader behind it, could be reached, and the request was certainly not carried
-  // out.
+  // No server was reachable, or the cluster had no Raft leader that could be reached. The request
+  // was certainly not carried out.
   unavailable,
-  // The request was sent and no answer came: it may have been carried out. Read before you write
-  // again.
+  // The request was sent but got no response, so it may have been carried out. Read the current
+  // state before you write again.
   unknown_outcome,
   // The lock, leadership or session is no longer yours: acquire again, or open a new Session.
   not_held,
   session_lost,
-  // The store answered, and the answer is no.
+  // The store has rejected the request.
   mismatch,            // a compare did not hold
   not_found,           // no such key, lease or member
-  compacted,           // the asked-for revision is gone
+  compacted,           // the requested revision was compacted away
   permission_denied,   // the user lacks the right, or is not authenticated
   resource_exhausted,  // a quota or a limit of the store is reached
   refused,             // any other refusal, with the store's own text
@@ -49,7 +49,7 @@ std::string_view name_of(Errc code);
 // Later releases may add reasons, so give a switch a default.
 enum class ErrorReason : std::uint8_t {
   none,
-  // The state of the store, or the request.
+  // Causes in the state of the store or in the request.
   store_full,           // the quota is reached (NOSPACE): puts and new leases are refused
   store_replaced,       // the store was wiped or restored, or another cluster has taken its place
   future_revision,      // the store has not reached the revision that was asked for
@@ -68,24 +68,24 @@ enum class ErrorReason : std::uint8_t {
   quorum_at_risk,     // too few started members would remain
   learner_behind,     // the learner has not caught up with the Raft leader
   not_a_voter,        // only a voting member can become Raft leader
-  // This machine.
+  // Causes on the client's machine.
   disk_full,       // the file system or the user's disk quota has no space left
   would_deadlock,  // a blocking call was made on the client's own thread
-  loop_blocked,    // a callback or a handler has kept the client's loop thread from its work
-  // Why a session was lost. It can also be store_replaced, login_refused or loop_blocked.
+  loop_blocked,    // a callback or a handler has blocked the client's event loop
+  // Why a session was lost. Other possible reasons: store_replaced, login_refused, loop_blocked.
   renewal_overdue,  // the store has acknowledged no renewal in time
   lease_gone,       // the store says that the lease was revoked or has expired
   session_closed,   // the program has closed the session, or has destroyed its client
 };
 
-// An error code and a sentence for the person who reads it: what failed, on which name or path,
-// what to do. If you make one error from another, pass its reason on.
+// An error code, and a message for people that says what failed, on which name or path, and what to
+// do. If you wrap an Error in another, copy its `reason`.
 struct Error {
   Errc code;
   std::string message;
   ErrorReason reason = ErrorReason::none;
 
-  // Ignores the reason, so that `error == Error{code, message}` holds whether or not it has one.
+  // Ignores `reason`, so that `error == Error{code, message}` holds for an error with any reason.
   friend bool operator==(const Error& a, const Error& b) {
     return a.code == b.code && a.message == b.message;
   }
@@ -113,7 +113,8 @@ std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& o
   return out << std::string(name_of(error.code)) + ": " + error.message;
 }
 
-// An Errc::io for a failed system call: "`what`: No space left on device", with its reason.
+// Returns an Errc::io error for a failed system call, such as "`what`: No space left on device".
+// The reason is disk_full for ENOSPC and EDQUOT.
 Error errno_error(const std::string& what, int error_number);
 
 }  // namespace conclave

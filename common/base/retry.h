@@ -8,21 +8,21 @@ namespace conclave {
 
 // Whether a call that has failed is worth another attempt.
 enum class RetryAdvice : std::uint8_t {
-  // Nothing was written. Make the same call again, after a pause if it has failed at once.
+  // Nothing was written. Repeat the call, but pause first if it failed immediately.
   try_again,
   // The call may have taken effect, or may still do so. Repeat it only if that does no harm, as
   // with a read, a wait or a conditional write. Otherwise read first.
   may_have_written,
-  // You have cancelled the call, or its cause has to be dealt with first. This does not say that
-  // nothing was written; the call's own documentation does.
+  // You cancelled the call, or the cause of the error must be fixed first. The call may still have
+  // written something; see its own documentation.
   do_not_retry,
 };
 
-// `timed_out` counts as may_have_written, because the error does not tell which call it is from. A
-// put or a transaction that has timed out was never sent, but a hand-over, a pause or a withdrawal
-// goes on after its caller has stopped waiting.
+// Classifies an error. `timed_out` counts as may_have_written, because its meaning depends on the
+// call. A put or a transaction that timed out was never sent. But a hand-over, a pause or a
+// withdrawal continues after its caller has stopped waiting.
 //
-// TaskQueue::add() writes in batches, so its error is only about the tasks that it has not added.
+// TaskQueue::add() writes in batches. The advice applies only to the tasks that it did not add.
 inline RetryAdvice retry_advice(const Error& error) {
   switch (error.code) {
     case Errc::unavailable:

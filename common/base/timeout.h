@@ -16,7 +16,7 @@ namespace conclave {
 //   if (lock) return lock->release(std::chrono::seconds(1));
 class Timeout {
  public:
-  // Stands for no limit. A few times this length can be added to a clock without an overflow.
+  // Means no limit. Adding a few times this length to a clock's time does not overflow.
   static constexpr Duration kLongest = std::chrono::hours(24 * 365 * 50);
 
   constexpr Timeout() = default;
@@ -29,7 +29,7 @@ class Timeout {
       length_ = std::chrono::ceil<Duration>(length);
     }
   }
-  // For a type that converts to a duration, such as a std::atomic of one.
+  // Accepts a type that converts to a duration, such as std::atomic<std::chrono::milliseconds>.
   template <class Holder, class Millis = std::chrono::milliseconds>
   requires std::convertible_to<const Holder&, Millis> ||
       std::convertible_to<const Holder&, Duration>
@@ -38,7 +38,7 @@ class Timeout {
     const Length length = holder;
     *this = Timeout(length);
   }
-  // The same for a type whose conversion is not const.
+  // Accepts a type whose conversion to a duration is not const.
   template <class Holder, class Millis = std::chrono::milliseconds>
   requires(std::convertible_to<Holder, Millis> &&
            !std::convertible_to<const std::remove_cvref_t<Holder>&, Millis>)  //

@@ -8,20 +8,20 @@
 
 namespace conclave {
 
-// Something that has happened to a client or to one of its sessions, for the application's log.
-// ClientOptions::on_event receives these. Later releases may add kinds.
+// An event in a client or in one of its sessions, meant for the application's log.
+// ClientOptions::on_event receives these events. Later releases may add kinds.
 struct ClientEvent {
   enum class Kind : std::uint8_t {
     connected,     // an endpoint has answered on a new connection
-    disconnected,  // a connection has broken or could not be made, or the client has given it up
+    disconnected,  // a connection broke, could not be made, or was abandoned by the client
     retry,         // a request has failed, and is sent again
     session_opened,
     session_in_jeopardy,  // no renewal has succeeded for half the TTL
-    session_safe,         // a renewal has ended the jeopardy
+    session_safe,         // a renewal has succeeded after session_in_jeopardy
     session_lost,         // not reported for a session that you have closed
-    // The cluster keeps refusing a request, and only a person can mend that: a right is missing,
-    // which the message names, the login is wrong, or the store is full. Recipes such as a
-    // registration wait meanwhile. The event comes at the third refusal, and again every 5 min.
+    // The cluster keeps refusing a request, and an operator must act: a permission is missing (the
+    // message names it), the login is wrong, or the store is full. Recipes such as a registration
+    // keep waiting. The event is sent at the third refusal, and then every 5 min.
     refused,
   };
   Kind kind = Kind::connected;
@@ -33,18 +33,18 @@ struct ClientEvent {
 
 // Totals since a client was made, for the application's metrics. They never decrease.
 struct ClientCounters {
-  std::int64_t calls = 0;  // requests that have ended, including those of recipes, but no renewals
+  std::int64_t calls = 0;  // finished requests, including those of recipes; excludes renewals
   std::int64_t failed_calls = 0;
   std::int64_t retries = 0;        // attempts beyond the first of each request
   std::int64_t reconnections = 0;  // connections beyond the first to each endpoint
   std::int64_t lost_sessions = 0;
   std::int64_t acquisitions = 0;  // locks, permits and leaderships that were granted
-  Duration time_waiting{};        // for those, added when a wait ends in any way
-  Duration time_holding{};        // added at each release or loss
+  Duration time_waiting{};        // time spent waiting for them; added when any wait ends
+  Duration time_holding{};        // time for which they were held; added at each release or loss
 };
 
-// Where the recipes report to the client on which they run. Only recipes call this, and only in
-// tasks of the store's executor.
+// The interface through which recipes report events and metrics to their client. Only recipes call
+// it, and only on the store's executor.
 class Monitor {
  public:
   virtual ~Monitor() = default;

@@ -21,37 +21,39 @@ struct KeyCacheOptions {
   std::string key{};
   // Follow all keys that begin with `key`, which may then be empty.
   bool prefix = false;
-  // How long open() waits until it has read all keys.
+  // How long open() waits for the initial read of all keys.
   Timeout open_timeout = std::chrono::seconds(30);
 };
 
 struct KeyCacheStatus {
   // True if the cache is following the changes, and the cluster has answered within the last 10 s.
-  // The cache asks every 5 s, so it takes several seconds to notice an outage.
+  // The cache polls every 5 s, so it takes several seconds to notice an outage.
   bool current = false;
   // The time since the cluster last answered.
   std::chrono::milliseconds age{};
-  // Why the cluster does not answer, or refuses to. The cache keeps trying.
+  // The error, if the cluster is unreachable or refuses requests. The cache keeps retrying.
   std::optional<Error> problem{};
   // How often the cache has had to read all keys again, as after a compaction or a restore.
   std::uint64_t reloads = 0;
 };
 
-// A copy of one key, or of all keys with a prefix, in this process's memory. It follows the store's
-// changes, and needs no session and only the right to read.
+// An in-memory copy of one key, or of all keys with a prefix, that follows the store's changes. It
+// needs only read permission, and no session.
 //
-// Promises: each view has the keys as they were at one revision, so it never shows half of a
-// transaction. While the cluster is unreachable the last view stays, and status() says so. The
-// cache then catches up. If the store has compacted the missed changes, or was wiped or restored,
-// the cache reads all keys again.
+// Guarantees: each view has the keys as they were at one revision, so it never shows half of a
+// transaction. While the cluster is unreachable, the cache keeps its last view, and status()
+// reports the outage. Afterwards the cache catches up. If the store has compacted the missed
+// changes, or was wiped or restored, the cache reads all keys again.
 //
-// Caveats. Even a current cache lags a little, also behind your own writes. To act on a value
-// safely, compare its mod_revision in a transaction. A wiped or restored store can have the former
-// cluster id, the same number of keys and a higher revision. Only a background comparison of about
-// 1 kB per second then finds the difference, and views can mix both stores' keys until it does.
+// Caveats: the cache always lags a little, even behind your own writes. To act on a value safely,
+// compare its mod_revision in a transaction.
 //
-// Threads: any. Lifetime: the Client (or Store) should outlive it. You may only destroy or assign
-// to a moved-from cache.
+// The cache does not notice a wipe or a restore at once if the store has the same cluster id, the
+// same number of keys and a higher revision. A background check, which compares about 1 kB per
+// second, finds the difference later. Until then, views can mix old and new keys.
+//
+// Threads: any thread may call the methods. Lifetime: the Client (or Store) should outlive the
+// cache. You may only destroy or assign to a moved-from cache.
 //
 //   Result<KeyCache> cache = KeyCache::open(client, {.key = "config/", .prefix = true});
 //   if (!cache) return cache.error();
@@ -62,9 +64,10 @@ struct KeyCacheStatus {
 //   }
 class KeyCache {
  public:
-  // Blocks until the cache has read the keys. A key that does not exist is no error. Errors:
-  // timed_out, unavailable: the cluster did not answer in time; permission_denied and other
-  // refusals by the store; cancelled; invalid_argument: the key is empty, and is no prefix.
+  // Blocks until the cache has read the keys. It is not an error if the key does not exist. Errors:
+  //   timed_out, unavailable: the cluster did not answer in time.
+  //   invalid_argument: `key` is empty and `prefix` is false.
+  //   cancelled; permission_denied and other refusals by the store.
   static Result<KeyCache> open(Store& store, const KeyCacheOptions& options,
                                const std::stop_token& stop = {});
 
@@ -72,11 +75,11 @@ class KeyCache {
   KeyCache& operator=(KeyCache&& other) noexcept;
   ~KeyCache();
 
-  // A copy of the key from the newest view; nullopt if there is no such key. It does not ask the
-  // cluster.
+  // Returns a copy of the key from the newest view, or nullopt if there is no such key. Sends no
+  // request to the cluster.
   std::optional<KeyValue> get(std::string_view key) const;
-  // The newest view, for several keys at one revision. It does not ask the cluster, and copies no
-  // key. Keep the view in a variable for as long as you use the pointers from its find() or list().
+  // Returns the newest view, for reading several keys at one revision. Sends no request, and copies
+  // no keys. Keep the view in a variable while you use the pointers from its find() or list().
   KeyView view() const;
   KeyCacheStatus status() const;
 
@@ -86,7 +89,7 @@ class KeyCache {
   // `deadline` has passed.
   Result<KeyView> next(const KeyView& seen, const std::stop_token& stop = {},
                        std::optional<Instant> deadline = {}) const;
-  // The same with a handler; see session/handler.h. Destroying the cache cancels the wait.
+  // Asynchronous form of next(); see session/handler.h. Destroying the cache cancels the wait.
   void async_next(KeyView seen, AsyncOptions options, Handler<KeyView> done) const;
 
  private:

@@ -36,20 +36,20 @@ class KeyView {
   // `kvs` must be sorted by key, and have no key twice, like the result of a read.
   KeyView(std::int64_t revision, const std::vector<KeyValue>& kvs);
 
-  // A restore of the store can make the revision of a later view lower.
+  // After the store was restored, a later view can have a lower revision than an earlier view.
   std::int64_t revision() const { return revision_; }
   std::size_t size() const { return size_; }
-  // nullptr if the view does not have the key. Takes logarithmic time. The result of
+  // Returns nullptr if the view does not have the key. Takes logarithmic time. The result of
   // `cache.view().find(key)` dangles at the end of its statement, so write `cache.get(key)`.
   const KeyValue* find(std::string_view key) const CONCLAVE_LIFETIME_BOUND;
-  // The keys that begin with `prefix`, in their order.
+  // Returns the keys that begin with `prefix`, sorted by key.
   std::vector<const KeyValue*> list(std::string_view prefix = {}) const CONCLAVE_LIFETIME_BOUND;
 
-  // The keys that differ from those in `earlier`, in their order. A key that was written again
-  // differs even if its value is the same. The time depends on the number of changes, unless the
-  // cache has read all keys again between the two views.
+  // Returns the keys that differ from `earlier`, sorted by key. A key that was rewritten counts as
+  // changed even if its value is the same. The running time depends on the number of changes,
+  // unless the cache has read all keys again between the two views.
   std::vector<KeyChange> changes_since(const KeyView& earlier) const;
-  // The view that results from a watch event. Takes logarithmic time.
+  // Returns a new view with the watch event applied. Takes logarithmic time.
   KeyView after(const Event& event) const;
 
  private:

@@ -15,8 +15,8 @@ namespace conclave {
 
 struct CandidateOptions {
   SessionOptions session{};
-  // The highest priority leads next. With `preempt`, this candidate also asks a leader with a lower
-  // priority to resign, unless an operator has chosen that leader.
+  // The candidate with the highest priority leads next. With `preempt`, this candidate also asks a
+  // leader with a lower priority to resign, unless an operator has chosen that leader.
   std::int64_t priority = 0;
   bool preempt = false;
   // Only a healthy candidate campaigns; see Candidate::set_healthy().
@@ -26,14 +26,14 @@ struct CandidateOptions {
 
   // Promotes the service. The followers are told about the new leader only after this has returned.
   // `over` fires when the term must end. `term` may be used until on_demote has returned. After an
-  // error, on_demote is called and the next candidate becomes leader. An overdue term.heartbeat()
-  // acts like an operator who deletes the key: the next leader does not wait for on_demote.
+  // error, on_demote is called and the next candidate becomes leader. If term.heartbeat() is
+  // overdue, the next leader does not wait for on_demote, as if an operator had deleted the key.
   //
-  // A candidate's value never changes, because hooks and hand-overs know it by that. To tell others
-  // more, call term.publish() here, and Candidate::publish() from then on.
+  // A candidate's value never changes, because hooks and hand-overs identify the candidate by it.
+  // To share changing state, call term.publish() in this callback, and Candidate::publish() later.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
-  // Demotes the service after on_leader. If it fails, it is called again, this process does not
-  // campaign meanwhile, and a pending hand-over is cancelled.
+  // Demotes the service after on_leader. A failed call is retried. Until a call succeeds, this
+  // process does not campaign. A failure also cancels a pending hand-over.
   std::function<Result<void>()> on_demote{};
   // Called when another candidate leads or proclaims a new value. If several changes happen in
   // quick succession, all but the latest can be skipped.
@@ -44,8 +44,8 @@ struct CandidateOptions {
   // The options below are for a service that has data; see docs/failover-rules.md.
 
   // Use this instead of on_follower if following can fail or take long. Return when the service is
-  // in sync with the leader. After an error it is called again, and the candidate ranks behind the
-  // candidates that are in sync. `over` fires when the leader's term has ended.
+  // in sync with the leader. After an error the callback is retried, and this candidate ranks
+  // behind those that are in sync. `over` fires when the leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
   // Returns the service's position, such as a replication offset, which replaces `priority`. It is
   // called once a second, when a term ends, and after each on_leader, on_demote and follow. A call
@@ -59,19 +59,20 @@ struct CandidateOptions {
   bool never_lead = false;
   // Set this if the service stays promoted when this process dies, as a database server does.
   // on_demote is then also called without on_leader, to finish the demotion of a process that died.
-  // If the dead process ran on this host, its lease is revoked after that demotion. This option
-  // also allows Election::pause(). While failover is paused, leads() and term.valid() are false,
-  // but `over` does not fire and close() does not demote. On Election::resume(), on_leader is
-  // called again, without on_demote in between.
+  // If the dead process ran on this host, its lease is revoked after that demotion.
+  //
+  // This option also allows Election::pause(). While failover is paused, leads() and term.valid()
+  // are false, but `over` does not fire and close() does not demote. On Election::resume(),
+  // on_leader is called again, without on_demote in between.
   bool service_outlives_process = false;
   // Set this to N if the service acknowledges a write only when N candidates have it, the leader
   // included. A candidate then leads only if it is known to have every acknowledged write. N is 0
-  // or from 2 to 50, and the same for all candidates. This needs a read_position that only grows,
-  // and has the same effects as an unlimited max_lag.
+  // or from 2 to 50, and the same for all candidates. read_position must never decrease. Setting
+  // `copies` also has the effects of an unlimited max_lag.
   std::int64_t copies = 0;
-  // With `copies`, this is called when a term has ended. Stop the service from receiving and
-  // acknowledging the former leader's writes, until `follow` or on_leader is called. After an error
-  // it is called again. Without this callback, a leader that is frozen or was not demoted can still
+  // With `copies`, this is called when a term has ended. It must stop the service from receiving
+  // and acknowledging the former leader's writes, until `follow` or on_leader is called. A failed
+  // call is retried. Without this callback, a leader that is frozen or was not demoted can still
   // get writes acknowledged, which the next leader then lacks.
   std::function<Result<void>(std::stop_token over)> detach{};
   // To turn on failsafe mode, set the "HOST:PORT" on which this candidate listens for UDP from the
@@ -85,11 +86,14 @@ struct CandidateOptions {
 // Keeps this process campaigning in an election, through lost sessions, outages and hand-overs.
 // Callbacks tell the process when it becomes leader and when another candidate does.
 //
-// Caveats. When the cluster stops answering, `over` fires and on_demote is called a fifth of the
-// TTL before the session's validity ends. The library cannot make a callback return, nor run one in
-// a frozen process. If an operator deletes the leader's key, on_demote runs late. Only the fence
-// reliably excludes a former leader (session/holding.h). After losing its session, a candidate
-// waits half the TTL (at most 5 s), so that the leader of a wiped store can stop first.
+// Caveats:
+// - If the cluster is unreachable, `over` fires and on_demote is called before the session's
+//   validity ends. The margin is a fifth of the TTL.
+// - The library cannot interrupt a callback, or run one in a frozen process. If an operator deletes
+//   the leader's key, on_demote runs late. So only the fence reliably excludes a former leader
+//   (session/holding.h).
+// - After losing its session, a candidate waits half the TTL (at most 5 s), so that the leader of a
+//   wiped store can stop first.
 //
 // A candidate with callbacks stores its terms and its position without a lease, for
 // Election::history() and for the choice of the next leader.
@@ -100,8 +104,8 @@ struct CandidateOptions {
 // library. Only read_position has a thread of its own. These threads block all signals, except that
 // a callback runs with the mask of the thread that called start(). Any thread may call the methods.
 //
-// Lifetime: the Client should outlive it. If the Client is destroyed first, a term ends with
-// on_demote, and the candidate does not campaign again.
+// Lifetime: the Client should outlive the Candidate. If the Client is destroyed first, a current
+// term ends with on_demote, and the candidate does not campaign again.
 //
 //   CandidateOptions options{.priority = 10};
 //   options.on_leader = [&](const Leadership& term, std::stop_token) {
@@ -129,13 +133,13 @@ class Candidate {
   // above the leader's for 2 s. To stop flapping, this can happen at most twice in a row.
   void set_priority(std::int64_t priority);
 
-  // True from the success of on_leader until the term must end.
+  // Returns true from the time that on_leader succeeds until the term must end.
   bool leads() const;
 
-  // Leadership::publish() for the present term, from any thread or callback. Fails with not_held if
-  // there is none. Each term begins without a state, so publish the first one in on_leader.
+  // Calls Leadership::publish() for the current term, or fails with not_held if there is none. Any
+  // thread or callback may call this. A term begins without a state, so publish one in on_leader.
   Result<void> publish(std::string state) const;
-  // The same with a handler, as Leadership::async_publish(). It must not be a moved-from candidate.
+  // Asynchronous form of publish(), like Leadership::async_publish(). Do not call it after a move.
   void async_publish(std::string state, AsyncOptions options, Handler<void> done) const;
 
   // Demotes the service if it leads, leaves the queue and closes the session. Blocks until the

@@ -48,9 +48,9 @@ struct RolloutPlan {
   // `soak` has passed. The second wave also waits until as many hosts have succeeded as the first
   // wave's size. A wave that covers the whole fleet admits every host, even those beyond `fleet`.
   std::vector<Share> waves{};
-  // No other host starts until these hosts have succeeded or were skipped. Without `waves`, the
-  // canaries are the first wave and all other hosts are the second. The exception is a host that a
-  // rollout has left drained: `conclave rollout run` lets it go first.
+  // No other host starts until these hosts have succeeded or were skipped. The exception is a host
+  // that a rollout has left drained: `conclave rollout run` lets it go first. Without `waves`, the
+  // canaries are the first wave and all other hosts are the second.
   std::vector<std::string> canaries{};
   // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};
@@ -70,9 +70,9 @@ struct RolloutPlan {
   // dates are interpreted in the time zone of each maintenance window.
   std::vector<std::string> blackouts{};
   // The minimum number of instances of each service that must stay up. Instances on the requesting
-  // host and on upgrading hosts count as down. A host is not held back for a service of which it
-  // has no instance up, so that it can be repaired. Every request must set `drain_host`. The
-  // permits of other rollouts count too, if the user may read the prefix "+rollout/".
+  // host and on upgrading hosts count as down. That includes hosts in other rollouts, if the user
+  // may read the prefix "+rollout/". A service does not delay a host on which none of its instances
+  // is up, so that the host can be repaired. Every request must set `drain_host`.
   std::vector<KeepUp> keep_up{};
   // If true, each host of a wave must pass a second health check, once `soak` has passed, before
   // the next wave starts. A failed check is a failure of that wave. See RolloutRequest::rechecks.

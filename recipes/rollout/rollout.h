@@ -59,7 +59,7 @@ struct RolloutRequest {
   // acquire() waits until that check is due, and returns a ticket in RolloutAdmission::recheck. Run
   // the check then, and call acquire() again with the result in `rechecked`.
   bool rechecks = false;
-  // If true, never starts an upgrade. A host that still needs one is refused with reason `done`.
+  // If true, the request never starts an upgrade. A host that needs one is refused with `done`.
   bool rechecks_only = false;
   std::optional<RolloutRecheck> rechecked{};
   // Set this if you request permits on behalf of other machines. Maintenance windows in "local"
@@ -191,8 +191,8 @@ struct RolloutOrder {
 // of etcd may keep the cluster's id, and then goes unnoticed unless a host is waiting or upgrading.
 // Pause the rollout yourself after such a restore.
 //
-// Guarantees: no host is admitted beyond the limits or its wave, or despite a `pause`, a `hold` or
-// a stop after failures. A host that is done is not admitted for that version again. Only hosts
+// Guarantees: no host is admitted beyond the limits, before its wave, or during a `pause`, a `hold`
+// or a stop after failures. A host that is done is not admitted for that version again. Only hosts
 // that request a permit are admitted. The number of requests that a host sends does not grow with
 // the number of waiting or finished hosts.
 //

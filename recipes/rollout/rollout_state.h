@@ -51,11 +51,11 @@ std::string_view name_of(RolloutReason reason);
 namespace rollout {
 
 enum class RefusalKind : std::uint8_t {
-  settled,  // Final, and the store shows it without the host's help.
+  settled,  // Final, and evident from the stored state, so the host need not report it.
   misfit,   // Final: the request does not fit the plan.
-  halt,     // No host, or not this one, may start for now.
-  turn,     // Other hosts come first.
-  group,    // A group of the host's machine cannot spare it.
+  halt,     // Temporary: the rollout, or this host, is blocked for now.
+  turn,     // Temporary: other hosts go first.
+  group,    // Temporary: the cluster or an election cannot afford to lose this machine.
 };
 
 constexpr RefusalKind kind_of(RolloutReason reason) {
@@ -134,8 +134,8 @@ struct RolloutHost {
   // upgrading host, although the plan keeps a minimum of instances up. The address may be mistyped,
   // in which case the upgrade can take down instances that should have stayed up.
   bool uncovered = false;
-  // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. After
-  // the wait between waves, it has the plan's `deadline` to do so, or 15 minutes if there is none.
+  // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. Once
+  // `soak` has passed, the host has the plan's `deadline` for the check, or else 15 minutes.
   bool recheck_overdue = false;
   // The last activity that `conclave rollout run` reported for this host, if any; `note` has the
   // details. With a permit, it is "draining", "working", "rebooting", "checking" or "returning".
@@ -144,16 +144,16 @@ struct RolloutHost {
   std::int64_t activity_since_ms = 0;
   // When the host first postponed its upgrade since its last success.
   std::int64_t postponed_since_ms = 0;
-  // True if `activity` is a reason for waiting that still holds. False if the reason only applied
-  // to the host's last request, and may have gone since.
+  // True if `activity` is a reason for waiting that still applies. False if the reason applied to
+  // the host's last request, but may no longer apply.
   bool is_reason_current = false;
-  // When the host last ran, if it has promised to run regularly (`conclave rollout run --every`)
-  // and has not done so for twice that time.
+  // Set only if the host should run regularly (`conclave rollout run --every`), but has not run for
+  // two intervals. The value is the time of its last run.
   std::int64_t silent_since_ms = 0;
 };
 std::string_view name_of(RolloutHost::State state);
 
-// A service that has too few instances up to lose one, even though no host is upgrading.
+// A service that cannot afford to lose an instance, even though no host is upgrading.
 struct RolloutShortage {
   std::string service{};
   // Describes each instance that receives no traffic: "web/web-3 is down", "web/web-4 is gone".
