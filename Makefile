@@ -72,11 +72,16 @@ demo: $(BUILD)/build.ninja
 	@$(BUILD)/bin/api_gateway --nginx build/peers/usr/sbin/nginx
 	@$(BUILD)/bin/batch_of_tasks
 
+# The core's tests report before the command is built. If one of them fails, the other tests still run.
 test:
 	@scripts/setup.sh quick
 	@mkdir -p $(BUILD) && cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)/configure.log
-	@ninja -C $(BUILD) -j $(JOBS) quick_tests
-	@scripts/run_tests.py $(BUILD) -L quick --progress
+	@echo "test: stage 1 of 2, the core's unit tests"
+	@ninja -C $(BUILD) -j $(JOBS) first_tests
+	@scripts/run_tests.py $(BUILD) -L quick -L first --progress; first=$$?; test $$first != 130 || exit 130; \
+	  echo "test: stage 2 of 2, the command, the other recipes and a simulated cluster"; \
+	  ninja -C $(BUILD) -j $(JOBS) quick_tests && scripts/run_tests.py $(BUILD) -L quick -LE first --progress; second=$$?; \
+	  test $$first = 0 || { echo "test: stage 1 has failed; see above"; exit 1; }; exit $$second
 
 test-all test-rest:
 	@scripts/setup.sh test

@@ -14,11 +14,11 @@ list(GET CONCLAVE_RELEASE_COMMITS -1 CONCLAVE_LAST_RELEASE)
 file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/CMakeLists.txt ${CMAKE_CURRENT_SOURCE_DIR}/sim/*/CMakeLists.txt
      ${CMAKE_CURRENT_SOURCE_DIR}/system/*/CMakeLists.txt)
+# These folders of tests/unit test the core, and need nothing else.
+set(core_units auth base cache client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock
+    machine mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
 if(CONCLAVE_CORE_ONLY)
-  # These folders test the core, and need nothing else.
-  set(units auth base cache client conclaved election embedded etcd_snapshot front lease linearizability listener lmdb lock
-      machine mvcc node proxy raft raft_scenarios registry replica semaphore session tls transport wal watch)
-  list(JOIN units | units)
+  list(JOIN core_units | units)
   list(FILTER test_lists INCLUDE REGEX "/(planted|support|unit/(${units})|sim/(cluster|mutants|recipes)|system/(api|client|recipes))/[^/]*$")
 endif()
 # The glob sorts its results, so the folder planted defines its function before the simulations call it.
@@ -31,6 +31,18 @@ endforeach()
 get_property(core_tests GLOBAL PROPERTY CONCLAVE_TESTS_core)
 add_custom_target(core_tests DEPENDS ${core_tests})
 
-# `make test` builds this target: all that the tests labelled quick need. It also names stale rows of planted bugs.
+# `make test` ends with this target: all that the tests labelled quick need. It also names stale rows of planted bugs.
 get_property(quick_tests GLOBAL PROPERTY CONCLAVE_TESTS_quick)
 add_custom_target(quick_tests DEPENDS ${quick_tests} plant_bugs sim $<TARGET_NAME_IF_EXISTS:conclave> conclaved)
+
+# `make test` begins with this target: the tests labelled both quick and first. They need little that `make tour` has not built.
+add_custom_target(first_tests)
+foreach(unit IN LISTS core_units)
+  set_property(DIRECTORY unit/${unit} APPEND PROPERTY LABELS first)
+  get_property(targets DIRECTORY unit/${unit} PROPERTY BUILDSYSTEM_TARGETS)
+  foreach(target IN LISTS targets)
+    if(target IN_LIST quick_tests)
+      add_dependencies(first_tests ${target})
+    endif()
+  endforeach()
+endforeach()
