@@ -32,6 +32,11 @@ class QuickStart(unittest.TestCase):
         self.assertEqual(job.status(), 0, job.output())
         return job.output()
 
+    def test_the_readme_names_this_release(self):
+        build = (pathlib.Path(__file__).resolve().parents[3] / "CMakeLists.txt").read_text(encoding="utf-8")
+        [version] = re.findall(r"^project\(conclave VERSION (\d+\.\d+)", build, re.M)
+        self.assertEqual(re.findall(r"This is release (\d+\.\d+)", README), [version])
+
     def test_two_processes_take_turns_and_the_server_stops(self):
         section = README.partition("\n## Quick start\n")[2].partition("\n## ")[0]
         blocks = parse_page("README.md", section).blocks
