@@ -1,7 +1,6 @@
 #include "conclave/election/election.h"
 
 #include <chrono>
-#include <cstdint>
 #include <memory>
 #include <utility>
 
@@ -13,35 +12,20 @@
 #include "conclave/session/write_order.h"
 
 namespace conclave {
-namespace {
-
-// What a Leadership needs for its writes: the order of its proclamations, and for its state the
-// claim, which Holding keeps private.
-struct TermWrites : session::WriteOrder {
-  TermWrites(std::weak_ptr<session::Claim> claim, std::int64_t revision)
-      : WriteOrder(revision), turn(std::move(claim)) {}
-
-  std::weak_ptr<session::Claim> turn;
-};
-
-std::shared_ptr<session::Claim> turn_of(const std::shared_ptr<session::WriteOrder>& writes) {
-  auto turn = writes ? std::static_pointer_cast<TermWrites>(writes)->turn.lock() : nullptr;
-  CONCLAVE_CHECK(turn, "publish() of a handle that was moved from");
-  return turn;
-}
-
-}  // namespace
 
 Leadership::Leadership(std::shared_ptr<session::Claim> turn)
-    : Holding(turn), proclamations_(std::make_shared<TermWrites>(std::move(turn), revision())) {}
+    : Holding(turn),
+      proclamations_(std::make_shared<session::WriteOrder>(revision())),
+      turn_(turn) {}
 
 Result<void> Leadership::publish(std::string state) const {
-  return election::publish(turn_of(proclamations_), std::move(state));
+  CONCLAVE_CHECK(!turn_.expired(), "publish() of a handle that was moved from");
+  return election::publish(turn_.lock(), std::move(state));
 }
 
 void Leadership::async_publish(std::string state, AsyncOptions options, Handler<void> done) const {
-  election::async_publish(turn_of(proclamations_), std::move(state), std::move(options),
-                          std::move(done));
+  CONCLAVE_CHECK(!turn_.expired(), "publish() of a handle that was moved from");
+  election::async_publish(turn_.lock(), std::move(state), std::move(options), std::move(done));
 }
 
 Result<void> Leadership::proclaim(std::string value) {

@@ -78,6 +78,7 @@ class [[nodiscard]] Leadership : public Holding {
 
   std::shared_ptr<election::Campaign> campaign_;  // set only for a term from stand()
   std::shared_ptr<session::WriteOrder> proclamations_;
+  std::weak_ptr<session::Claim> turn_;  // for publish(); Holding owns the claim
 };
 
 // The leader, if any, from `revision` on.
