@@ -128,8 +128,12 @@ void add_obstacle_findings(summary::Summary& out, const RolloutState& state) {
       out.findings.push_back({state.waiting > 0 || !state.shortage->causes.empty(), "blocked",
                               "is blocked by " + obstacle.text});
       out.add_subject("--keep-up " + state.shortage->service);
-      for (const auto& [service, up] : state.instances_up_by_service)
-        out.add_origin("the shortage of " + service, -up);
+      for (const auto& [service, least] : state.plan.keep_up) {
+        const auto up = state.instances_up_by_service.find(service);
+        if (up == state.instances_up_by_service.end()) continue;
+        if (up->second <= least || service == state.shortage->service)
+          out.add_origin("--keep-up " + service, -up->second);
+      }
     }
   }
 }

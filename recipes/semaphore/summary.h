@@ -29,11 +29,12 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
       .gauges = {overdue, state.frozen ? 1 : 0, waiting}};
   if (state.frozen) {
     out.problem("frozen", "is frozen: " + state.frozen_reason);
-    if (state.limit.failure_budget > 0 && state.failures >= state.limit.failure_budget) {
-      // The reason names the host that has failed, and an operator's own follows after "; ".
-      const std::string cause = state.frozen_reason.substr(0, state.frozen_reason.find("; "));
-      out.add_origin("a freeze because " + cause, state.failures);
-    }
+    // The reason names the host that has failed, and an operator's own follows after "; ". The
+    // budget cannot tell who has frozen it, because it may have been changed since.
+    const std::string cause = state.frozen_reason.substr(0, state.frozen_reason.find("; "));
+    const bool by_failures = state.failures > 0 && (cause.ends_with(" has failed") ||
+                                                    cause.find(" have failed") != cause.npos);
+    if (by_failures) out.add_origin("a freeze because " + cause, state.failures);
   }
   if (overdue > 0) {
     const auto late = std::ranges::find(state.holders, true, &PermitHolder::overdue);

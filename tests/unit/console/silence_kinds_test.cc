@@ -118,9 +118,10 @@ TEST(SilencedKinds, OfJobs) {
 }
 
 TEST(SilencedKinds, OfSemaphores) {
-  const auto frozen = [](std::int64_t failures, const std::string& reason) {
+  const auto frozen = [](std::int64_t failures, const std::string& reason,
+                         std::int64_t budget = 1) {
     SemaphoreState state{.frozen = true, .frozen_reason = reason, .failures = failures};
-    state.limit.failure_budget = 1;
+    state.limit.failure_budget = budget;
     return state_with(Section::semaphores, summarize(state, 0));
   };
   const auto troubled = [](const Words& ids) {
@@ -140,7 +141,7 @@ TEST(SilencedKinds, OfSemaphores) {
       {Section::semaphores,
        "frozen",
        frozen(1, "a has failed"),
-       {frozen(1, "a has failed; disks")},
+       {frozen(1, "a has failed; disks"), frozen(1, "a has failed", /*budget=*/5)},
        {frozen(2, "a has failed"), frozen(1, "b has failed"), frozen(0, "disks")}},
   });
   for (const char* kind : {"overdue", "failed"}) {
@@ -257,9 +258,11 @@ TEST(SilencedKinds, OfAWholeRollout) {
       state.hosts.push_back({.id = id, .state = RolloutHost::State::failed});
     return rollout_state(state);
   };
-  const auto short_of = [&](const std::string& service, std::int64_t up) {
+  const auto short_of = [&](const std::string& service, std::int64_t up, std::int64_t db_up = 9) {
     RolloutState state = hindered(RolloutReason::keep_up, "1");
     state.shortage = RolloutShortage{.service = service, .blocks = true};
+    state.plan.keep_up = {{"web", 3}, {"db", 3}};
+    state.instances_up_by_service = {{"web", 9}, {"db", db_up}};
     state.instances_up_by_service[service] = up;
     return rollout_state(state);
   };
@@ -272,8 +275,13 @@ TEST(SilencedKinds, OfAWholeRollout) {
       {Section::rollouts,
        "blocked",
        short_of("web", 2),
-       {short_of("web", 3)},
-       {short_of("web", 1), short_of("db", 2)}},
+       {short_of("web", 3), short_of("web", 2, /*db_up=*/8)},
+       {short_of("web", 1), short_of("db", 2), short_of("web", 2, /*db_up=*/3)}},
+      {Section::rollouts,
+       "blocked",
+       short_of("web", 2, /*db_up=*/2),
+       {short_of("db", 2)},
+       {short_of("web", 2, /*db_up=*/1)}},
       {Section::rollouts,
        "waves_over",
        rollout_state(hindered(RolloutReason::waves_over, "1")),
