@@ -509,7 +509,7 @@ std::string vacancy_text(const ElectionStatus& status) {
   };
   // This advice comes first, because long findings are truncated.
   if (may_choose_leader(status)) {
-    parts.emplace_back("the candidates are still comparing their data");
+    parts.emplace_back("the candidates have not compared their data yet");
   } else if (status.unreplicated_on) {
     parts.push_back(unreplicated_text(status));
   } else if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
