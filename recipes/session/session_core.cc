@@ -282,11 +282,18 @@ void SessionCore::remove_returned_keys(const Result<LeaseInfo>& lease, std::int6
   for (const auto& member : members_) member->list_keys(in_use);
   // A release may have more to do than to delete its key.
   for (const auto& [id, remover] : removers_) in_use.insert(remover->key());
+  // A user may name a key after one that is held, as in "notes/" + lock.key().
+  const auto is_spared = [&in_use](const std::string& key) {
+    for (std::size_t start = 0; start < key.size(); ++start) {
+      if (in_use.contains(key.substr(start))) return true;
+    }
+    return false;
+  };
   for (const std::string& key : lease->keys) {
     const auto covers = [&key](const std::string& prefix) { return key.starts_with(prefix); };
     const bool is_ours = is_claim_key(key, lease_) || std::ranges::any_of(member_prefixes_, covers);
-    if (!is_ours || in_use.contains(key)) continue;
-    remove_key({.key = key, .written_by_revision = revision}, nullptr);
+    if (!is_ours || is_spared(key)) continue;
+    remove_key({.key = key, .written_by_revision = revision, .lease = lease_}, nullptr);
   }
 }
 

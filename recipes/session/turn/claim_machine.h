@@ -50,8 +50,9 @@ struct RemoveKey {
   // A key without which no delayed request can create `key`. The same transaction deletes it,
   // whether `key` exists or not.
   std::string prerequisite{};
-  std::string queue{};  // the prefix of the lock's queue, if the key is a lock's
+  std::string queue{};                   // the prefix of the lock's queue, if the key is a lock's
   std::int64_t written_by_revision = 0;  // unless 0, a key that was written later stays
+  LeaseId lease = 0;                     // unless 0, a key that is not on this lease stays
 };
 
 // A lock or a permit begins on a fast path: it opens no watch of its own, which would cost more

@@ -16,6 +16,10 @@ Txn removal_of(const RemoveKey& what) {
   if (what.written_by_revision != 0) {
     txn.compares.push_back(unchanged_since(what.key, what.written_by_revision));
   }
+  if (what.lease != 0) {
+    txn.compares.push_back(
+        {.key = what.key, .target = Compare::Target::lease, .number = what.lease});
+  }
   txn.success.emplace_back(Delete{what.key});
   txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
   if (!what.prerequisite.empty()) {

@@ -102,7 +102,9 @@ void CopiedStore::lease_info(LeaseId id, bool with_keys, Instant deadline, Done<
   call<etcdserverpb::LeaseTimeToLiveResponse>(
       request, deadline, std::move(done), [this](const auto& reply) -> Result<LeaseInfo> {
         if (refuses_listings) return Error{Errc::permission_denied, "permission denied"};
-        return LeaseInfo{.keys = {reply.keys().begin(), reply.keys().end()}};
+        LeaseInfo info{.keys = {reply.keys().begin(), reply.keys().end()}};
+        info.keys.push_back(stale_key);
+        return info;
       });
 }
 

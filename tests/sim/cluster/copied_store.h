@@ -35,6 +35,7 @@ class CopiedStore final : public Store {
   raft::NodeId member = 1;
   Duration longest_delay = std::chrono::milliseconds(5);  // of a request, and of its answer
   bool refuses_listings = false;
+  std::string stale_key;  // each listing has it, whatever its lease
   int listings = 0;
   bool has_unanswered_txn = false;
 

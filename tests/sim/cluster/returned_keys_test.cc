@@ -10,6 +10,7 @@
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/semaphore/permit_machine.h"
 #include "conclave/session/turn/turn.h"
+#include "conclave/session/turn/turn_key.h"
 #include "conclave/tasks/add_machine.h"
 #include "conclave/tasks/worker.h"
 
@@ -47,6 +48,7 @@ class Emergency {
     cluster_.run_for(world_.between(1s, kTtl));
     // This holder has the key of an earlier one, and loses it in the force.
     if (world_.chance(1, 4)) lock({"gone-a", "gone-b"});
+    cluster_.run_for(100ms);  // until it has opened its watches, which the force ends
     force();
     expect(leased_keys("gone").size() == kGoneKeys, "not all keys have come back");
     // With a spare nonce, and so with the same end as a key that has come back.
@@ -120,12 +122,17 @@ class Emergency {
       registry_->announce(instance_);
       attempt_ = take_task(name);
     }
-    for (const char* key : {"kept-by-user", "kept-queue/1+lock-1"}) {
+    const std::string note = "kept-note/" + kept_.front()->key();
+    for (const char* key : {"kept-by-user", "kept-queue/1+lock-1", note.c_str()}) {
       store_.put({.key = key, .lease = session_->lease()}, Instant::max(), [](const auto&) {});
     }
+    store_.stale_key =
+        session::contender_key("kept-moved", session_->lease(), session::TurnKind::lock, 1);
+    store_.put({.key = store_.stale_key, .lease = registry_->lease()}, Instant::max(),
+               [](const auto&) {});
     cluster_.run_for(1s);
     kept_keys_ = leased_keys("kept", store_.member);
-    expect(kept_keys_.size() == kGoneKeys + 2, "not all keys were created");
+    expect(kept_keys_.size() == kGoneKeys + 4, "not all keys were created");
   }
 
   void release_gone() {
@@ -245,13 +252,15 @@ TEST(ReturnedKeys, FindsEachPlantedBug) {
   const std::pair<bool*, std::string> bugs[] = {
       {&planted::session::overlooks_force, "has stayed"},
       {&planted::session::deletes_newer_key, "a new holder has lost its key"},
+      {&planted::session::deletes_note_on_lock, "kept-note/"},
+      {&planted::session::deletes_moved_key, "kept-moved/"},
       {&planted::session::deletes_users_key, "kept-by-user was deleted"}};
   for (const auto& [is_on, symptom] : bugs) {
     *is_on = true;
     bool is_found = false;
     for (std::uint64_t seed = 1; seed <= 1000 && !is_found; ++seed) {
       for (const std::string& problem : Emergency(seed).play()) {
-        is_found |= problem.ends_with(symptom);
+        is_found |= problem.find(symptom) != std::string::npos;
       }
     }
     *is_on = false;
