@@ -232,6 +232,7 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
   constexpr int kPagesMax = 32;
   std::vector<std::string> found;
   int pages = 0;
+  const Instant slow_after = BootClock::now() + std::chrono::milliseconds(200);
   for (KeyRange range : ranges) {
     Get page{.range_end = range.request_end(), .limit = 32, .keys_only = true};
     while (!range.is_empty() && !covers(recipe_roots(), range) && pages++ < kPagesMax) {
@@ -242,7 +243,8 @@ std::vector<std::string> find_namespaces(Client& client, const KeyRanges& ranges
         const std::string own = namespace_of(kv.key);
         if (!own.empty() && std::ranges::count(found, own) == 0) found.push_back(own);
       }
-      if (!read->more) break;
+      // etcd counts all remaining keys for each page, which is slow in a large store.
+      if (!read->more || (read->count > 20'000 && BootClock::now() > slow_after)) break;
       const std::string& last = read->kvs.back().key;
       const std::string both(last.begin(), std::ranges::mismatch(last, read->kvs[0].key).in1);
       const std::size_t slash = pages < kPagesMax / 2 ? both.rfind('/') : both.find('/', 1);
