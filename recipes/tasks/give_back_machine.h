@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/machine/txn_loop.h"
+#include "conclave/session/session_core.h"
 #include "conclave/tasks/attempt_state.h"
 
 namespace conclave::tasks {
@@ -14,7 +15,7 @@ namespace conclave::tasks {
 // Takes back an attempt that the store may count although it was not used.
 //
 // Invariant: the attempt has not ended by step 4. Each write compares the record that it has read.
-class GiveBackMachine final : public machine::TxnLoop<void> {
+class GiveBackMachine final : public machine::TxnLoop<void>, public session::SessionMember {
  public:
   explicit GiveBackMachine(std::shared_ptr<const AttemptState> state)
       : TxnLoop(Instant::max()), state_(std::move(state)) {
@@ -40,6 +41,11 @@ class GiveBackMachine final : public machine::TxnLoop<void> {
     write_ = Txn{.compares = {modified_at(task.key, task.mod_revision)}, .success = std::move(ops)};
   }
   bool goes_on_when_full(const Error&) override { return true; }
+  void on_session_lost(const Error&) override {}
+  // If the session deleted the claim, the attempt would count as that of a dead worker.
+  void list_keys(session::KeySet& keys) const override {
+    keys.insert(state_->keys.claim(state_->slot));
+  }
 
   std::shared_ptr<const AttemptState> state_;
   std::optional<Txn> write_;

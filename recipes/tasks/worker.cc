@@ -353,12 +353,15 @@ void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<At
 void Worker::clean_up(const Core& session, const std::shared_ptr<AttemptState>& state) {
   if (state->owes_give_back && !state->has_ended) {
     ++open_give_backs_;
-    machine::start_txn_loop(store_, std::make_shared<GiveBackMachine>(state), {},
-                            [self = shared_from_this()](const Result<void>&) {
-                              --self->open_give_backs_;
-                              self->advance();
-                              self->report_if_closed();
-                            });
+    const auto give_back = std::make_shared<GiveBackMachine>(state);
+    session->enlist(give_back);
+    const auto done = [self = shared_from_this(), session, give_back](const Result<void>&) {
+      session->dismiss(give_back);
+      --self->open_give_backs_;
+      self->advance();
+      self->report_if_closed();
+    };
+    machine::start_txn_loop(store_, give_back, {}, done);
   }
   if (state->recovery != Recovery::close_sessions) return;
   close_session(session, session::store_went_back_error());
