@@ -61,13 +61,12 @@ class TxnLoop {
  protected:
   explicit TxnLoop(Instant deadline) : deadline_(deadline) {}
 
-  // The transaction to send: at the start, after an error, and after an answer that has not led to
-  // end().
+  // Returns the transaction to send: at the start, for a retry, and after an answer without end().
   virtual Txn next(Clocks clocks) = 0;
   virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
-  // Called when a full store refuses a write, which it may have carried out all the same.
+  // Returns whether to go on after a full store has refused a write, which may still be applied.
   virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
-  // Called when the store refuses a transaction for the number of its operations.
+  // Returns whether to retry with a smaller transaction after a "too many operations" error.
   virtual bool goes_on_with_less() { return false; }
   virtual Result<T> result_of(Error error) { return error; }
 

@@ -1,10 +1,9 @@
-// Adds tasks in batches. For each batch it reads which ids are new, and then writes those.
+// Adds tasks in batches: one transaction reads which ids are new, and a second writes those tasks.
 //
-// The tasks themselves cannot tell whether a write without an answer was carried out, because a
-// worker may have finished them since. So each write also appends a nonce to a receipt, and
-// requires that the receipt is unchanged. Of all writes that have compared the same receipt at most
-// one is carried out, and its nonce says which. Each batch picks one of 256 receipts at random, so
-// that producers rarely meet.
+// If a write's response is lost, the tasks' keys cannot show whether it was applied, because a
+// worker may have finished the tasks since. So each write also appends its nonce to a receipt key,
+// and requires that key to be unchanged. At most one of the retries is then applied, and the
+// receipt shows which. Each batch picks one of 256 receipt keys at random, so conflicts are rare.
 
 #include "conclave/tasks/add_machine.h"
 
@@ -28,7 +27,7 @@ constexpr std::size_t kBatchBytes = std::size_t{512} * 1024;
 constexpr std::size_t kNonceSize = 16;
 constexpr std::int64_t kNoncesPerReceipt = 32;
 
-// The order of the reads in read_batch(). Those of the tasks come last.
+// Indexes of the reads in read_batch(). The reads for each task come last.
 enum BatchRead : std::uint8_t { kTail, kReceipt, kCount, kFirstTask };
 
 bool has_nonce(std::string_view receipt, std::string_view nonce) {
@@ -133,7 +132,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   std::int64_t room = std::max<std::int64_t>(options_.max_backlog, 0) -
                       counted.bounded_number("tasks") -
                       (tail.version - counted.bounded_number("version")) * kLargestBatch;
-  // A mirror's copy of the tail has a lower version than the original.
+  // In a mirrored store, state/tail has a lower version than the one stored with the count.
   const bool is_copy = tail.version < counted.bounded_number("version");
   if (!std::exchange(counts_tasks_, false) && (room < kLargestBatch || is_copy)) {
     counts_tasks_ = true;
@@ -161,7 +160,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
       break;
     }
   }
-  // While an earlier write may still arrive, only a change of the receipt rules that out.
+  // If an earlier write may still arrive, write even without tasks: a changed receipt blocks it.
   if (added.empty() && !is_in_doubt_) {
     if (!write.outcomes.empty()) return finish_batch(now, write.outcomes);
     return fail({Errc::resource_exhausted, "the queue " + keys_.name() +
@@ -174,7 +173,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
       {.key = keys_.tail(),
        .relation = Compare::Relation::less,
        .number = tail.version + 1 + std::max<std::int64_t>(room, 0) / kLargestBatch});
-  // A restore lowers the tail's version, and later calls would then get lower numbers than ours.
+  // A restore lowers the tail's version. Tasks added later would then sort before these tasks.
   txn.compares.push_back(
       {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
   txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));
@@ -215,7 +214,7 @@ bool AddMachine::goes_on_when_full(const Error& refusal) {
   return true;
 }
 
-// The store's --max-txn-ops may be just enough for the tasks, which matter more than their count.
+// The transaction exceeded --max-txn-ops. Retry without the progress counters of batch.h.
 bool AddMachine::goes_on_with_less() {
   batch_start_.end();
   if (counts_added_) expect_refusal();

@@ -15,7 +15,7 @@ namespace conclave::tasks {
 
 // Returns invalid_argument if the id or the payload is not allowed.
 Result<void> check_task(const NewTask& task);
-// The same for the first such task of a call, which the error names.
+// Checks each task. The error names the first invalid one.
 Result<void> check_tasks(const std::vector<NewTask>& tasks);
 
 // The state machine of TaskQueue::add(). Its result is always a report. add_machine.cc explains it.
@@ -26,7 +26,6 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
              std::uint64_t seed);
 
  private:
-  // A transaction that adds the batch.
   struct Write {
     std::string nonce{};
     std::vector<AddOutcome> outcomes{};  // of the batch's first tasks; the others did not fit
@@ -50,15 +49,15 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
   Random random_;
   AddReport report_;
 
-  std::size_t first_ = 0;       // the batch begins with this task
-  std::size_t batch_size_ = 0;  // of the latest read
+  std::size_t first_ = 0;       // index in `tasks_` of the batch's first task
+  std::size_t batch_size_ = 0;  // how many tasks the latest read covered
   bool counts_tasks_ = false;   // the next read counts the whole backlog
   std::string receipt_key_;
-  KeyValue receipt_;           // as all of `writes_` have compared it
-  std::vector<Write> writes_;  // that may have been carried out; at most one of them is
+  KeyValue receipt_;           // the receipt that all of `writes_` compare against
+  std::vector<Write> writes_;  // writes with an unknown outcome; at most one is applied
   std::optional<Txn> planned_;
   bool awaits_write_ = false;
-  std::optional<Error> refusal_;  // of a full store
+  std::optional<Error> refusal_;  // the error with which a full store refused a write
   BatchStart batch_start_;
   bool counts_added_ = true;  // see batch.h
 };

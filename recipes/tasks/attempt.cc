@@ -136,9 +136,9 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
   if (has_end_under_way_) return done();
-  // After a pause of this process, the user may see the loss before the claim has heard of it.
+  // After this process was paused, the session may have expired without the claim noticing yet.
   if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
-  // With no key to remove, release() would return only at the deadline.
+  // There is no claim key to remove, so release() would wait until the deadline for nothing.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
 }

@@ -33,7 +33,7 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
   // Results and errors are those of Task. `options` must have a deadline.
   void save_checkpoint(std::string bytes, const AsyncOptions& options, Handler<void> done);
   void end(End end, const AsyncOptions& options, Handler<TxnResult> done);
-  // What the destructor of Task does. With `is_unused`, the attempt is given back.
+  // Releases the claim, for ~Task(). With `is_unused`, the attempt does not count against retries.
   void drop(Instant deadline, std::function<void()> done, bool is_unused = false);
 
  private:

@@ -13,7 +13,7 @@
 
 namespace conclave::tasks {
 
-// What the answer to step 3 says about one task.
+// One task's share of the response to the start transaction (step 3 in task_machine.cc).
 struct StartOutcome {
   TxnResult reads{};  // the answer, with only the reads of this task
   bool is_in_doubt = false;
@@ -30,9 +30,9 @@ enum class Recovery : std::uint8_t {
 
 struct AttemptState;
 
-// A further task that step 3 starts, for another take of the worker. The Worker passes it on.
+// An extra task that one start transaction starts. The Worker hands it to another waiting take.
 struct GroupMember {
-  std::uint64_t nonce = 0;  // of its slot
+  std::uint64_t nonce = 0;  // the nonce in the name of the task's slot
   std::shared_ptr<AttemptState> state{};
 };
 
@@ -56,8 +56,8 @@ struct AttemptState {
   // Set for a member of a group, whose TaskMachine then begins at the end of step 3.
   std::optional<StartOutcome> start{};
 
-  std::atomic<bool> is_ending = false;  // step 4 may have been carried out
-  std::atomic<bool> has_ended = false;  // step 4 has been carried out
+  std::atomic<bool> is_ending = false;  // the transaction that ends the attempt may be applied
+  std::atomic<bool> has_ended = false;  // that transaction is known to be applied
   bool owes_give_back = false;          // the store may count an attempt that was not used
   Recovery recovery = Recovery::none;
 };

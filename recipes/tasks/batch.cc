@@ -26,7 +26,6 @@ std::string mark_key(const Keys& keys) {
   return keys.batch() + "start";
 }
 
-// The sum of the counts below one prefix.
 struct Tally {
   std::int64_t tasks = 0;
   std::int64_t transactions = 0;
@@ -91,7 +90,7 @@ void BatchStart::add_reads(const Keys& keys, std::vector<Op>& reads) {
   first_read_ = reads.size();
   append(reads, {read_prefix(keys.batch()), Get{keys.head()}, count_prefix(keys.started())});
   if (step_ != Step::count_tasks) return;
-  // etcd would also walk over the deleted keys before the head.
+  // Start the range at state/head, or etcd would also scan the deleted keys below it.
   Get waiting = count_prefix(keys.waiting());
   waiting.key = keys.waiting(session::hex16(head_));
   append(reads, {waiting, count_prefix(keys.retry()), count_prefix(keys.failed())});
@@ -107,13 +106,13 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
   if (tail.version == 0 || result(kRunningTasks).count > 0) return true;
   const auto head = leading_integer<std::uint64_t>(key_at(answer, first_read_ + kHead).value, 16);
   if (has_counted) {
-    // A head that has fallen shows that another producer has just added tasks.
+    // If state/head has decreased, another producer has just added tasks.
     if (head < head_ || result(kWaitingTasks).count + result(kRetrying).count > 0) return true;
     const Totals totals = totals_of(keys, result(kCounts), tail, result(kFailed).count);
     mark_ = Put{mark_key(keys), session::encode_record(totals)};
     return true;
   }
-  // Until workers have reached the tasks that were added last, these wait or were removed.
+  // If state/head is below the newest tasks' sequence number, they still wait, unless removed.
   const auto last = session::Fields::of(tail.value).bounded_number(kLastNumber);
   const bool may_be_removed =
       tally_of(result(kCounts), removed_prefix(keys)).last_revision > tail.mod_revision ||

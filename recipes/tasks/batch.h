@@ -18,13 +18,13 @@
 namespace conclave::tasks {
 
 Put count_added(const Keys& keys, std::int64_t tasks);
-// A negative number takes back tasks that were counted, but have stayed in the queue.
+// A negative `tasks` corrects the count for tasks whose removal has failed.
 Put count_removed(const Keys& keys, std::int64_t tasks);
 // For a removal from a full store, which refuses puts. The count is unknown until the next batch.
 Delete forget_counts(const Keys& keys);
 
-// How many tasks of the present batch have finished. `counts` has the keys in `batch/`, and
-// `queued` is the number of all tasks in the queue. Returns nullopt if somebody has not counted.
+// How many tasks of the current batch have finished. `counts` has the keys in `batch/`, and
+// `queued` counts all tasks in the queue. Returns nullopt if an add or a removal was not counted.
 std::optional<std::int64_t> finished_in_batch(const Keys& keys, const GetResult& counts,
                                               const KeyValue& tail, std::int64_t queued);
 
@@ -37,12 +37,12 @@ class BatchStart {
   // The field of `state/tail` that has the NUMBER of the tasks that were added last.
   static constexpr const char* kLastNumber = "last";
 
-  // Appends its reads to those of the producer. There are none once the question is answered.
+  // Appends this check's reads to the producer's `reads`, unless the check is complete.
   void add_reads(const Keys& keys, std::vector<Op>& reads);
   // Takes the answer to those reads. Returns false if another read is needed.
   bool read(const Keys& keys, const TxnResult& answer, const KeyValue& tail);
 
-  // What the producer has to write together with its first tasks.
+  // The put of `batch/start`, if a batch begins. The producer writes it with its first tasks.
   const std::optional<Put>& mark() const { return mark_; }
   // Call this when the mark is written, or cannot be.
   void end();

@@ -42,7 +42,7 @@ Txn EndMachine::next(Clocks clocks) {
   is_reading_ = refusal_ || (yields() && !tail_version_);
   if (is_reading_) return {.success = std::move(txn.failure)};
   if (end_.kind != End::Kind::finish) {
-    // A worker that has outlived an earlier attempt may have changed the record.
+    // The worker of an earlier attempt may have changed the record by giving that attempt back.
     txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
     txn.success = end_.kind == End::Kind::fail
                       ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)
@@ -127,7 +127,7 @@ void EndMachine::settle(const TxnResult& answer) {
             " has ended"});
 }
 
-// In a full store, a finish tries once more, with only the user's writes and deletes.
+// If the store is full, retry a finish once without the put in done/, since deletes still work.
 bool EndMachine::goes_on_when_full(const Error& refusal) {
   if (std::exchange(is_store_full_, true) || end_.kind != End::Kind::finish) refusal_ = refusal;
   return true;

@@ -11,7 +11,6 @@
 
 namespace conclave::tasks {
 
-// How an attempt ends.
 struct End {
   enum class Kind : std::uint8_t { finish, fail, put_back };
   Kind kind = Kind::finish;
@@ -43,7 +42,6 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   // `is_in_doubt`: an earlier EndMachine of this attempt has ended with a write in doubt.
   EndMachine(std::shared_ptr<AttemptState> state, End end, Instant deadline, bool is_in_doubt);
 
-  // Whether the step has failed because the claim is gone.
   bool has_lost_claim() const { return has_lost_claim_; }
 
  private:
@@ -62,7 +60,7 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   std::optional<std::int64_t> tail_version_;  // read only if the task yields
   bool is_reading_ = false;                   // the latest transaction has no writes
   bool is_store_full_ = false;
-  std::optional<Error> refusal_;  // of the last write, which may have been applied anyway
+  std::optional<Error> refusal_;  // a full store's error; the write may be applied anyway
   bool has_lost_claim_ = false;
 };
 

@@ -191,7 +191,7 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
   return move_to(keys, std::move(record), place);
 }
 
-// Fences rise, so tasks that yield under the same number take turns.
+// The new key contains the fence, so tasks with the same sequence number take turns.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence) {
   --record.attempts;
   const std::string prefix = hex16(static_cast<std::uint64_t>(number));

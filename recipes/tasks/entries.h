@@ -17,7 +17,7 @@
 // them. Everything here is pure.
 namespace conclave::tasks {
 
-// These stand in place of a time in `retry/`, and so sort before every pause.
+// Special due times for keys in `retry/`. They sort before all real times.
 constexpr std::int64_t kDueAfterDeath = 0;
 constexpr std::int64_t kDueAtOnce = 1;
 constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
@@ -68,16 +68,16 @@ class Keys {
 // so they have the same mod revision.
 struct Record {
   std::string id{};
-  std::string order{};  // of its arrival
+  std::string order{};  // sorts the tasks by arrival; ORDER in KEYS.md
   std::string place{};  // its key in waiting/, started/, retry/ or failed/, without the root
   std::int64_t attempts = 0;
   std::int64_t deaths = 0;
-  std::vector<std::string> dead_slots{};  // of the attempts that a survivor may give back
+  std::vector<std::string> dead_slots{};  // slots counted as deaths; a live worker undoes that
   std::string reason{};
   // Whether `output/ID` belongs to `reason`. Release 0.9 drops this field and leaves that key.
   bool has_output = false;
   std::int64_t quick_put_backs = 0;  // in a row; see kQuickPutBack
-  // Of the latest attempt.
+  // The remaining fields describe the latest attempt.
   std::string slot{};
   HolderInfo worker{};
   std::int64_t retries = 0;
@@ -92,10 +92,9 @@ struct Record {
 
 // The operations that store `record` with `key` as its place, and delete its former place.
 std::vector<Op> move_to(const Keys& keys, Record record, const std::string& key);
-// The operations that delete all keys of the task.
 std::vector<Op> erase(const Keys& keys, const Record& record);
 
-// The moves that end an attempt. They leave its claim to the caller.
+// The operations that end an attempt. The caller must delete the claim key.
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
                               std::string output, std::int64_t wall_ms);
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms);
@@ -107,7 +106,7 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
 // version that `state/tail` has had during the attempt.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
 
-// The operation that lets workers find a waiting task whose order begins with `number`.
+// Lowers `state/head` to the sequence number `number` if needed, so that workers find the task.
 Txn lower_head(const Keys& keys, const std::string& number);
 
 // An operator's changes. `kv` is `task/ID` or the task's place, and must be unchanged.
@@ -119,10 +118,8 @@ Txn status_txn(const Keys& keys);
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer);
 TaskInfo info_of(const Record& record);
 
-// Returns invalid_argument for a name that no queue may have.
 Result<void> check_name(std::string_view name);
 
-// The condition that the range has no key.
 Compare none_between(std::string key, std::string range_end);
 Get read_prefix(const std::string& prefix);
 Get count_prefix(const std::string& prefix);

@@ -19,11 +19,11 @@ enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetrie
 
 // A transaction may have 128 operations, of which a move needs three.
 constexpr std::size_t kMostMoves = 40;
-// The window narrows when it has more waiting tasks than this.
+// The window (the range of sequence numbers in one read) narrows if it has more tasks than this.
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
 
-// The version of `state/head` from which the generation's first attempts are counted.
+// The version of `state/head` from which this generation of `done/` counts first attempts.
 std::int64_t start_of(const KeyValue& generation) {
   return leading_integer<std::int64_t>(generation.value.substr(generation.value.find(' ') + 1));
 }
@@ -129,7 +129,7 @@ std::optional<SearchResult> Search::forget_old_ids(const GetResult& state) const
                    machine::start_timer(keys_.timer(), bounds_.age)}}};
 }
 
-// Chooses the range of numbers for the next read. It widens after missing the first waiting task.
+// Moves the window to state/head. Doubles its width if the first waiting task lay beyond it.
 void Search::move_window(const GetResult& state, const GetResult& waiting, bool has_read_all) {
   const auto head = leading_integer<std::uint64_t>(key_in(state, keys_.head()).value, 16);
   const std::uint64_t end = window_begin_ + hints_.width;
@@ -151,9 +151,9 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // A task that yields gets a key with its fence in it, so it needs a fence of its own.
+      // A task that is put back repeatedly gets a key named after its fence, so it starts alone.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
-      // The head will pass this gap, so a slow producer must not have added a task there.
+      // state/head will skip the range between the two tasks, so check that it is still empty.
       compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
     }
     compares.push_back(modified_at(place.key, place.mod_revision));
@@ -161,7 +161,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
-  // The head's version counts first attempts, and a task that has yielded may come back very often.
+  // The version of state/head counts first attempts, so skip it for a task that was put back.
   const Record& first = found.tasks.front();
   if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(found, state);
   return found;
@@ -170,7 +170,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
 void Search::raise_head(SearchResult& found, const GetResult& state) {
   Txn& txn = found.txn;
   txn.compares.push_back(unchanged(state, keys_.head()));
-  // A slow producer may have added a task with a lower number since the read.
+  // A slow producer may have added a task with a lower sequence number since the read.
   const std::string first_place = keys_.root() + found.tasks.front().place;
   const auto number = leading_integer<std::uint64_t>(found.tasks.back().order, 16);
   txn.success.emplace_back(
@@ -178,8 +178,8 @@ void Search::raise_head(SearchResult& found, const GetResult& state) {
           .success = {Put{keys_.head(), hex16(number)}}});
   if (found.tasks.size() == 1) return;
   hints_.head = number;
-  // The head's version counts only one of the tasks, so the generation's start makes up for the
-  // others.
+  // The version of state/head grows by one for the whole group. Lower the generation's starting
+  // version by the number of other tasks, so that all of them are counted.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);

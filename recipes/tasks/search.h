@@ -16,15 +16,13 @@ namespace conclave::tasks {
 // The most tasks that one transaction starts. Each needs 9 of its 128 operations.
 constexpr std::size_t kLargestGroup = 13;
 
-// What the takes of one worker tell each other.
+// State that all take() calls of one worker share.
 struct Hints {
-  // These only save requests.
-  std::uint64_t head = 0;     // the number at which to look for waiting tasks
-  std::uint64_t width = 16;   // how many numbers one read covers
-  std::int64_t revision = 0;  // the highest one seen
-  // For TaskWorkerOptions::group_starts.
-  std::vector<std::uint64_t> group_nonces{};  // one for each take that waits outside the lock
-  Instant no_groups_until = Instant::min();   // after the store has refused a group
+  std::uint64_t head = 0;     // the sequence number at which to look for waiting tasks
+  std::uint64_t width = 16;   // how many sequence numbers one read covers
+  std::int64_t revision = 0;  // the highest store revision seen
+  std::vector<std::uint64_t> group_nonces{};  // one for each take that waits to join a group
+  Instant no_groups_until = Instant::min();   // set when the store refuses a group start
   std::optional<Error> outage{};  // why the latest request got no answer, if it got none
 };
 
@@ -70,10 +68,9 @@ class Search {
   Keys keys_;
   Hints& hints_;
   DoneBounds bounds_;
-  // What the latest request has covered.
   std::uint64_t window_begin_ = 0;
   bool lists_started_ = false;
-  bool reads_all_ = false;  // all retries, and all waiting tasks from the window on
+  bool reads_all_ = false;  // read all retries, and all waiting tasks from window_begin_ on
 };
 
 }  // namespace conclave::tasks

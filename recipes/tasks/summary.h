@@ -20,7 +20,7 @@ namespace conclave {
 // The counts of a queue, and a few of its tasks. Its size does not depend on the backlog.
 struct TaskQueueRecord {
   static constexpr std::int64_t kSampleSize = 50;
-  // Up to this many failures, the sample has the newest. The store must load them all for that.
+  // Up to this many failed tasks, the sample has the newest ones. Sorting loads all of them.
   static constexpr std::int64_t kSortedMax = 10'000;
 
   TaskQueueStatus status{};
@@ -30,12 +30,11 @@ struct TaskQueueRecord {
   // only if the failure that it has shown is still the last one.
   std::map<std::string, std::int64_t> failed_at{};
 
-  // Operators need not tell apart the tasks that wait for a first and for a further attempt.
+  // Includes retrying and abandoned tasks, since operators need not tell those apart.
   std::int64_t waiting() const { return status.unfinished() - status.running; }
   bool lacks_worker() const { return waiting() > 0 && !status.has_worker() && !status.paused; }
 };
 
-// "1 task", "3 tasks"
 inline std::string counted_tasks(std::int64_t count) {
   return std::to_string(count) + (count == 1 ? " task" : " tasks");
 }
@@ -65,7 +64,7 @@ inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue
     out.problem("failed", "has set aside " + counted_tasks(status.failed) + " as failed; see " +
                               advised_command("tasks list", {name}, {{"--state", "failed"}}));
     for (const TaskInfo& task : queue.failed) out.add_subject(task.id);
-    // A silence must not cover further failures that the sample leaves out.
+    // Include the count, so that a silenced alert fires again if a task outside the sample fails.
     if (status.failed > TaskQueueRecord::kSampleSize) {
       out.findings.back().subjects.push_back(counted_tasks(status.failed));
       out.add_origin("the number of failed tasks", status.failed);

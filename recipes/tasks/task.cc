@@ -90,7 +90,7 @@ void drop(const std::shared_ptr<Attempt>& attempt) {
       dropped->wait(executor, {.deadline = executor.now() + wait.timeout(), .slack = {}}));
 }
 
-// What a token says: "task/FENCE/SLOT/NAME/ID".
+// A parsed Task::token(), whose format is "task/FENCE/SLOT/NAME/ID".
 struct Token {
   Guard claim;
   std::string checkpoint_key;

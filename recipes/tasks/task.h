@@ -44,7 +44,6 @@ class [[nodiscard]] Task {
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
   // How long a call that writes tries again by default while the cluster is unreachable.
   static constexpr std::chrono::seconds kTimeout{30};
-  // See fail_with_output().
   static constexpr std::size_t kLargestOutput = 2048;
 
   Task(Task&&) noexcept = default;
@@ -62,11 +61,10 @@ class [[nodiscard]] Task {
   // What earlier attempts had saved when this one began; nullopt: nothing.
   const std::optional<std::string>& checkpoint() const CONCLAVE_LIFETIME_BOUND;
 
-  // These work as those of a lock; see session/holding.h. The fence is higher than that of every
-  // earlier attempt. Attempts at different tasks share a fence only if they have started together;
-  // see TaskWorkerOptions::group_starts. The handle is also lost if an operator removes the task,
-  // or the store is restored. An overdue heartbeat counts as the worker's death, and so uses the
-  // attempt.
+  // These methods work like a lock's; see session/holding.h. The fence is higher than that of every
+  // earlier attempt. Different tasks share a fence only with TaskWorkerOptions::group_starts. The
+  // handle is also lost if an operator removes the task, or the store is restored. An overdue
+  // heartbeat counts as the worker's death, and so uses the attempt.
   Fence fence() const;
   bool valid() const;
   Instant valid_until() const;
@@ -75,7 +73,7 @@ class [[nodiscard]] Task {
   void async_lost(AsyncOptions options, Handler<void> done) const;
   void heartbeat(Timeout within) const;
   Guard guard() const;
-  // For writes in mid-work. Its commit_and_release() is refused; use finish().
+  // For guarded writes during the task. Its commit_and_release() is refused; use finish().
   GuardedTxn txn() const;
 
   // Saves the task's progress for later attempts, in a format of your choice. Errors: not_held: the

@@ -13,8 +13,6 @@
 //
 // With TaskWorkerOptions::group_starts, one take leads a group of the worker's takes. It alone does
 // steps 1 to 3, and its step 3 also starts the next waiting tasks, for the group's other members.
-//
-// These steps come first in this file, and the handling of failures follows.
 
 #include "conclave/tasks/task_machine.h"
 
@@ -35,7 +33,7 @@ namespace {
 using session::WatchId;
 using Kind = SearchResult::Kind;
 
-// Our watches have ids from here on, and the lock has the lower ones.
+// The lock's machine uses the watch ids below this one.
 constexpr std::uint32_t kFirstWatch = 2;
 constexpr std::uint32_t kWatches = 4;
 // Both branches of step 3 end with these reads for each task.
@@ -262,7 +260,7 @@ void TaskMachine::add_to_start(Moment moment, AttemptState& state, Record task) 
                               Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}});
 }
 
-// Gives each task its own reads.
+// Splits the response to step 3 among the tasks that it started.
 void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
   // If a delayed request may create the lock's key again, the session has to watch for that.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
@@ -314,8 +312,8 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
 // The rest of this file handles lost answers, lost keys, a full store, a restore, and the waits
 // that end without a task.
 
-// The lock's holder may wait for ever. So a take that ends when it finds no task also searches
-// while it waits for the lock.
+// The lock's holder may wait for a task for ever. So try_take() and `until_empty`, which return
+// when there is no task, also poll the queue while they wait for the lock.
 Instant TaskMachine::next_look(Instant now) const {
   if (take_.only_if_free) return now + kLookOfTry;
   return take_.until_empty ? now + kLookUntilEmpty : Instant::max();

@@ -28,7 +28,7 @@ struct TakeConfig {
   bool until_empty = false;
 };
 
-// Steps 1 to 3 of a worker, and the hold of its task. task_machine.cc explains the steps.
+// Takes a task (steps 1 to 3 in task_machine.cc), and then watches the task's claim key.
 //
 // Invariants, which timer() checks:
 // - The holder of a task has left the queue's lock.
@@ -95,7 +95,7 @@ class TaskMachine final : public session::ClaimMachine {
   std::int64_t seen_revision_ = 0;  // a response below this revision proves a restore
   Instant look_at_ = Instant::max();
   bool is_watching_ = false;
-  std::int64_t changed_revision_ = 0;  // of the latest event of the watches
+  std::int64_t changed_revision_ = 0;  // revision of the latest watch event
 
   Txn start_txn_;
   bool is_start_in_doubt_ = false;

@@ -25,7 +25,6 @@ namespace {
 
 using tasks::Keys;
 using tasks::Record;
-// Returns the transaction that changes the task whose record is in the given key.
 using Change = Txn (*)(const Keys&, const KeyValue&);
 
 constexpr std::int64_t kChangesPerTxn = 100;
@@ -109,10 +108,10 @@ Result<std::int64_t> remove_tasks(Store& store, const Keys& keys,
 
 struct Changed {
   std::int64_t tasks = 0;
-  std::int64_t missed = 0;  // these have changed between the read and the write
+  std::int64_t missed = 0;  // tasks that changed between the read and the write
 };
 
-// It passes through the tasks once, so it ends even if workers put tasks below `prefix` meanwhile.
+// Makes a single pass, so it ends even if workers keep moving tasks below `prefix`.
 Result<Changed> change_all(Store& store, const std::string& name, const std::string& prefix,
                            decltype(&remove_tasks) change) {
   if (const Result<void> valid = tasks::check_name(name); !valid) return valid.error();
@@ -147,7 +146,7 @@ AddReport report_of_error(std::size_t tasks, Error error) {
           std::move(error)};
 }
 
-// Returns the report of a call that needs no request.
+// Returns the report if add() can end without a request to the store.
 std::optional<AddReport> settle_at_once(const std::string& name, const std::vector<NewTask>& added,
                                         const AddOptions& options) {
   Result<void> valid = tasks::check_name(name);
@@ -237,7 +236,7 @@ Result<std::vector<TaskInfo>> TaskQueue::list(TaskState state, std::int64_t limi
 }
 
 Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
-  // These have to be read together with their claims, and there are only as many as workers.
+  // Running tasks must be read together with their claims. They are few, so one read is enough.
   if (state == TaskState::running) return list(state, std::numeric_limits<std::int32_t>::max());
   if (const Result<void> valid = tasks::check_name(name_); !valid) return valid.error();
   const Keys keys(name_);

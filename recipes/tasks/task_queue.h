@@ -25,9 +25,9 @@ struct NewTask {
 };
 
 struct AddOptions {
-  // Leave out ids that have finished recently, also in an earlier batch or with another payload. A
-  // queue remembers an id for a day, unless 100,000 more tasks finish sooner. While it has workers,
-  // it forgets the id after twice that.
+  // Skip ids that have finished recently, even in an earlier batch or with another payload. A queue
+  // remembers an id for at least a day or 100,000 more task starts, whichever comes first. While it
+  // has workers, it forgets the id after at most two days or about 200,000 starts.
   bool skip_done = false;
   // Add nothing beyond this many tasks in the queue, including running and failed ones. If the
   // store is restored during a call, the tasks that come back may not be counted.
@@ -53,7 +53,7 @@ struct [[nodiscard]] AddReport {
 
 enum class TaskState : std::uint8_t {
   waiting,   // for its first attempt, or behind the others; see Task::put_back()
-  running,   // or its worker has died, and no other worker has noticed that yet
+  running,   // also if its worker has died and no other worker has noticed yet
   retrying,  // it waits for a further attempt, or was put back
   failed,    // it was set aside
 };
@@ -175,8 +175,7 @@ class TaskQueue {
   Result<std::int64_t> remove_all(TaskState state) const;
   // The same for the tasks in all states. The queue keeps its settings and its finished ids.
   Result<std::int64_t> clear() const;
-  // Deletes stored output that belongs to no task's last failure. Deaths and workers of 0.9 leave
-  // that behind.
+  // Deletes outdated failure output, which dead workers and workers of release 0.9 leave behind.
   Result<void> remove_stale_output() const;
   // Removes the queue with its settings and its memory of finished ids. Errors: refused: it has
   // tasks or workers.

@@ -29,7 +29,7 @@ Result<void> check(const tasks::WorkerConfig& config) {
 }
 
 tasks::WorkerConfig config_of(std::string name, TaskWorkerOptions options) {
-  // A record keeps no higher numbers.
+  // Clamp the options to the largest values that a task's record can store.
   options.retries = std::min(options.retries, std::int64_t{1} << 40);
   options.retry_pause = std::min(options.retry_pause, tasks::kLongestPause);
   HolderInfo owner = HolderInfo::of_this_process(options.label);

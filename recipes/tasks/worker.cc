@@ -84,7 +84,7 @@ void Worker::on_session_lost(const Error&) {
   advance();
 }
 
-// The takes are members of the tasks' session, but these keys are on the lease of the lock's.
+// The takes belong to the tasks' session, but their lock keys are on the lock session's lease.
 void Worker::list_keys(session::KeySet& keys) const {
   for (const auto& take : takes_) {
     if (take->claim) keys.insert(take->state->lock_key);
@@ -96,11 +96,11 @@ void Worker::advance() {
   const Instant now = store_.executor().now();
   const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
   std::vector<std::shared_ptr<Take>> takes = takes_;
-  // By `until_empty`: whether a take is in the lock's queue, so that the others can wait for it.
+  // Whether a take already leads a group in the lock's queue, indexed by `until_empty`.
   std::array<bool, 2> has_leader{};
   if (has_groups) {
     for (const auto& take : takes) has_leader[take->config.until_empty] |= take->leads_group();
-    // The place in the lock's queue ends with its take, so the take with the most time leads.
+    // A take that times out loses its position in the lock's queue, so the latest deadline leads.
     std::ranges::stable_sort(takes, std::greater(),
                              [](auto& take) { return take->config.deadline; });
   }
@@ -114,7 +114,7 @@ void Worker::advance() {
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, now - take->began_at));
     } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
-      // The queue may look empty until the attempt is given back.
+      // Wait. While an attempt is being given back, the queue may wrongly look empty.
     } else if (!lock_session_) {
       open_lock_session();
     } else if (has_leader[take->config.until_empty] && !take->config.only_if_free) {
@@ -293,7 +293,7 @@ void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member)
 
 void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<AttemptState>& state,
                       const Result<void>& granted) {
-  // The group comes first. Once this take has no claim, a waiting take would queue for the lock.
+  // Hand out the group's tasks before clearing the claim, or their takes would queue for the lock.
   for (const GroupMember& member : std::exchange(state->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (lock_session_) lock_session_->note_release();
@@ -307,12 +307,12 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
     return;
   }
   Error error = granted.error();
-  // The claim may be much younger than the take, and so know too little about an outage.
+  // The claim may have begun long after the take, so use the outage that all takes have seen.
   if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
     error = timeout_of(*take);
   }
   const bool has_lost_lock_lease = state->recovery == Recovery::reopen_lock_session;
-  // Unless the user has cancelled the take, close_lock_session() has.
+  // `cancelled` comes from the user or from close_lock_session(). Only the latter is retried.
   const bool takes_again = state->recovery == Recovery::take_again || has_lost_lock_lease ||
                            error.code == Errc::cancelled;
   if (take->config.only_if_free && error.code == Errc::timed_out) {
@@ -323,7 +323,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
   clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
   if (config_.options.group_starts && error.code == Errc::not_found) {
-    // The queue was also empty during the wait of the takes that had begun before this search.
+    // Takes that were already waiting before this search also end, since the queue was empty.
     for (const std::shared_ptr<Take>& other : std::vector(takes_)) {
       if (!other->claim && other->config.until_empty && other->began_at <= take->queued_at)
         finish(other, error);
