@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "conclave/node/data_directory.h"
 #include "conclave/node/node.h"
 
 #include "tests/support/pretend_handler.h"
@@ -51,6 +52,10 @@ class PretendNode final : public Node {
 };
 
 }  // namespace
+
+// The pretend node writes no files.
+AsDataOwner::AsDataOwner(const std::string& /*path*/) {}
+AsDataOwner::~AsDataOwner() = default;
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_failure) {
   if (options.data_dir == "locked") {
