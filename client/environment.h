@@ -42,8 +42,8 @@ namespace conclave {
 // process's environment. Otherwise no other thread may call setenv() during the call.
 //
 // Errors name the variable, and also the file and line if the variable was set in a file.
-//   invalid_argument: a value is malformed, or a user has no password or two passwords.
-//   io: a file cannot be read, or the settings file has no CONCLAVE_ENDPOINTS.
+// - invalid_argument: a value is malformed, or a user has no password or two passwords.
+// - io: a file cannot be read, or the settings file has no CONCLAVE_ENDPOINTS.
 //
 //   Result<ClientOptions> options = client_options_from_environment();
 //   if (!options) return options.error();
