@@ -40,6 +40,9 @@ add_test(NAME sim_long_1 COMMAND sim --first 10001 --seeds 2000)
 add_test(NAME sim_long_2 COMMAND sim --first 12001 --seeds 2000)
 set_tests_properties(sim_long_1 sim_long_2 PROPERTIES TIMEOUT 3600 LABELS long PROCESSORS 2)
 
+if(CONCLAVE_CORE_ONLY)
+  return()
+endif()
 # A program of its own, because it needs the sessions with their planted bugs.
 conclave_test(returned_keys_test
   SOURCES returned_keys_test.cc copied_store.cc copied_cluster.cc network.cc ../../support/simulated/sim_world.cc

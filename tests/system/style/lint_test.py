@@ -84,7 +84,7 @@ class NewFiles(unittest.TestCase):
 
     def test_the_tree_is_checked_before_git_add(self) -> None:
         for name in ["tests/system/style/check_tree.py", "tests/system/manual/pages.py", "recipes/session/key_roots.h",
-                     "docs/other-languages.md"]:
+                     "docs/other-languages.md", "docs/commands.md"]:
             self.write(name, (ROOT / name).read_text())
         self.write("CMakeLists.txt", "project(conclave VERSION 1.0.0)\nconclave_add_rooms(common/base)\n")
         self.write("CHANGELOG.md", "## 1.0.0\n### What to do when you upgrade\n\n### Fixed\n- Add a flag.\n")
