@@ -224,7 +224,7 @@ class LockCrowd final : public Simulation {
 
   Result<TxnResult> on_write(const Txn& txn) {
     if (checked_puts(txn, kForbiddenLock) > 0) return missing_right();
-    const bool is_merged = txn.compares.size() > 1 && txn.failure.empty();
+    const bool is_merged = txn.compares.size() > 1 && txn.success.size() > 1 && txn.failure.empty();
     if (is_merged && refuses_merges_) {
       count("merge refused");
       // A session hears of the refusal only after the merges of one beat have been sent.

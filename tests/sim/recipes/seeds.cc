@@ -134,7 +134,9 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
            std::ranges::any_of(must_happen, [&](const auto& what) { return sums[what] == 0; });
   };
   for (std::uint64_t seed = first; seed <= last || goes_on(seed); ++seed) {
+    ModelServer::renewals_have_revision = seed % 2 == 0;
     const SimReport report = run(seed);
+    ModelServer::renewals_have_revision = true;
     if (!report.violations.empty()) {
       ADD_FAILURE() << "seed " << seed << ": " << report.violations[0]
                     << "\nreplay: " << replay_command(seed);
@@ -154,6 +156,7 @@ void expect_no_violation(std::uint64_t usually, const SeedRun& run,
 void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
                        const std::vector<PlantedBug>& bugs) {
   bool checker_finds_one = false;
+  ModelServer::renewals_have_revision = false;
   for (const PlantedBug& bug : bugs) {
     const auto [seed, by_checker] = find_bug(bug, seeds_max, run);
     checker_finds_one = checker_finds_one || by_checker;
@@ -163,6 +166,7 @@ void expect_bugs_found(std::uint64_t seeds_max, const SeedRun& run,
       EXPECT_TRUE(run(seed).violations.empty()) << "seed " << seed << " fails without " << bug.name;
     }
   }
+  ModelServer::renewals_have_revision = true;
   const bool is_exempt = std::ranges::count(bugs, FoundBy::any, &PlantedBug::found_by) == 0;
   EXPECT_TRUE(is_exempt || checker_finds_one)
       << "the checker has found none of these bugs; add one that no assertion finds first";

@@ -138,8 +138,6 @@ class StormyQueue final : public QueueSimulation {
  public:
   StormyQueue(std::uint64_t seed, bool has_groups)
       : QueueSimulation(seed, /*is_calm=*/false, has_groups) {
-    // A session that may not list its keys relies on the worker's own handling of a restore.
-    server.renewals_have_revision = seed % 2 == 0;
     if (!has_groups) return;
     refuses_groups_ = world.chance(1, 8);
     setting_.may_lack_right = world.chance(1, 4);

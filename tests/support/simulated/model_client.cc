@@ -269,9 +269,10 @@ void ModelClient::renew(LeaseId id, Instant deadline, Done<Renewal> done) {
   const auto at_server = [this, id, sent_at]() -> Result<Renewal> {
     const Result<Duration> ttl = server_.store().renew(id, world().now());
     if (!ttl) return ttl.error();
-    return Renewal{sent_at,
-                   *ttl,
-                   {.revision = server_.renewals_have_revision ? server_.store().revision() : 0}};
+    return Renewal{
+        sent_at,
+        *ttl,
+        {.revision = ModelServer::renewals_have_revision ? server_.store().revision() : 0}};
   };
   // As on conclaved, a renewal waits for the disk.
   server_.after_sync([this, deadline, at_server, done = std::move(done)] {

@@ -74,8 +74,9 @@ class ModelServer {
   std::function<Result<TxnResult>(const Txn&)> on_write;
   // As etcd, so that crowded sessions merge their transactions.
   bool lacks_batches = false;
-  // Without a revision, a session never looks for keys that have come back.
-  bool renewals_have_revision = true;
+  // Without a revision, a session never looks for keys that have come back. That search also
+  // removes the keys that a bug has left behind, so seeds.cc turns it off for some runs.
+  static inline bool renewals_have_revision = true;
 
   // Calls `apply` when a write that arrives now is on disk.
   void after_sync(std::function<void()> apply);
