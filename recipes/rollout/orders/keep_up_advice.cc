@@ -20,6 +20,7 @@ std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp>
     text = "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
   }
   std::vector<AdvisedFlag> flags;
+  flags.reserve(terms.size());
   for (const auto& [service, instances] : terms) {
     flags.push_back({"--keep-up", service + "=" + std::to_string(instances)});
   }

@@ -31,14 +31,17 @@ void CopiedStore::poll(const bool& is_served, Instant deadline, std::function<vo
 
 template <class Response, class Request, class T, class Convert>
 void CopiedStore::call(Request request, Instant deadline, Done<T> done, Convert convert) {
-  executor_.run_at(executor_.now() + delay(), [=, this] {
-    if (!cluster_.runs(member)) return done(Error{Errc::unavailable, "the member is down"});
-    const auto& outcome = cluster_.call<Response>(member, request);
-    poll(outcome.is_served, deadline, [&outcome, done, convert] {
-      if (!outcome.is_served) return done(Error{Errc::unknown_outcome, "no answer"});
-      done(convert(outcome.response));
-    });
-  });
+  executor_.run_at(executor_.now() + delay(),
+                   [this, request = std::move(request), deadline, done = std::move(done), convert] {
+                     if (!cluster_.runs(member))
+                       return done(Error{Errc::unavailable, "the member is down"});
+                     const auto& outcome = cluster_.call<Response>(member, request);
+                     poll(outcome.is_served, deadline, [&outcome, done, convert] {
+                       if (!outcome.is_served)
+                         return done(Error{Errc::unknown_outcome, "no answer"});
+                       done(convert(outcome.response));
+                     });
+                   });
 }
 
 void CopiedStore::get(Get get, Instant deadline, Done<GetResult> done) {
