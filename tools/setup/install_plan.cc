@@ -236,8 +236,13 @@ void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
 void add_server_start(std::vector<Change>& changes, const MachineFacts& machine, bool is_running) {
   if (!machine.is_server_enabled)
     add_systemctl(changes, machine, {"enable", "--quiet", "conclaved"});
+  if (is_running || !machine.has_systemctl) return;
+  // systemd refuses a start soon after five failed ones. The reset fails if the unit is not loaded.
+  changes.emplace_back(
+      RunProgram{{"sh", "-c", "systemctl reset-failed conclaved 2> /dev/null; true"},
+                 /*is_quiet=*/true});
   // A member is ready only with a majority.
-  if (!is_running) add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
+  add_systemctl(changes, machine, {"start", "--no-block", "conclaved"});
 }
 
 Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const MachineFacts& machine,

@@ -67,11 +67,21 @@ TEST_F(InstallPlanTest, LeavesARunningServerAlone) {
   machine.has_systemctl = machine.has_server_user = true;
   const auto is_program = [](const Change& one) { return std::holds_alternative<RunProgram>(one); };
   const std::vector<Change> first = *plan(Bundle::Kind::member, "a");
-  EXPECT_EQ(std::ranges::count_if(first, is_program), 2);
+  EXPECT_EQ(std::ranges::count_if(first, is_program), 3);
 
-  machine.server_settings = std::get<WriteFile>(first.at(first.size() - 3)).text;
+  machine.server_settings = std::get<WriteFile>(first.at(first.size() - 4)).text;
   machine.is_server_enabled = machine.is_server_running = true;
   EXPECT_EQ(std::ranges::count_if(*plan(Bundle::Kind::member, "a"), is_program), 0);
+}
+
+TEST(ServerStartTest, ClearsTheStartLimitOfSystemdFirstAndPrintsNothingForThat) {
+  std::vector<Change> changes;
+  add_server_start(changes, {.has_systemctl = true, .is_server_enabled = true}, false);
+  ASSERT_EQ(changes.size(), 2U);
+  const auto& reset = std::get<RunProgram>(changes[0]);
+  EXPECT_TRUE(reset.words.back().starts_with("systemctl reset-failed conclaved"));
+  EXPECT_TRUE(reset.is_quiet);
+  EXPECT_EQ(std::get<RunProgram>(changes[1]).words.at(1), "start");
 }
 
 TEST(RestoreTimeTest, RefusesAnIdThatIsOldOrAhead) {
