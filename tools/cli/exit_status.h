@@ -6,7 +6,8 @@
 
 namespace conclave::cli {
 
-// The table for --help. `holding`: with the statuses that only `lock` and `elect` have.
-std::string exit_status_help(bool holding);
+// The table for --help. `holding` adds the statuses that only `lock` and `elect` have, and
+// `reporting` adds the one that only `status` has.
+std::string exit_status_help(bool holding, bool reporting = false);
 
 }  // namespace conclave::cli

@@ -257,6 +257,13 @@ TEST(Help, CommandsStandUnderTheirJobsRecipesFirst) {
   EXPECT_THAT(text, HasSubstr("\nKeys and leases:\n  put "));
 }
 
+TEST(Help, OnlyStatusListsTheExitStatusForProblems) {
+  for (const Verb& verb : all_verbs()) {
+    const bool is_listed = help_text(verb).find("  2  something needs") != std::string::npos;
+    EXPECT_EQ(is_listed, verb.name == "status") << verb.name;
+  }
+}
+
 TEST(Help, TheFirstScreenNamesOnlyRealCommandsAndPointsToTheRest) {
   const std::string text = help_text(all_verbs());
   EXPECT_LT(std::ranges::count(text, '\n'), 24);

@@ -209,7 +209,8 @@ std::string help_text(const Verb& verb) {
   } else if (!verb.flags.empty()) {
     text += "\nFlags:\n" + flag_lines(verb.flags);
   }
-  return text + global_flag_lines() + "\nExit status:\n" + exit_status_help(verb.holds_turn);
+  return text + global_flag_lines() + "\nExit status:\n" +
+         exit_status_help(verb.holds_turn, verb.name == "status");
 }
 
 std::string short_help_text(std::span<const Verb> verbs, std::string_view command) {
