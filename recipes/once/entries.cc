@@ -6,7 +6,6 @@
 
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave::once {
@@ -27,37 +26,30 @@ std::string Keys::asks(std::int64_t number) const {
   return root + "asks/" + session::hex16(static_cast<std::uint64_t>(number));
 }
 
-std::string encode(const LaterAsks& later) {
-  Fields fields;
-  fields.set("last_ms", later.last_ms);
-  fields.set("left_out", later.left_out);
-  fields.set("tick_ms", later.tick_ms);
-  fields.set("regular_ms", later.regular_ms);
-  return fields.encode();
+void LaterAsks::describe(session::FieldCodec& codec) {
+  codec.always("last_ms", last_ms);
+  codec.always("left_out", left_out);
+  codec.always("tick_ms", tick_ms);
+  codec.always("regular_ms", regular_ms);
 }
 
-LaterAsks decode_asks(std::string_view value) {
-  const Fields fields = Fields::of(value);
-  return {.last_ms = fields.bounded_number("last_ms"),
-          .left_out = fields.bounded_number("left_out"),
-          .tick_ms = fields.bounded_number("tick_ms"),
-          .regular_ms = fields.bounded_number("regular_ms")};
+void SkippedStart::describe(session::FieldCodec& codec) {
+  codec.always("every_ms", every_ms);
+  codec.always("run_every_ms", run_every_ms);
+  codec.always("run", run_number);
 }
 
 std::string encode(const SkippedStart& start) {
-  Fields fields = Fields::of(start.info.encode());
-  fields.set("every_ms", start.every_ms);
-  fields.set("run_every_ms", start.run_every_ms);
-  fields.set("run", start.run_number);
-  return fields.encode();
+  return session::encode_record(start, Fields::of(start.info.encode()));
 }
 
 SkippedStart decode_skipped(std::string_view value) {
-  const Fields fields = Fields::of(value);
-  return {.info = HolderInfo::decode(value).value_or(HolderInfo()),
-          .every_ms = fields.bounded_number("every_ms"),
-          .run_every_ms = fields.bounded_number("run_every_ms"),
-          .run_number = fields.bounded_number("run")};
+  const SkippedStart start{.info = HolderInfo::decode(value).value_or(HolderInfo())};
+  return session::decode_record(Fields::of(value), start);
+}
+
+LaterAsks decode_asks(std::string_view value) {
+  return session::decode_record<LaterAsks>(Fields::of(value));
 }
 
 std::string skipped_text(const SkippedStart& start) {

@@ -7,6 +7,7 @@
 
 #include "conclave/once/job.h"
 #include "conclave/once/tick.h"
+#include "conclave/session/fields.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/store/types.h"
 
@@ -36,7 +37,6 @@ std::string encode(const JobRun& run);
 // decodes as `running`; check its lock to learn whether it has died.
 std::optional<JobRun> decode(const KeyValue& kv);
 
-std::string encode(const LaterAsks& later);
 // What cannot be read counts as 0.
 LaterAsks decode_asks(std::string_view value);
 
@@ -46,6 +46,8 @@ struct SkippedStart {
   std::int64_t every_ms = 0;
   std::int64_t run_every_ms = 0;
   std::int64_t run_number = 0;
+
+  void describe(session::FieldCodec& codec);
 };
 std::string encode(const SkippedStart& start);
 // What cannot be read counts as 0.

@@ -92,7 +92,7 @@ TickAnswer not_here(Store& store, const Keys& keys, Newest newest, const once::A
   const std::string key = keys.asks(answer.newest->number);
   Txn txn;
   txn.compares.push_back(modified_at(key, newest.later_revision));
-  txn.success.emplace_back(Put{.key = key, .value = once::encode(later)});
+  txn.success.emplace_back(Put{.key = key, .value = session::encode_record(later)});
   const Result<TxnResult> written = session::commit(store, std::move(txn), kFinishTry);
   answer.first_to_notice =
       later.left_out > newest.later.left_out && (!written || written->succeeded);
@@ -263,7 +263,8 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   if (newest.run) txn.when(modified_at(newest.stored.key, newest.stored.mod_revision));
   // Always, since a user may have deleted the runs, whose numbers then begin again.
   const std::int64_t last_ms = std::max(asked.at_ms, run.attempt > 1 ? newest.later.last_ms : 0);
-  txn.then(Put{.key = keys.asks(number), .value = once::encode(once::LaterAsks{last_ms})});
+  txn.then(
+      Put{.key = keys.asks(number), .value = session::encode_record(once::LaterAsks{last_ms})});
   if (number > once::kKeptRuns) {
     const std::int64_t oldest = number - once::kKeptRuns + 1;
     txn.then(Delete{.key = keys.run(0), .range_end = keys.run(oldest)});

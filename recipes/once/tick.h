@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "conclave/once/job.h"
+#include "conclave/session/fields.h"
 
 namespace conclave::once {
 
@@ -24,6 +25,7 @@ struct LaterAsks {
   std::int64_t tick_ms = 0;
   std::int64_t regular_ms = 0;
 
+  void describe(session::FieldCodec& codec);
   friend bool operator==(const LaterAsks&, const LaterAsks&) = default;
 };
 
