@@ -119,7 +119,7 @@ RolloutOrder with_local_zone(RolloutOrder order, const Snapshot& snapshot) {
   const bool keeps_zone = order.kind != RolloutOrder::Kind::start && snapshot.plan &&
                           snapshot.plan->terms.windows == order.plan.windows &&
                           snapshot.plan->terms.blackouts == order.plan.blackouts;
-  if (order.kind <= RolloutOrder::Kind::set && order.local_zone.empty() && !keeps_zone) {
+  if (rollout::has_plan(order) && order.local_zone.empty() && !keeps_zone) {
     order.local_zone = rollout::local_zone_name();
   }
   return order;

@@ -223,7 +223,7 @@ Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
 
 Txn order_request(const Keys& keys, const RolloutOrder& order) {
   Txn txn = Snapshot::request(keys, order.host);
-  if (order.kind <= OrderKind::set) {
+  if (has_plan(order)) {
     txn.success.emplace_back(Get{.key = keys.list, .range_end = prefix_end(keys.list)});
   }
   return txn;
@@ -239,12 +239,13 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
   if (!order.reason.empty()) {
     if (Result<void> good = session::check_part("the reason", order.reason); !good) return good;
   }
-  if ((order.kind >= OrderKind::hold && order.kind <= OrderKind::release) ||
-      order.kind == OrderKind::retire) {
+  using enum OrderKind;
+  constexpr std::array kTakeAHost{hold, unhold, skip, retry, release, retire};
+  if (std::ranges::count(kTakeAHost, order.kind) != 0) {
     return session::check_part("the host", order.host);
   }
   if (!order.host.empty()) return Error{Errc::invalid_argument, "this action takes no host"};
-  return order.kind <= OrderKind::set ? order.plan.check(now_ms) : Result<void>();
+  return has_plan(order) ? order.plan.check(now_ms) : Result<void>();
 }
 
 Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutOrder& order,
@@ -293,7 +294,7 @@ Result<Txn> order_txn(const Keys& keys, const Snapshot& snapshot, const RolloutO
   if (!snapshot.plan) txn.compares.push_back(modified_at(keys.deleted, snapshot.deleted_revision));
   // Fail if the failure count has changed since our read. A command with `if_revision` requires
   // that, and `start` and `set` have checked their failure limit against the count that we read.
-  if (order.if_revision != 0 || order.kind <= OrderKind::set) {
+  if (order.if_revision != 0 || has_plan(order)) {
     txn.compares.push_back(modified_at(keys.failures, snapshot.failures_revision));
   }
   return txn;

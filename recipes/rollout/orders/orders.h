@@ -10,6 +10,11 @@ namespace conclave::rollout {
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 
+// Whether the command carries a plan.
+inline bool has_plan(const RolloutOrder& order) {
+  return order.kind == RolloutOrder::Kind::start || order.kind == RolloutOrder::Kind::set;
+}
+
 Txn order_request(const Keys& keys, const RolloutOrder& order);
 
 // Returns the plan with its list of hosts. The snapshot must have the plan and the whole list.

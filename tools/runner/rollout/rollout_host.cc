@@ -572,9 +572,10 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   } else if (is_held && run_.result.kind == RolloutResult::Kind::broken) {
     ports_.warn(what_ + " stays held until an operator retries, skips or releases this host");
   }
+  const bool has_failed = run_.result.kind == RolloutResult::Kind::failure ||
+                          run_.result.kind == RolloutResult::Kind::broken;
   // An error has said so already.
-  if (run_.result.kind >= RolloutResult::Kind::failure && run_.is_drained &&
-      (!outcome_ || *outcome_)) {
+  if (has_failed && run_.is_drained && (!outcome_ || *outcome_)) {
     ports_.warn(options_.request.id +
                 " has failed, and stays drained until it succeeds after a retry" +
                 (run_.version.empty() ? "" : " or with a better version"));
