@@ -1,6 +1,7 @@
 // The pieces that several pages are made of.
 
 import { silenceButton } from "./actions.js";
+import {commandLine} from './command.js';
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { here, link, now, state } from "./state.js";
@@ -87,20 +88,6 @@ export function more(shown, total, href = here({ limit: String(Math.max(shown * 
   if (shown >= total) return null;
   const canGrow = href !== here({}) && shown < 10000;
   return h("p.more", null, `${number(shown)} of ${number(total)}`, canGrow && h("a", { href }, "Show more"));
-}
-
-/** @param {string} command */
-export function commandLine(command) {
-  /** @param {MouseEvent & {currentTarget: HTMLElement}} event */
-  const onclick = ({ currentTarget }) => {
-    // Without TLS a browser offers no clipboard, and the selection has to do.
-    if (currentTarget.previousSibling) getSelection()?.selectAllChildren(currentTarget.previousSibling);
-    navigator.clipboard?.writeText(command).catch(() => {});
-  };
-  // A line should not end between the dashes of a flag and its name.
-  const pieces = command.split(/(?<= )(--[a-z-]+)/).map((piece, i) => (i % 2 === 1 ? h("span.flag", null, piece) : piece));
-  return h(".command", null, h("code", null, pieces),
-    h("button.quiet", { type: "button", "aria-label": "Copy the command", title: "Copy", onclick }, icon("copy")));
 }
 
 /** Agrees with advised_command() of the server. @param {string} words the verb, and what follows it */
