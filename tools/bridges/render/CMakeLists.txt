@@ -4,3 +4,4 @@ conclave_room(render
   DEPENDS base client machine session registry runner
   LIBRARIES nlohmann_json::nlohmann_json)
 target_include_directories(conclave_render SYSTEM PUBLIC ${CONCLAVE_MUSTACHE_INCLUDE_DIR})
+conclave_optimize_lightly(conclave_render)
