@@ -38,8 +38,10 @@ def add_turns(rig: BrowserRig) -> None:
 
 def add_rollout(rig: BrowserRig, name: str, zones: int, per_zone: int) -> None:
     fleet = zones * per_zone
+    hour = time.localtime().tm_hour
+    window = f"daily {(hour - 4) % 24:02}:00-{(hour + 4) % 24:02}:00"
     rig.do("rollout", "start", name, "--version", "debian-12.9", "--fleet", fleet, "--limit", "10%", "--waves",
-           "1,25%,75%,100%", "--soak", "30m", "--failure-budget", 3, "--window", "daily 00:00-23:59")
+           "1,25%,75%,100%", "--soak", "30m", "--failure-budget", 3, "--window", window)
     root = f"+rollout/{name}/"
     plan = rig.output("get", root + "s/plan", "--print-value-only")
     round_ = ago(190)
