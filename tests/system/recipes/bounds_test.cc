@@ -243,7 +243,7 @@ TEST_P(BoundsTest, EveryCallReturnsAtItsTimeout) {
   EXPECT_TRUE(client_->get("k").value().kvs.empty()) << "a write was sent after its timeout";
 }
 
-TEST_P(BoundsTest, EveryWaitEndsAtItsStopAlthoughItReportsItsProgress) {
+TEST_P(BoundsTest, AStopRequestEndsEveryWaitEvenDuringProgressReports) {
   const auto all = handles("n");
   only_permit_of_rollout();
   std::stop_source source;
@@ -266,7 +266,7 @@ TEST_P(BoundsTest, EveryWaitEndsAtItsStopAlthoughItReportsItsProgress) {
   }
 }
 
-TEST_P(BoundsTest, DestructorsShareTheirWaitingTime) {
+TEST_P(BoundsTest, TimeoutsOfManyDestructorsDoNotAddUp) {
   std::vector<std::unique_ptr<test::Handles>> many;
   for (const std::string name : {"a", "b", "c"}) many.push_back(handles(name));
   Calls calls;
@@ -287,7 +287,7 @@ INSTANTIATE_TEST_SUITE_P(, BoundsTest,
 
 using AbandonedWaitTest = test::LibraryFixture;
 
-TEST_F(AbandonedWaitTest, ALostCallbackThatWaitsForTheCallerIsNamed) {
+TEST_F(AbandonedWaitTest, ADeadlockedLossCallbackIsReportedAsABlockedLoop) {
   Session session = Session::open(*client_).value();
   std::mutex state;
   const std::stop_callback on_lost(session.lost(), [&] { const std::lock_guard guard(state); });
@@ -300,7 +300,7 @@ TEST_F(AbandonedWaitTest, ALostCallbackThatWaitsForTheCallerIsNamed) {
   EXPECT_EQ(unsent.reason, ErrorReason::loop_blocked);
 }
 
-TEST_F(AbandonedWaitTest, AnExceptionOfAProgressCallbackLeavesTheQueue) {
+TEST_F(AbandonedWaitTest, AWaiterLeavesTheQueueIfItsProgressCallbackThrows) {
   const auto all = handles("n");
   const auto fail = [](const auto&) { throw std::runtime_error("the log is full"); };
   const AcquireOptions wait{.on_wait = fail};
@@ -330,7 +330,7 @@ TEST_F(AbandonedWaitTest, AnExceptionOfAProgressCallbackLeavesTheQueue) {
   EXPECT_TRUE(rollout.acquire({.id = "next"}, {.deadline = deadline}).value().permit);
 }
 
-TEST_F(AbandonedWaitTest, WhatIsGrantedWhileTheCallbackRunsIsGivenBack) {
+TEST_F(AbandonedWaitTest, ALockOrPermitGrantedDuringAThrowingCallbackIsReleased) {
   const auto all = handles("n");
   // By the time of the exception, the waiter holds the lock or the permit.
   const auto let_in_and_fail = [](auto& held) {

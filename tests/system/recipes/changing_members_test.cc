@@ -37,7 +37,7 @@ class ChangingMembersTest : public ::testing::Test {
   test::ConclaveCluster cluster_{3};
 };
 
-TEST_F(ChangingMembersTest, ALeaderThatKnewOneMemberOutlivesIt) {
+TEST_F(ChangingMembersTest, AutoSyncKeepsLeadershipWhenTheOnlyConfiguredMemberDies) {
   const std::size_t known = cluster_.wait_for_leader();
   test::confine_team(cluster_.endpoints(), "team/");
   Client client = Client::connect({.endpoints = {cluster_.endpoint(known)},
@@ -73,7 +73,7 @@ TEST_F(ChangingMembersTest, AClientLeavesAFrozenMemberAndReturnsToIt) {
   EXPECT_TRUE(test::wait_until([&] { return renews_at_known(true); }));
 }
 
-TEST_F(ChangingMembersTest, ClientsOutliveAllMembers) {
+TEST_F(ChangingMembersTest, ClientsKeepWorkingAfterEveryMemberIsReplaced) {
   const ClientOptions options{.endpoints = {cluster_.endpoint(0)}, .auto_sync_interval = 200ms};
   Client idle = Client::connect(options).value();
   Client busy = Client::connect(options).value();

@@ -95,7 +95,7 @@ class CrowdedSession : public ::testing::Test {
   std::unique_ptr<test::EtcdCluster> cluster_;
 };
 
-TEST_F(CrowdedSession, LocksMergeOnlyOnEtcdAndGainNoRightByThat) {
+TEST_F(CrowdedSession, LockRequestsMergeOnlyOnEtcdAndStillObeyPermissions) {
   Client client = start({}, "");
   Session session = Session::open(client, {.ttl = 10min}).value();
   // No test changes its environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
@@ -107,7 +107,7 @@ TEST_F(CrowdedSession, LocksMergeOnlyOnEtcdAndGainNoRightByThat) {
   lock_at_once(session, /*tries_forbidden=*/true);
 }
 
-TEST_F(CrowdedSession, TheLargestGroupOfTasksFitsTheDefaultLimit) {
+TEST_F(CrowdedSession, TheLargestGroupOfTasksFitsTheDefaultMaxTxnOps) {
   Client client = start({}, "team/");
   EXPECT_LT(take_at_once(client), 8U);
 }

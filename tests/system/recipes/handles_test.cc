@@ -201,7 +201,7 @@ TEST_F(HandlesTest, NoCallWaitsOnTheLoopThread) {
   EXPECT_TRUE(comes_to_have_no_lease());
 }
 
-TEST_F(HandlesTest, EachIsGivenBackIfItIsDestroyedOnTheLoopThread) {
+TEST_F(HandlesTest, HandlesDestroyedOnTheLoopThreadLeaveNoLease) {
   auto all = handles(*client_);
   on_loop_thread(*client_, [&] { all.reset(); });
   EXPECT_TRUE(comes_to_have_no_lease());
@@ -238,7 +238,7 @@ TEST_F(HandlesTest, ACandidateMayBeClosedByItsOwnCallback) {
   EXPECT_TRUE(candidate.close());
 }
 
-TEST_F(HandlesTest, AllMayOutliveTheirClientAndAreThenLost) {
+TEST_F(HandlesTest, HandlesThatOutliveTheirClientReportALoss) {
   auto client = connect();
   const auto all = handles(*client);
   using End = std::optional<Errc>;  // empty: a success
@@ -259,7 +259,7 @@ TEST_F(HandlesTest, AllMayOutliveTheirClientAndAreThenLost) {
   EXPECT_EQ(all->watcher.next().error().code, Errc::invalid_argument);
 }
 
-TEST_F(HandlesTest, CandidatesThatOutliveTheirClientFreeItAndTheirCallbacks) {
+TEST_F(HandlesTest, CandidatesThatOutliveTheirClientLeakNoMemory) {
   auto client = connect();
   auto all = handles(*client);
   const std::weak_ptr<void> memory = client->store().executor().keep_in_memory();
@@ -294,7 +294,7 @@ asio::awaitable<void> hold_and_wait(asio::io_context& io, Session& session,
   ADD_FAILURE() << "the coroutine was resumed";
 }
 
-TEST_F(HandlesTest, AStoppedIoContextItsClientAndItsSessionEndInAnyOrder) {
+TEST_F(HandlesTest, AStoppedIoContextAClientAndASessionMayBeDestroyedInAnyOrder) {
   std::string order = "cis";
   do {
     auto io = std::make_unique<asio::io_context>();
@@ -347,7 +347,7 @@ TEST_F(HandlesTest, ACoroutineOpensWritesReadsAndLearnsOfALoss) {
   EXPECT_TRUE(finished);
 }
 
-TEST_F(HandlesTest, AStopOrAReleaseEndsAWaitWithAHandler) {
+TEST_F(HandlesTest, AStopRequestOrAReleaseEndsAnAsyncWait) {
   Session session = Session::open(*client_).value();
   Lock lock = Mutex(session, "n").acquire().value();
   auto lost = async_lost(lock, asio::use_future);
@@ -405,7 +405,7 @@ TEST_F(HandlesTest, TheLargestTimeoutMeansNoLimit) {
   EXPECT_TRUE(all->member.leave(kMax));
 }
 
-TEST_F(HandlesTest, ATimeoutBelowARoundTripIsNoOutage) {
+TEST_F(HandlesTest, ATimeoutShorterThanARoundTripGivesTimedOutNotUnavailable) {
   const auto all = handles(*client_);
   Mutex mutex(all->session, "n-lock");
   SharedMutex shared(all->session, "n-lock");

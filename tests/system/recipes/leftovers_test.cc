@@ -132,7 +132,7 @@ std::map<std::string, int> count_keys(Client& client, bool with_lease) {
   return counts;
 }
 
-TEST_F(LeftoversTest, EachRecipeUnderAThousandNamesLeavesOnlyWhatTheManualNames) {
+TEST_F(LeftoversTest, RecipesUsedUnderAThousandNamesLeaveOnlyDocumentedKeys) {
   constexpr int kNames = 1000;
   start();
   const test::TcpBalancer relay({address()});
@@ -171,7 +171,7 @@ TEST_F(LeftoversTest, EachRecipeUnderAThousandNamesLeavesOnlyWhatTheManualNames)
   EXPECT_THAT(events(ClientEvent::Kind::refused), IsEmpty());
 }
 
-TEST_F(LeftoversTest, NewEndpointsTakeAQuietWatchAndCloseTheFormerConnection) {
+TEST_F(LeftoversTest, SettingEndpointsMovesAnIdleWatchAndClosesTheOldConnection) {
   start();
   // No test changes its environment. NOLINTNEXTLINE(concurrency-mt-unsafe)
   const bool is_conclaved = std::getenv("CONCLAVE_TEST_SERVER") != nullptr;
@@ -195,7 +195,7 @@ TEST_F(LeftoversTest, NewEndpointsTakeAQuietWatchAndCloseTheFormerConnection) {
   EXPECT_TRUE(wait_until([&] { return !events(ClientEvent::Kind::disconnected).empty(); }));
 }
 
-TEST_F(LeftoversTest, OnlyARefusalThatARecipeCannotDoWithoutIsReported) {
+TEST_F(LeftoversTest, ADeniedPermissionIsLoggedOnlyIfTheRecipeNeedsIt) {
   start();
   test::confine_team({address()}, "e/");
   Client client = connect(address(), "team");
@@ -223,7 +223,7 @@ std::vector<NewTask> full_batch() {
   return tasks;
 }
 
-TEST_F(LeftoversTest, TooLowALimitOfOperationsIsNamed) {
+TEST_F(LeftoversTest, TheErrorNamesMaxTxnOpsWhenThatLimitIsTooLow) {
   start({"--max-txn-ops", "64"});
   Client client = connect(address());
   const Error error = TaskQueue(client, "q").add(full_batch()).error.value();
@@ -232,13 +232,13 @@ TEST_F(LeftoversTest, TooLowALimitOfOperationsIsNamed) {
   EXPECT_EQ(retry_advice(error), RetryAdvice::do_not_retry);
 }
 
-TEST_F(LeftoversTest, AddingTasksNeedsTheLimitThatTheManualGives) {
+TEST_F(LeftoversTest, AddingTasksFitsTheDocumentedMinimumOfMaxTxnOps) {
   start({"--max-txn-ops", "100"});
   Client client = connect(address());
   EXPECT_EQ(TaskQueue(client, "q").add(full_batch(), {.skip_done = true}).error, std::nullopt);
 }
 
-TEST_F(LeftoversTest, TheLargestTransactionFitsTheDefaultLimit) {
+TEST_F(LeftoversTest, TheLargestTransactionFitsTheDefaultMaxTxnOps) {
   start();
   Client client = connect(address());
   Session session = Session::open(client, test::Handles::kLong).value();

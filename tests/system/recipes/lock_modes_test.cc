@@ -68,7 +68,7 @@ TEST_F(LockModesTest, ReadersShareAndWritersDowngrade) {
   EXPECT_TRUE(writer.valid());
 }
 
-TEST_F(LockModesTest, ASetIsTakenWholeAndKeptUntilItsRelease) {
+TEST_F(LockModesTest, AMultiLockTakesAllLocksOrNoneAndKeepsTheRestAfterALoss) {
   MultiLock both = MultiMutex(*session_, {"a", "b", "a"}).acquire().value();
   EXPECT_EQ(MultiMutex(*session_, {"c", "b"}).try_acquire().error().code, Errc::would_block);
   EXPECT_TRUE(Mutex(*session_, "c").try_acquire());
@@ -80,7 +80,7 @@ TEST_F(LockModesTest, ASetIsTakenWholeAndKeptUntilItsRelease) {
   EXPECT_TRUE(Mutex(*session_, "a").try_acquire());
 }
 
-TEST_F(LockModesTest, ATokenOutlastsItsSessionAndIsListed) {
+TEST_F(LockModesTest, ADetachedLockIsListedAndOutlivesItsSession) {
   const DetachOptions options{.ttl = 1h, .also = {"b"}};
   const std::string stale = DetachedLock::acquire(*session_, "a", options).value().token;
   ASSERT_TRUE(DetachedLock::release(*client_, "b", stale));
@@ -196,7 +196,7 @@ boost::asio::awaitable<void> await_each(Client& client, Session& session, bool& 
   finished = view.has_value();
 }
 
-TEST_F(LockModesTest, CoroutinesAwaitEachWait) {
+TEST_F(LockModesTest, ACoroutineCanAwaitLocksElectionsPermitsAndViews) {
   boost::asio::io_context io;
   bool finished = false;
   boost::asio::co_spawn(io, await_each(*client_, *session_, finished), boost::asio::detached);
@@ -231,7 +231,7 @@ TEST_F(LockModesTest, EachKindOfHolderWritesAndReleasesInOneRevision) {
   expect_one_revision(Election(*session_, "e").campaign("me").value());
 }
 
-TEST_F(LockModesTest, ARefusedLastCommitReleasesAndWritesNothing) {
+TEST_F(LockModesTest, AFailedCommitAndReleaseWritesNothingButStillReleases) {
   MultiMutex mutex(*session_, {"a", "b"});
   // etcd's proxy drops the status of this refusal, so its code depends on the store.
   const Errc duplicate_key =
@@ -251,7 +251,7 @@ TEST_F(LockModesTest, ARefusedLastCommitReleasesAndWritesNothing) {
   EXPECT_TRUE(permit.valid());
 }
 
-TEST_F(LockModesTest, ALastCommitCompletesAHandOver) {
+TEST_F(LockModesTest, CommitAndReleaseCompletesAHandOver) {
   Election election(*session_, "e");
   Leadership term = election.stand("first").value();
   const auto stand = [&](const char* value, std::size_t place) {
@@ -274,7 +274,7 @@ TEST_F(LockModesTest, ALastCommitCompletesAHandOver) {
   EXPECT_TRUE(second.get().valid());
 }
 
-TEST_F(LockModesTest, TheManualsTestTellsAGuardedWriteFromAPlainOne) {
+TEST_F(LockModesTest, TheManualsLockLossCheckPassesOnlyForAGuardedWrite) {
   EXPECT_TRUE(fails_after_a_loss(
       *client_, [](Lock& lock) { return lock.txn().then(Put{.key = "data"}).commit(); }));
   EXPECT_FALSE(fails_after_a_loss(*client_, [&](Lock&) { return client_->put("data", ""); }));

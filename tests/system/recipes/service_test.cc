@@ -93,7 +93,7 @@ TEST_F(ServiceTest, ACacheReportsWholeTransactions) {
   EXPECT_EQ(one.next({}).value().size(), 1U);
 }
 
-TEST_F(ServiceTest, AValueFromACacheOutlastsItsKey) {
+TEST_F(ServiceTest, AValueReadFromACacheStaysValidAfterItsKeyIsDeleted) {
   Client client = connect();
   ASSERT_TRUE(client.put("config/a", std::string(100, 'a')));
   const KeyCache cache = KeyCache::open(client, config_keys()).value();
@@ -103,7 +103,7 @@ TEST_F(ServiceTest, AValueFromACacheOutlastsItsKey) {
   EXPECT_EQ(kept.value().value, std::string(100, 'a'));
 }
 
-TEST_F(ServiceTest, ACacheNamesWhyItCannotOpenOrWait) {
+TEST_F(ServiceTest, ACacheReturnsAnErrorWhenItCannotOpenOrWait) {
   std::optional<Client> client = connect();
   EXPECT_EQ(KeyCache::open(*client, {}).error().code, Errc::invalid_argument);
   const KeyCache cache = KeyCache::open(*client, config_keys()).value();
@@ -175,7 +175,7 @@ void expect_overdue(const Held& held) {
   EXPECT_FALSE(held.txn().then(Put{.key = "late"}).commit());
 }
 
-TEST_F(ServiceTest, AHolderThatHangsLosesOnlyWhatHasAHeartbeat) {
+TEST_F(ServiceTest, AMissedHeartbeatReleasesOnlyHandlesThatUseHeartbeats) {
   Session session = Session::open(cluster_.client(), {.ttl = 60s}).value();
   const Lock kept = Mutex(session, "kept").acquire().value();
   Lock lock = Mutex(session, "lock").acquire().value();
@@ -199,7 +199,7 @@ TEST_F(ServiceTest, AHolderThatHangsLosesOnlyWhatHasAHeartbeat) {
   EXPECT_TRUE(kept.valid());
 }
 
-TEST_F(ServiceTest, AHolderThatHangsLosesTheRestOfItsLocks) {
+TEST_F(ServiceTest, AMissedHeartbeatReleasesTheRestOfAPartlyLostMultiLock) {
   Session session = Session::open(cluster_.client(), {.ttl = 60s}).value();
   const MultiLock locks = MultiMutex(session, {"a", "b"}).acquire().value();
   ASSERT_TRUE(cluster_.client().erase(locks.key()));
@@ -208,7 +208,7 @@ TEST_F(ServiceTest, AHolderThatHangsLosesTheRestOfItsLocks) {
   EXPECT_TRUE(Mutex(session, "b").acquire());
 }
 
-TEST_F(ServiceTest, ALaterHeartbeatReplacesTheLimit) {
+TEST_F(ServiceTest, ALaterHeartbeatReplacesTheDeadline) {
   Session session = Session::open(cluster_.client(), {.ttl = 60s}).value();
   Lock lock = Mutex(session, "lock").acquire().value();
   const Lock clock = Mutex(session, "clock").acquire().value();
@@ -222,7 +222,7 @@ TEST_F(ServiceTest, ALaterHeartbeatReplacesTheLimit) {
   EXPECT_TRUE(lock.release());
 }
 
-TEST_F(ServiceTest, AHeartbeatThatComesTooLateSavesNothing) {
+TEST_F(ServiceTest, AHeartbeatAfterTheDeadlineDoesNotReviveTheLock) {
   Session session = Session::open(cluster_.client(), {.ttl = 60s}).value();
   Lock lock = Mutex(session, "lock").acquire().value();
   std::promise<void> end;

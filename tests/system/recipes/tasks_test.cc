@@ -78,7 +78,7 @@ class TasksOnStore : public ::testing::Test {
   std::unique_ptr<Session> session_;
 };
 
-TEST_F(TasksOnStore, WorkersKeepTheLimitAndFinishEachTaskOnce) {
+TEST_F(TasksOnStore, WorkersObeyTheConcurrencyLimitAndFinishEachTaskOnce) {
   open();
   ASSERT_FALSE(queue_->add(numbered(100)).error);
   {
@@ -119,7 +119,7 @@ TEST_F(TasksOnStore, ADeadWorkersTaskGoesOnFromItsCheckpoint) {
   EXPECT_FALSE(dead.valid());
 }
 
-TEST_F(TasksOnStore, AnOutageUsesNoAttempt) {
+TEST_F(TasksOnStore, AnOutageDoesNotCountAsAnAttempt) {
   open();
   ASSERT_FALSE(queue_->add(numbered(1)).error);
   Session session = Session::open(*client_, {.ttl = 2s, .lasting = true}).value();
@@ -164,7 +164,7 @@ TEST_F(TasksOnStore, AHundredThousandTasksFit) {
   }
 }
 
-TEST_F(TasksOnStore, AFullStoreSaysWhatWasAddedAndCanBeEmptied) {
+TEST_F(TasksOnStore, OnAFullStoreAddReportsPartialSuccessAndRemovalStillWorks) {
   open({"--quota-backend-bytes", "8000000"});
   ASSERT_FALSE(queue_->add({NewTask{"first"}}).error);
   Task task = TaskWorker(*session_, "q").take().value();
@@ -177,7 +177,7 @@ TEST_F(TasksOnStore, AFullStoreSaysWhatWasAddedAndCanBeEmptied) {
 }
 
 // The data directory of an earlier time has the same cluster id, and the workers' leases too.
-TEST_F(TasksOnStore, ARestoreReturnsTheQueueAndEndsTheHandles) {
+TEST_F(TasksOnStore, ARestoreRollsTheQueueBackAndInvalidatesRunningTasks) {
   open();
   ASSERT_FALSE(queue_->add(numbered(20)).error);
   Session session = Session::open(*client_, {.ttl = 10min, .lasting = true}).value();

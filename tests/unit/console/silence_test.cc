@@ -201,7 +201,7 @@ TEST(Silences, LastAsLongAsTheirLeaseAndOnlyOnEtcdEndByTheClockToo) {
   EXPECT_EQ(cache.problems(), 1);
 }
 
-TEST(Silences, OfTheConsoleNameTheirCommand) {
+TEST(Silences, AConsoleActionShowsItsEquivalentCommand) {
   Action action{.kind = Action::Kind::silence, .key = "+silence/jobs/-x/failed", .value = "2h"};
   action.reason = "known";
   EXPECT_THAT(command_of(action), ElementsAre("silence", "add", "--duration", "2h", "--reason",

@@ -73,7 +73,7 @@ struct CachedElection {
   std::string failing_prefix;
 };
 
-TEST(LeaderCacheMachine, ShowsTheNewestStateOfItsLeaderWhateverIsDelayed) {
+TEST(LeaderCacheMachine, ShowsTheLeadersNewestStateDespiteDelayedWritesAndEvents) {
   int overtaken_writes = 0;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     Random random(seed);
@@ -139,7 +139,7 @@ class LeaderCacheFailure : public ::testing::Test {
   CachedElection site_;
 };
 
-TEST_F(LeaderCacheFailure, AnOutageKeepsTheViewButNotAsCurrent) {
+TEST_F(LeaderCacheFailure, AnOutageKeepsTheViewButMarksItStale) {
   for (const char* prefix : {"", "e/", "+elect/"}) {
     LeaderView view = view_after(prefix, Error{Errc::unavailable, "away"});
     EXPECT_TRUE(view.leader && view.state && view.problem && !view.current) << prefix;
@@ -150,7 +150,7 @@ TEST_F(LeaderCacheFailure, AnOutageKeepsTheViewButNotAsCurrent) {
   }
 }
 
-TEST_F(LeaderCacheFailure, WithoutTheRightToTheStateTheLeaderIsStillCurrent) {
+TEST_F(LeaderCacheFailure, TheLeaderStaysCurrentWhenReadingItsStateIsDenied) {
   const Error denied{Errc::permission_denied, "denied", ErrorReason::missing_right};
   LeaderView view = view_after("+elect/", denied);
   EXPECT_TRUE(view.leader && view.current && !view.state);

@@ -85,7 +85,7 @@ std::optional<std::string> stored_state(Store& store) {
   return LeaderCache::open(store, "a/b").value().view().state;
 }
 
-TEST(LeaderState, AWriteThatArrivesLateUndoesNothingAndDoesNotOutliveItsTerm) {
+TEST(LeaderState, ADelayedWriteNeitherOverwritesNewerStateNorReachesTheNextTerm) {
   DelayingStore store;
   Session session = Session::open(store).value();
   Election election(session, "a/b");
@@ -132,7 +132,7 @@ TEST(LeaderState, IsDeletedHoweverTheTermEnds) {
   }
 }
 
-TEST(LeaderState, ALateDeletionSparesTheNextTermAndALateWriteBringsNothingBack) {
+TEST(LeaderState, DelayedWritesAndDeletesOfAnEndedTermChangeNothing) {
   DelayingStore store;
   Session session = Session::open(store).value();
   Leadership first = Election(session, "e").campaign("me").value();
@@ -150,7 +150,7 @@ TEST(LeaderState, ALateDeletionSparesTheNextTermAndALateWriteBringsNothingBack) 
   EXPECT_EQ(LeaderCache::open(store, "e").value().view().state, "second");
 }
 
-TEST(LeaderState, MayBeAnyBytesAndIsNoNewsForAnObserver) {
+TEST(LeaderState, MayHoldAnyBytesAndDoesNotNotifyObservers) {
   test::LocalStore store;
   Session session = Session::open(store).value();
   Leadership term = Election(session, "a/b").campaign("me").value();
@@ -202,14 +202,14 @@ TEST(LeaderCache, KeepsUpAlthoughNobodyWaitsForItsChanges) {
   EXPECT_LT(changes, 100) << "an Observer stops following when 1,000 changes wait";
 }
 
-TEST(LeaderCache, DoesNotPretendToKnowAnUnreachableStore) {
+TEST(LeaderCache, FailsToOpenAndIsNotCurrentWhileTheStoreIsUnreachable) {
   test::LocalStore store;
   store.set_away(true);
   EXPECT_FALSE(LeaderCache::open(store, "e", {.open_timeout = 20ms}));
   EXPECT_FALSE(LeaderCache(store, "e").view().current);
 }
 
-TEST(LeaderCache, ItsDestructionCancelsAWait) {
+TEST(LeaderCache, DestroyingTheCacheCancelsAWait) {
   test::LocalStore store;
   std::promise<Result<LeaderView>> ended;
   {

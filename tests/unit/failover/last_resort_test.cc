@@ -30,7 +30,7 @@ class LastResort : public testing::Test {
   Snapshot snapshot_;
 };
 
-TEST_F(LastResort, HandsOverOnlyToACandidateThatIsNone) {
+TEST_F(LastResort, HandsOverOnlyToACandidateThatIsNoLastResort) {
   EXPECT_FALSE(hands_over());
   a().notes.is_last_resort = true;
   EXPECT_TRUE(hands_over());

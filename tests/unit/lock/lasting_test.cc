@@ -73,7 +73,7 @@ TEST_F(LastingSession, GivesNewLocksANewLeaseAndLeavesOldOnesLost) {
 }
 
 // The store loses both leases, as in a wipe, so the lock looks free while its holder may still run.
-TEST_F(LastingSession, WaitsGoOnButGiveAFormerHolderTimeToStop) {
+TEST_F(LastingSession, AfterAWipeWaitersRequeueButGiveTheOldHolderTimeToStop) {
   const Lock holder = Mutex(other_, "n").acquire().value();
   auto blocking = wait_on_a_thread();
   await_queue(2);
@@ -105,7 +105,7 @@ TEST_F(LastingSession, AWaiterWhoseKeyIsDeletedQueuesAgainOnTheSameLease) {
   EXPECT_EQ(session_.lease(), lease);
 }
 
-TEST_F(LastingSession, ADeadlineDoesNotShortenThePause) {
+TEST_F(LastingSession, ADeadlineDoesNotShortenTheRequeueDelay) {
   store_.expire(session_.lease());
   EXPECT_EQ(mutex_.try_acquire_for(300ms).error().code, Errc::timed_out);
   EXPECT_TRUE(Mutex::list(store_, "n").value().contenders.empty());
@@ -142,7 +142,7 @@ TEST_F(LastingSession, AStopOrACloseEndsTheWaitForANewSession) {
   store_.set_away(false);
 }
 
-TEST_F(LastingSession, AWaitOutlastsAFullStore) {
+TEST_F(LastingSession, AWaiterKeepsWaitingWhileTheStoreIsFull) {
   store_.set_full(true);
   store_.expire(session_.lease());
   await_loss();
@@ -153,13 +153,13 @@ TEST_F(LastingSession, AWaitOutlastsAFullStore) {
   EXPECT_TRUE(waiter.get());
 }
 
-TEST_F(LastingSession, ATryDoesNotWaitForTheEndOfThePause) {
+TEST_F(LastingSession, TryAcquireDoesNotBlockDuringTheRequeueDelay) {
   store_.expire(session_.lease());
   EXPECT_EQ(mutex_.try_acquire().error().code, Errc::would_block);
   EXPECT_EQ(wait_with_a_handler({.deadline = now()}).get().error().code, Errc::would_block);
 }
 
-TEST_F(LastingSession, TheStateAfterALossIsThatOfTheNewSession) {
+TEST_F(LastingSession, NextStateAfterALossReportsTheNewSession) {
   using enum SessionState;
   store_.set_away(true);
   await_loss();

@@ -44,7 +44,7 @@ std::shared_ptr<const DirectoryView> serve(DirectoryMachine& machine, Instant no
   return view;
 }
 
-TEST(DirectoryMachine, ACopyOutlastsAnEmptyStoreIfThatMayBeAFault) {
+TEST(DirectoryMachine, KeepsCachedInstancesIfAFaultMayHaveEmptiedTheStore) {
   struct Case {
     const char* what;
     bool is_recent;
@@ -66,7 +66,7 @@ TEST(DirectoryMachine, ACopyOutlastsAnEmptyStoreIfThatMayBeAFault) {
   }
 }
 
-TEST(DirectoryMachine, AGatewayOfOneServiceLooksWhoHasTheAddressesOfTheMissing) {
+TEST(DirectoryMachine, AGatewayDropsAMissingInstanceIfAnotherServiceHasItsAddress) {
   DirectoryConfig config = defaults();
   config.service = "web";
   config.is_for_gateway = true;
@@ -86,7 +86,7 @@ TEST(DirectoryMachine, AGatewayOfOneServiceLooksWhoHasTheAddressesOfTheMissing) 
   EXPECT_EQ(web->find("h1"), nullptr);
 }
 
-TEST(DirectoryMachine, AGatewayOfOneServiceLooksBeforeItBringsTheMissingBack) {
+TEST(DirectoryMachine, AGatewayChecksForReusedAddressesBeforeRestoringMissingInstances) {
   DirectoryConfig config = defaults();
   config.service = "web";
   config.is_for_gateway = true;

@@ -76,7 +76,7 @@ class RunEndTest : public test::SemaphoreTest {
   const std::string checkpoint_key_ = keys_.checkpoint("job");
 };
 
-TEST_F(RunEndTest, APermitThatIsNoLongerValidFinishesNoRun) {
+TEST_F(RunEndTest, ReleasingAnExpiredPermitCountsAFailureAndKeepsTheCheckpoint) {
   const std::map<std::string, PermitEnd> ends{
       {"release", [](Permit& permit) { return permit.release(); }},
       {"async_release", with_handler(&Permit::async_release)},
@@ -182,7 +182,7 @@ TEST_F(RunEndTest, APauseHidesNoFailure) {
   EXPECT_EQ(problems(), std::vector<std::string>{"failed and 3 more have not finished their runs"});
 }
 
-TEST_F(RunEndTest, APauseLeavesNothingThatNobodyCouldResume) {
+TEST_F(RunEndTest, APauseLeavesNoKeyUnlessTheRunCanBeResumed) {
   EXPECT_TRUE(Semaphore(session_, "s", with_budget(1)).acquire().value().release_paused());
   EXPECT_EQ(state().failures, 0);
   SemaphoreOptions options = test::limit_of(1);

@@ -49,7 +49,7 @@ class TransientSemaphoreTest : public test::SemaphoreTest {
   const std::vector<std::string> none_;
 };
 
-TEST_F(TransientSemaphoreTest, LeavesNoKeyWithoutACheckpointHoweverItsHolderEnds) {
+TEST_F(TransientSemaphoreTest, AHolderWithoutACheckpointLeavesNoKeyHoweverItEnds) {
   for (const auto& ends : {releases_, interruptions_}) {
     for (const auto& [name, end] : ends) {
       Session session = open(store_);
@@ -121,7 +121,7 @@ TEST_F(TransientSemaphoreTest, LeavesNoKeyAfterALostAnswerAndACrash) {
 }
 
 // Release 0.5 leaves these keys when the holder of a transient semaphore dies.
-TEST_F(TransientSemaphoreTest, FinishesARunThatAnEarlierReleaseHasLeft) {
+TEST_F(TransientSemaphoreTest, ResumesAndFinishesARunLeftByAnOlderVersion) {
   const semaphore::Keys keys("s");
   ASSERT_TRUE(session::commit(
       store_, {.success = {Put{.key = keys.run("job"), .value = semaphore::Run{}.encode()},
@@ -144,7 +144,7 @@ TEST_F(TransientSemaphoreTest, ALostHolderLeavesTheCheckpointOfItsSuccessorAlone
   EXPECT_EQ(second.checkpoint().value(), "second");
 }
 
-TEST_F(TransientSemaphoreTest, KeepsRunsOnceALimitIsStored) {
+TEST_F(TransientSemaphoreTest, KeepsTheCheckpointOfADeadHolderWhenALimitIsStored) {
   ASSERT_TRUE(Semaphore::set_limit(store_, "s", {.total = {1}}));
   Session session = open(store_);
   Permit first = transient(session).acquire({.id = "job"}).value();

@@ -39,7 +39,7 @@ class SemaphoreTroubleTest : public test::SemaphoreTest {
   }
 };
 
-TEST_F(SemaphoreTroubleTest, NothingButUnfreezeEndsAStopThatTheStatusHasShown) {
+TEST_F(SemaphoreTroubleTest, OnlyUnfreezeEndsAFreezeCausedByAnOverdueHolder) {
   using Event = std::function<void(const std::string& name, Permit& permit)>;
   const std::map<std::string, Event> events{
       {"success", [](const auto&, Permit& permit) { EXPECT_TRUE(permit.release()); }},
@@ -76,7 +76,7 @@ TEST_F(SemaphoreTroubleTest, NothingButUnfreezeEndsAStopThatTheStatusHasShown) {
 }
 
 // An earlier release removes its overdue run without counting it.
-TEST_F(SemaphoreTroubleTest, TheFirstOfAZoneCountsItsOverdueHolder) {
+TEST_F(SemaphoreTroubleTest, TheFirstWaiterOfAZoneRecordsAnOverdueHolderAsAFailure) {
   const Permit permit = overdue_permit("s");
   const std::jthread waiter([&](const std::stop_token& stop) {
     EXPECT_FALSE(Semaphore(session_, "s").acquire({.zone = "a", .stop = stop}));
@@ -89,7 +89,7 @@ TEST_F(SemaphoreTroubleTest, TheFirstOfAZoneCountsItsOverdueHolder) {
   EXPECT_EQ(stored().value().failures, 1);
 }
 
-TEST_F(SemaphoreTroubleTest, BothReasonsForAStopAreKept) {
+TEST_F(SemaphoreTroubleTest, AFreezeByAFailureAndByAnOperatorKeepsBothReasons) {
   const Permit permit = overdue_permit("s");
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(Semaphore::freeze(store_, "s", "a storm"));
   EXPECT_EQ(state().frozen_reason, "web has failed; a storm");
@@ -101,7 +101,7 @@ TEST_F(SemaphoreTroubleTest, BothReasonsForAStopAreKept) {
   EXPECT_EQ(state().frozen_reason, "db has failed; a flood");
 }
 
-TEST_F(SemaphoreTroubleTest, AWaiterOutlastsAFullStore) {
+TEST_F(SemaphoreTroubleTest, AWaiterKeepsWaitingWhileTheStoreIsFull) {
   const PermitOptions durable{.id = "web", .durable = true};
   const Permit held = Semaphore(session_, "s", test::limit_of(1)).acquire(durable).value();
   test::Completion<bool> told;
@@ -151,7 +151,7 @@ TEST_F(SemaphoreTroubleTest, AnIdleWaiterDoesNotReadALongQueue) {
   EXPECT_LT(store_.keys_read() - before, 10U);
 }
 
-TEST_F(SemaphoreTroubleTest, AWaiterForALockFindsItsPlaceInFewKeys) {
+TEST_F(SemaphoreTroubleTest, ALockWaiterReadsFewKeysToFindItsQueuePosition) {
   const auto key = [](int position) { return "n/" + std::to_string(position * 7 % 500); };
   for (int position = 1; position <= 500; ++position) put(key(position));
   for (const int position : {2, 33, 40, 490, 500}) {

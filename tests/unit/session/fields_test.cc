@@ -8,7 +8,7 @@
 namespace conclave::session {
 namespace {
 
-TEST(StoredFields, AreReadInAnyOrderAndTheLastOfANameCounts) {
+TEST(StoredFields, AreReadInAnyOrderAndTheLastDuplicateWins) {
   const Fields fields = Fields::of("b=1\na=plain\nb=2\nc=one\\ntwo\\\\\nc=one\\ntwo\\\\\na=last\n");
   EXPECT_EQ(fields.text("a"), "last");
   EXPECT_EQ(fields.number("b"), 2);
@@ -30,7 +30,7 @@ struct SampleRecord {
   }
 };
 
-TEST(StoredFields, EachNameOfARecordGetsThePrefixOnce) {
+TEST(StoredFields, EachFieldNameOfARecordIsPrefixedOnce) {
   Fields fields;
   SampleRecord written{.a_long_name = "x", .count = 3, .set = true};
   written.describe({fields, FieldCodec::Direction::write, "term.1."});

@@ -50,14 +50,14 @@ TEST_F(MergedTxns, EightCallersDoNotWaitForEachOther) {
   EXPECT_EQ(server_.traffic.writes, 8);
 }
 
-TEST_F(MergedTxns, ACrowdSharesCallsAndEachCallerGetsItsOwnResults) {
+TEST_F(MergedTxns, ManyCallersShareRequestsAndEachGetsItsOwnResults) {
   send(8 + 64 + 5);
   advance();
   EXPECT_EQ(server_.traffic.writes, 8 + 2);
   EXPECT_EQ(answers_, 8 + 64 + 5);
 }
 
-TEST_F(MergedTxns, ARequestThatCannotMergeDoesNotOvertakeTheGatheredOnes) {
+TEST_F(MergedTxns, ARequestThatCannotMergeDoesNotOvertakePendingRequests) {
   send(8 + 5);
   merger_->send({0, {.success = {Put{"other"}}}, executor_.now() + 1s}, [](const auto&) {});
   EXPECT_EQ(server_.traffic.writes, 8 + 2);

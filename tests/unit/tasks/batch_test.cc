@@ -42,7 +42,7 @@ TEST_F(Batch, TheSameIdsCountAgainInTheNextBatch) {
   }
 }
 
-TEST_F(Batch, GoesOnWhileATaskWaitsRunsOrPauses) {
+TEST_F(Batch, StaysOpenWhileATaskIsWaitingRunningOrAwaitingARetry) {
   add(numbered(2));
   finish(1);
   add({{"while one waits"}});
@@ -67,7 +67,7 @@ TEST_F(Batch, FailedTasksDoNotKeepABatchOpen) {
   EXPECT_EQ(status().finished, 2);
 }
 
-TEST_F(Batch, SkippedIdsAreNoPartOfIt) {
+TEST_F(Batch, SkippedIdsDoNotCountTowardsABatch) {
   add(numbered(40));
   drain();
   ASSERT_FALSE(queue_.add(numbered(40), {.skip_done = true}).error);
@@ -77,7 +77,7 @@ TEST_F(Batch, SkippedIdsAreNoPartOfIt) {
   EXPECT_EQ(status().finished, 2);
 }
 
-TEST_F(Batch, RemovedTasksHaveNotFinished) {
+TEST_F(Batch, RemovedTasksDoNotCountAsFinished) {
   add(numbered(250));
   finish(3);
   ASSERT_TRUE(queue_.remove("t9"));
@@ -88,7 +88,7 @@ TEST_F(Batch, RemovedTasksHaveNotFinished) {
   EXPECT_EQ(status().finished, 0);
 }
 
-TEST_F(Batch, CountsWithManyProducersAndARemovalBesideAWorker) {
+TEST_F(Batch, FinishedCountIsExactWithConcurrentAddsAndRemovals) {
   {
     std::vector<std::jthread> producers(8);
     for (std::size_t i = 0; i < producers.size(); ++i) {
@@ -111,7 +111,7 @@ TEST_F(Batch, CountsWithManyProducersAndARemovalBesideAWorker) {
   EXPECT_EQ(removed + std::ssize(finished), 480);
 }
 
-TEST_F(Batch, IsUnknownUntilTheNextOneIfAProducerHasNotCounted) {
+TEST_F(Batch, FinishedCountIsUnknownUntilTheNextBatchIfAProducerKeepsNoCount) {
   add(numbered(3));
   write(Put{keys_.tail(), ""});
   EXPECT_EQ(status().finished, std::nullopt);
@@ -121,7 +121,7 @@ TEST_F(Batch, IsUnknownUntilTheNextOneIfAProducerHasNotCounted) {
   EXPECT_EQ(status().finished, 1);
 }
 
-TEST_F(Batch, IsUnknownUntilTheNextOneAfterARemovalFromAFullStore) {
+TEST_F(Batch, FinishedCountIsUnknownUntilTheNextBatchAfterClearingOnAFullStore) {
   add(numbered(40));
   store_.set_full(true);
   EXPECT_EQ(queue_.clear().value(), 40);
@@ -131,7 +131,7 @@ TEST_F(Batch, IsUnknownUntilTheNextOneAfterARemovalFromAFullStore) {
   EXPECT_EQ(status().finished, 0);
 }
 
-TEST_F(Batch, ListsMoreTasksThanOneReadOfNamesHas) {
+TEST_F(Batch, ListAllReturnsEveryTaskInOrderAcrossPages) {
   add(numbered(4100));
   const std::vector<TaskInfo> all = queue_.list_all(TaskState::waiting).value();
   ASSERT_EQ(all.size(), 4100);
@@ -151,7 +151,7 @@ TEST_F(Batch, ListsEachFinishedIdOnce) {
 
 using Output = Batch;
 
-TEST_F(Output, KeepsItsEndAsText) {
+TEST_F(Output, LongOutputKeepsItsTailAsValidUtf8) {
   add({{"a"}});
   std::string log;
   for (int i = 0; i < 5000; ++i) log += "€";
@@ -162,7 +162,7 @@ TEST_F(Output, KeepsItsEndAsText) {
   EXPECT_NEAR(output.size(), Task::kLargestOutput - 1, 1);
 }
 
-TEST_F(Output, BelongsToTheLastFailureAndLeavesWithItsTask) {
+TEST_F(Output, IsKeptOnlyForTheLastFailureAndDeletedWhenTheTaskFinishes) {
   add({{"a"}});
   TaskHost host(store_, {.retries = 9, .retry_pause = 0ms});
   ASSERT_TRUE(host.take().fail_with_output("first", "log"));
@@ -175,7 +175,7 @@ TEST_F(Output, BelongsToTheLastFailureAndLeavesWithItsTask) {
   EXPECT_EQ(read(keys_.output()).count, 0);
 }
 
-TEST_F(Output, IsHiddenAfterADeathAndRemovedWithItsTask) {
+TEST_F(Output, IsHiddenAfterAWorkerDiesAndRemovedWithItsTask) {
   add({{"a"}});
   TaskHost host(store_, {.retry_pause = 0ms});
   ASSERT_TRUE(host.take().fail_with_output("first", "log"));
@@ -186,7 +186,7 @@ TEST_F(Output, IsHiddenAfterADeathAndRemovedWithItsTask) {
   EXPECT_EQ(read(keys_.output()).count, 0);
 }
 
-TEST_F(Output, ThatAnEarlierReleaseHasLeftIsHiddenAndSwept) {
+TEST_F(Output, StaleOutputOfAnOlderVersionIsHiddenAndCleanedUp) {
   add({{"kept"}, {"added again"}});
   ASSERT_TRUE(TaskHost(store_).take().fail_with_output("bad", "log"));
   write(Put{keys_.output("added again"), "stale"});
@@ -199,7 +199,7 @@ TEST_F(Output, ThatAnEarlierReleaseHasLeftIsHiddenAndSwept) {
 
 using PutBack = Batch;
 
-TEST_F(PutBack, TasksThatKeepComingBackLetAllOthersGoFirst) {
+TEST_F(PutBack, TasksPutBackRepeatedlyYieldToAllOtherTasks) {
   add({{"x"}, {"y"}, {"a"}, {"b"}});
   TaskHost host(store_, {.retries = 0});
   std::vector<std::string> finished;
@@ -221,7 +221,7 @@ TEST_F(PutBack, TasksThatKeepComingBackLetAllOthersGoFirst) {
   EXPECT_THAT(drain(), ::testing::UnorderedElementsAre("x", "y"));
 }
 
-TEST_F(PutBack, DoesNotAgeTheMemoryOfFinishedIds) {
+TEST_F(PutBack, DoesNotMakeFinishedIdsExpireSooner) {
   add({{"a"}});
   TaskHost host(store_);
   for (int turn = 0; turn < 20; ++turn) ASSERT_TRUE(host.take().put_back());

@@ -5,7 +5,7 @@
 namespace conclave::tasks {
 namespace {
 
-TEST(EndOutcome, FollowsFromWhatTheQueueStillShows) {
+TEST(EndOutcome, IsInferredFromTheTasksRemainingKeys) {
   using enum EndOutcome;
   struct Row {
     const char* situation;

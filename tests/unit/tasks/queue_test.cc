@@ -18,7 +18,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using Queue = test::TasksFixture;
 
-TEST_F(Queue, AnIdInTheQueueIsLeftAsItIs) {
+TEST_F(Queue, AddingAnAlreadyQueuedIdChangesNothing) {
   EXPECT_EQ(queue_.add("a/b", "first").value(), AddOutcome::added);
   EXPECT_THAT(
       queue_.add({{"a/b", "second"}, {"c"}, {"c"}}).outcomes,
@@ -44,7 +44,7 @@ TEST_F(Queue, FinishedIdsAreForgottenAfterTwoGenerations) {
   }
 }
 
-TEST_F(Queue, AGenerationAlsoEndsAfterItsNumberOfTasks) {
+TEST_F(Queue, AGenerationOfFinishedIdsAlsoEndsAtItsSizeLimit) {
   add(numbered(3));
   drain();
   for (const auto& [bound, kind] : {std::pair{4, tasks::SearchResult::Kind::read_again},
@@ -64,7 +64,7 @@ TEST_F(Queue, BadInputAddsNothing) {
   EXPECT_FALSE(status().exists);
 }
 
-TEST_F(Queue, TheBacklogHasItsLimitWithManyProducers) {
+TEST_F(Queue, TheBacklogLimitHoldsWithConcurrentProducers) {
   {
     std::vector<std::jthread> producers(8);
     for (std::size_t i = 0; i < producers.size(); ++i) {
@@ -111,13 +111,13 @@ TEST_F(Queue, ATaskOfASlowProducerIsFoundBehindTheHead) {
   EXPECT_THAT(drain(), ElementsAre("slow"));
 }
 
-TEST_F(Queue, TasksKeepTheirOrderAcrossAGap) {
+TEST_F(Queue, TasksKeepTheirOrderWhenTasksBetweenThemAreRemoved) {
   for (const NewTask& task : numbered(100)) add({task});
   for (int i = 1; i < 99; ++i) ASSERT_TRUE(queue_.remove("t" + std::to_string(i)));
   EXPECT_THAT(drain(), ElementsAre("t0", "t99"));
 }
 
-TEST_F(Queue, ACopyWithOtherVersionsLosesNoTask) {
+TEST_F(Queue, CopyingTheKeysWithNewRevisionsLosesNoTask) {
   for (const NewTask& task : numbered(50)) add({task});
   for (const KeyValue& kv : read("+tasks/q/").kvs) {
     ASSERT_TRUE(session::commit(store_, {.success = {Delete{kv.key}}}));
@@ -153,7 +153,7 @@ TEST_F(Queue, AnOperatorListsRetriesAndRemoves) {
   EXPECT_EQ(read("+tasks/").count, 0);
 }
 
-TEST_F(Queue, NamesComeBackAsTheyWereGiven) {
+TEST_F(Queue, QueueNamesAreListedUnchanged) {
   for (const char* name : {"a", "a/b", "a0"}) ASSERT_TRUE(TaskQueue(store_, name).pause());
   EXPECT_THAT(TaskQueue::names(store_).value(), ::testing::UnorderedElementsAre("a", "a/b", "a0"));
 }
@@ -168,7 +168,7 @@ TEST_F(Queue, WaitEndsWithTheLastTask) {
   EXPECT_EQ(queue_.wait().value().done, 2);
 }
 
-TEST(TaskRecord, ThePauseDoublesUpToAnHour) {
+TEST(TaskRecord, TheRetryPauseDoublesUpToAnHour) {
   const auto pause = [](std::int64_t attempts) {
     return tasks::Record{.attempts = attempts, .retry_pause = 5s}.pause();
   };

@@ -33,7 +33,7 @@ class Work : public test::TasksFixture {
   }
 };
 
-TEST_F(Work, AFinishCarriesWritesAndLeavesNoKeyOfTheTask) {
+TEST_F(Work, FinishCommitsTheCallersTransactionAndDeletesTheTasksKeys) {
   add({{"a", "payload"}});
   TaskHost host(store_);
   Task task = host.take();
@@ -51,7 +51,7 @@ TEST_F(Work, AFinishCarriesWritesAndLeavesNoKeyOfTheTask) {
   }
 }
 
-TEST_F(Work, ADeadWorkersTaskGoesFirstAndPausesFromItsSecondDeath) {
+TEST_F(Work, ATaskIsRetriedAtOnceAfterOneWorkerDeathAndDelayedAfterTwo) {
   add(numbered(2));
   TaskHost host(store_, {.retry_pause = 1h});
   ASSERT_TRUE(host.take().save_checkpoint("half"));
@@ -65,7 +65,7 @@ TEST_F(Work, ADeadWorkersTaskGoesFirstAndPausesFromItsSecondDeath) {
   EXPECT_GT(queue_.find("t0").value().due_ms, 0);
 }
 
-TEST_F(Work, ATaskIsSetAsideAfterItsLastAttempt) {
+TEST_F(Work, ATaskIsMarkedFailedAfterItsLastAttempt) {
   add({{"a"}});
   TaskHost host(store_, {.retry_pause = 1ms});
   for (int attempt = 1; attempt <= 4; ++attempt) {
@@ -77,7 +77,7 @@ TEST_F(Work, ATaskIsSetAsideAfterItsLastAttempt) {
   EXPECT_EQ(queue_.list(TaskState::failed).value().at(0).reason, std::string(999, 'x'));
 }
 
-TEST_F(Work, AClockThatIsYearsAheadDoesNotParkATask) {
+TEST_F(Work, ARetryTimeFromAClockYearsAheadDoesNotDelayATask) {
   add({{"a"}});
   const tasks::Keys keys("q");
   const auto record = tasks::Record::of(read(keys.task()).kvs.at(0));
@@ -86,7 +86,7 @@ TEST_F(Work, AClockThatIsYearsAheadDoesNotParkATask) {
   EXPECT_THAT(drain(), ElementsAre("a"));
 }
 
-TEST_F(Work, PuttingBackUsesNoAttempt) {
+TEST_F(Work, PuttingATaskBackDoesNotCountAsAnAttempt) {
   add(numbered(2));
   TaskHost host(store_, {.retries = 0});
   ASSERT_TRUE(host.take().put_back());
@@ -95,7 +95,7 @@ TEST_F(Work, PuttingBackUsesNoAttempt) {
   EXPECT_EQ(task.attempt(), 1);
 }
 
-TEST_F(Work, AWorkerThatOutlivesItsLeaseGivesTheAttemptBack) {
+TEST_F(Work, AnExpiredLeaseOfALiveWorkerDoesNotCountAsAnAttempt) {
   add({{"a"}});
   TaskHost host(lossy_, {.retries = 0});
   Task task = host.take();
@@ -109,7 +109,7 @@ TEST_F(Work, AWorkerThatOutlivesItsLeaseGivesTheAttemptBack) {
   EXPECT_EQ(status().done, 1);
 }
 
-TEST_F(Work, AnOverdueHeartbeatUsesTheAttempt) {
+TEST_F(Work, AnOverdueHeartbeatCountsAsAnAttempt) {
   add({{"a"}});
   TaskHost host(store_);
   const Task hung = host.take();
@@ -121,7 +121,7 @@ TEST_F(Work, AnOverdueHeartbeatUsesTheAttempt) {
   EXPECT_EQ(Task::save_checkpoint(store_, hung.token(), "late").error().code, Errc::not_held);
 }
 
-TEST_F(Work, TheLimitAndAPauseHoldTasksBack) {
+TEST_F(Work, NoTaskStartsAtTheConcurrencyLimitOrInAPausedQueue) {
   add(numbered(3));
   TaskHost host(store_, {.initial_limit = 1});
   TaskHost other(store_, {.initial_limit = 5});
@@ -138,7 +138,7 @@ TEST_F(Work, TheLimitAndAPauseHoldTasksBack) {
   EXPECT_EQ(third.get().value().id(), "t2");
 }
 
-TEST_F(Work, WaitsEndAlsoBehindAnIdleWorker) {
+TEST_F(Work, ATakeQueuedBehindAnIdleWorkerStillTimesOutOrCancels) {
   TaskHost idle(store_);
   auto waiting = take_later(idle);
   TaskHost host(store_);
@@ -155,7 +155,7 @@ TEST_F(Work, WaitsEndAlsoBehindAnIdleWorker) {
   EXPECT_EQ(waiting.get().value().id(), "a");
 }
 
-TEST_F(Work, TheDestructorEndsAWaitAndLeavesTheQueue) {
+TEST_F(Work, DestroyingAWorkerCancelsItsTakeAndUnregistersIt) {
   std::optional<TaskHost> host(std::in_place, store_);
   test::Completion<Errc> ended;
   host->worker.async_take({}, [&](const Result<Task>& task) { ended.set(task.error().code); });
@@ -165,7 +165,7 @@ TEST_F(Work, TheDestructorEndsAWaitAndLeavesTheQueue) {
   EXPECT_TRUE(wait_until([&] { return status().workers == 0; }));
 }
 
-TEST_F(Work, AWaitOutlastsTheLeaseOfTheLock) {
+TEST_F(Work, AWaitingTakeSurvivesTheExpiryOfTheLocksLease) {
   TaskHost host(store_);
   auto task = take_later(host);
   store_.expire(read("+tasks/q/worker/").kvs.at(0).lease);
@@ -203,7 +203,7 @@ TEST_F(Work, LateRequestsChangeNothing) {
   EXPECT_TRUE(task.finish());
 }
 
-TEST_F(Work, AStopAfterALostStartUsesNoAttempt) {
+TEST_F(Work, CancellingATakeWhoseReplyWasLostDoesNotCountAsAnAttempt) {
   add({{"a"}});
   {
     TaskHost host(lossy_);
@@ -248,7 +248,7 @@ TEST_F(Work, AFullStoreLetsTasksFinishAndWorkersWait) {
   EXPECT_EQ(next.get().attempt(), 1);
 }
 
-TEST_F(Work, ARestoreFreesTheTaskOfALeaseThatHasSurvivedIt) {
+TEST_F(Work, ARestoreFreesAClaimedTaskEvenIfTheWorkersLeaseSurvives) {
   add(numbered(5));
   TaskHost host(store_, {}, {.ttl = 1s, .lasting = true});
   Task first = host.take();
