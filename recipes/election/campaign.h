@@ -8,8 +8,8 @@
 
 namespace conclave::election {
 
-// The interface through which a Leadership takes part in hand-overs. Only Election::stand()
-// attaches a Campaign to a term, so a program that only calls campaign() links no failover code.
+// Lets a Leadership hand its role over to another candidate. The failover library implements this
+// interface for Election::stand(), so that programs which only call campaign() need not link it.
 class Campaign {
  public:
   Campaign() = default;
@@ -17,11 +17,11 @@ class Campaign {
   Campaign& operator=(const Campaign&) = delete;
   virtual ~Campaign() = default;
 
-  // Ends the term. Returns true if it ended in a hand-over.
+  // Ends the leader's term. Returns true if the leadership was handed over to a chosen successor.
   virtual Result<bool> end(Duration timeout) = 0;
-  // Requests a hand-over to `successor`, and blocks until asked() has fired.
+  // Requests a hand-over to `successor`, and blocks until the token from asked() is stopped.
   virtual Result<void> ask_for(const std::string& own_key, const std::string& successor) = 0;
-  // Fires when the leader is asked to hand over.
+  // Returns a token that is stopped when the leader is asked to hand over.
   virtual std::stop_token asked() const = 0;
 };
 

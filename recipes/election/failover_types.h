@@ -14,10 +14,10 @@
 #include "conclave/session/fence.h"
 #include "conclave/session/queue.h"
 
-// CONCLAVE_FAILOVER marks Election's failover methods. In a core-only build, it makes the compiler
-// warn that a call to such a method will not link. The pragma keeps that a warning under -Werror,
-// because the program does link if the linker drops the calling code. The pragma must be in effect
-// at the calls, so it stays on for the rest of the including file.
+// CONCLAVE_FAILOVER marks Election's failover methods. If Conclave was built without failover, the
+// compiler warns at each call that it will not link. The pragma stops -Werror from making this an
+// error, because a call in unused code may still link. The pragma is never popped, because it has
+// to apply to the calls in the file that includes this header.
 #if !__has_include("conclave/failover/candidate.h") && __has_cpp_attribute(gnu::warning)
 #pragma GCC diagnostic warning "-Wattribute-warning"
 #define CONCLAVE_FAILOVER \
@@ -28,9 +28,8 @@
 
 namespace conclave {
 
-// The options of Election::stand().
 struct StandOptions {
-  // When a term ends, the candidate with the highest priority leads. The longest wait breaks a tie.
+  // When a term ends, the candidate with the highest priority leads. Ties go by order of arrival.
   std::int64_t priority = 0;
   // Asks a lower-priority leader to resign, unless an operator has chosen that leader.
   bool preempt = false;
@@ -44,40 +43,37 @@ struct HandOver {
   Leader leader{};  // equal to `former` if the successor was already the leader
 };
 
-// The options of Election::hand_over() and Election::step_down().
 struct HandOverOptions {
-  // Overrides `max_lag` and `copies` (failover/candidate.h). The successor leads even if it is out
-  // of sync or behind, so the data that it lacks is lost. From then on, lag is measured from the
-  // successor's position.
+  // Hands over even if the successor's data is out of sync or behind, which `max_lag` or `copies`
+  // (failover/candidate.h) would forbid. The data that the successor lacks is lost. Afterwards, lag
+  // is measured from the successor's replication position.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Called on the waiting thread if the successor is out of sync or behind, and the leader has no
-  // `max_lag` that would prevent a loss of data. May be empty.
+  // Optional. Called on the waiting thread to warn that data may be lost: the successor is out of
+  // sync or behind, and the leader has set no `max_lag` to prevent the hand-over.
   std::function<void(const std::string&)> on_warning{};
-  // For step_down() during an upgrade: the host that `rollout run --drain-host` has drained. If
-  // that host has a drained candidate and the leader is on another host, step_down() does nothing.
+  // The host that `rollout run --drain-host` has drained for an upgrade. step_down() does nothing
+  // if that host's candidate is marked as drained and the leader is already on another host.
   std::string drained_host{};
 };
 
-// The options of Election::pause() and Election::resume().
 struct PauseOptions {
-  // Makes resume() proceed even if the paused leader has no process that could demote its service,
-  // or if the next leader would lack data that another candidate has.
+  // Makes resume() proceed even if the paused leader's process is down and cannot demote its
+  // service, or if the next leader would lack data that another candidate has.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
 };
 
 struct PauseChange {
-  bool changed = false;            // false: the election was already in that state
+  bool changed = false;            // false if the election was already paused, or already resumed
   std::optional<Leader> leader{};  // the paused leader, or the leader after resume()
 };
 
-// The options of Election::go_alone().
 struct GoAloneOptions {
-  // Proceeds even if a candidate does not have the leader's `copies` setting. Such a candidate
-  // could be promoted without the writes that the leader acknowledges while it has no replicas.
+  // Proceeds even if another candidate runs without the leader's `copies` setting. The risk is that
+  // this candidate is later promoted without the writes that only the leader has.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -96,72 +92,76 @@ struct TermRecord {
   Fence fence{};
   std::int64_t began_ms = 0;
   std::int64_t ended_ms = 0;  // 0 while the term is running
-  // Why the term ended; empty while it is running. One of "hand-over", "preempted", "quit",
-  // "unhealthy", "promotion-failed", "cut-off", "lost", "withdrawn" (before the promotion began),
-  // "re-elected" (a leader in failsafe mode also won the next term) and "unknown". "lost" means
-  // that the leader's key disappeared, as after a crash. "unknown" is for a leader that does not
-  // record its terms.
+  // Why the term ended; empty while it is running. It is "hand-over", "preempted", "quit",
+  // "unhealthy", "promotion-failed", "cut-off", or one of these:
+  // - "lost": the leader's key disappeared, for example after a crash.
+  // - "withdrawn": the term ended before the promotion began.
+  // - "re-elected": a leader in failsafe mode also won the next term.
+  // - "unknown": the leader does not record its terms.
   std::string reason{};
   bool promoted = false;                   // the promotion succeeded
   bool demoted = false;                    // the demotion is known to have finished
-  std::optional<std::int64_t> position{};  // the leader's last known position
+  std::optional<std::int64_t> position{};  // the leader's last known replication position
 };
 
+// One candidate of an election. `max_lag` and `copies` are options that keep a replica with
+// outdated data from becoming the leader; see CandidateOptions in failover/candidate.h.
 struct CandidateStatus {
-  // `info` and `age` are set only if `takes_part` is true. `age` is the age of the term for a
-  // leader, and of the candidacy for others. A candidate that is not campaigning has position 0 and
-  // no key, and its value is cut to 200 bytes.
+  // `info` and `age` are set only if `takes_part` is true. `age` is how long the leader has led, or
+  // how long any other candidate has campaigned. If the candidate is not campaigning, its queue
+  // position is 0, its key is empty, and its value is cut to 200 bytes.
   Contender contender{};
   bool takes_part = false;  // the candidate supports priorities and hand-overs; etcdctl does not
-  // nullopt: the candidate has no priority, its priority is unknown, or its promotion has failed.
+  // nullopt if the candidate has no priority, its priority is unknown, or its promotion has failed.
   std::optional<std::int64_t> priority{};
   bool preempts = false;
   std::string hindrance{};  // why this candidate is not campaigning; for display
 
-  // Whether the cluster has a stored record of this candidate. The fields below are set only if so.
+  // Whether the cluster has stored a record of this candidate. The fields below need that record.
   bool remembered = false;
-  std::optional<std::int64_t> position{};  // the last position that the candidate has reported
-  // How far `position` is below ElectionStatus::mark; never negative.
+  std::optional<std::int64_t> position{};  // the candidate's last reported replication position
+  // How far `position` is behind the leader's position (ElectionStatus::mark); never negative.
   std::optional<std::int64_t> lag{};
   std::optional<std::int64_t> max_lag{};
   bool in_sync = true;
-  bool follow_runs = false;   // the candidate was told to follow, and has not succeeded yet
-  bool follow_fails = false;  // the candidate's last attempt to follow has failed
+  bool follow_runs = false;   // the candidate's follow hook has started, and not yet succeeded
+  bool follow_fails = false;  // the last run of the candidate's follow hook has failed
   bool never_leads = false;
   bool is_last_leader = false;  // this is the candidate that was promoted most recently
   // The candidate is ready to lead, but waits for a better candidate, which `hindrance` names.
   bool waits_for_better = false;
-  // The candidate is healthy, but may not lead because its data may be too old.
+  // The candidate is healthy, but may not lead because its data may lag by more than `max_lag`.
   bool held_by_max_lag = false;
-  // `hindrance` as one word for programs, such as "unhealthy"; recipes/failover/KEYS.md lists the
-  // words. This field is set even if the cluster does not remember the candidate.
+  // The cause in `hindrance` as one machine-readable word, such as "unhealthy". The words are
+  // listed in recipes/failover/KEYS.md. This field is set even if `remembered` is false.
   std::string reason{};
 
   // What the candidate's hooks report (hooks/README.md). Set only while the candidate is running.
   std::vector<std::string> warnings{};
   std::string check_error{};  // why the health check fails
-  std::string hook_error{};   // why the last hook that changes the service's role has failed
+  std::string hook_error{};   // the error of the last hook that tried to change the service's role
   bool cannot_reach_leader = false;
-  std::string waiting{};       // why the first in the queue is not leading yet; for display
+  std::string waiting{};       // for display: why the first candidate is not leading yet
   std::int64_t copies = 0;     // see CandidateOptions::copies (failover/candidate.h)
-  bool has_lost_data = false;  // `position` went backwards; set only with `copies` or in a pause
-  // `position`, `priority` and `lag` are only the last known values, because the candidate is not
-  // running or cannot read its position.
+  bool has_lost_data = false;  // `position` has decreased; set only if paused or with `copies`
+  // True if the candidate is not running or cannot read its replication position. `position`,
+  // `priority` and `lag` then hold the last known values.
   bool is_position_stale = false;
-  // How much the service has received but not applied. It is 0 unless the replay is slow.
+  // How much replicated data the service has received but not yet applied. It is reported as 0
+  // unless the service is slow to apply the data.
   std::int64_t replay_lag = 0;
-  // For display: how this candidate's `max_lag` or failsafe-mode TTL differs from the leader's.
+  // Text for display that says how `max_lag` or the failsafe TTL differs from the leader's setting.
   std::string differences{};
 };
 
 struct PauseStatus {
   std::int64_t since_ms = 0;
-  std::optional<std::string> leader{};  // the value of the leader that the pause keeps
-  bool leader_runs = false;  // the leader's process is running, so resume() needs no force
-  bool resuming = false;     // resume() was called, and the leader has yet to act
+  std::optional<std::string> leader{};  // the value of the candidate that leads during the pause
+  bool leader_runs = false;  // the leader's process is running, so resume() works without `force`
+  bool resuming = false;     // resume() was called, but the leader has not reacted yet
 };
 
-// Whether the leader would survive a cluster outage; see CandidateOptions::failsafe_address.
+// Whether the leader can keep leading in a cluster outage; see CandidateOptions::failsafe_address.
 struct FailsafeStatus {
   bool is_on = false;
   // Why failsafe mode is off, for display. Empty if the mode is on, if there is no leader, or if
@@ -169,28 +169,29 @@ struct FailsafeStatus {
   std::string obstacle{};
 };
 
-// An election at one revision.
 struct ElectionStatus {
   std::string name{};
   std::int64_t revision = 0;
   std::vector<CandidateStatus> candidates{};  // in the order of the queue, the leader first
   std::vector<CandidateStatus> aside{};       // running candidates that are not campaigning
-  bool leader_acts = false;  // the first candidate was promoted, or is a client such as etcdctl
+  // True if the first candidate in the queue acts as the leader: either it has been promoted, or it
+  // is a client such as etcdctl, which needs no promotion.
+  bool leader_acts = false;
   std::optional<std::string> successor{};  // the successor's value, during a hand-over
-  std::vector<std::string> strays{};       // see QueueState
+  std::vector<std::string> strays{};       // keys in the queue without a lease; see QueueState
 
-  std::vector<CandidateStatus> absent{};  // remembered candidates that have no process now
+  std::vector<CandidateStatus> absent{};  // candidates that have a record but are not running
   std::vector<TermRecord> history{};      // the last 20 terms, the oldest first
-  std::optional<std::int64_t> mark{};     // the position of the present or the last leader
+  std::optional<std::int64_t> mark{};     // the current or last leader's replication position
   std::optional<std::int64_t> max_lag{};  // the smallest `max_lag` of the running candidates
   std::optional<PauseStatus> pause{};
   std::int64_t copies = 0;  // the smallest `copies` of the running candidates, ignoring 0
-  // True if `copies` is in use and no candidate could take over from the leader without force.
+  // True if the `copies` option is set, and promoting any other candidate would need `force`.
   bool lacks_successor = false;
   std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
   bool is_alone = false;  // the leader commits without replicas, because of go_alone()
-  // Set if `copies` is in use, and the present or last leader may have acknowledged writes that too
-  // few replicas have so far. Holds that leader's value. No replica leads without those writes.
+  // The value of the current or last leader, if it may have acknowledged writes that are not on
+  // enough replicas yet. Set only with `copies`. No replica is promoted without those writes.
   std::optional<std::string> unreplicated_on{};
   // How many replicas can acknowledge the leader's writes, if its hooks report that.
   std::optional<std::int64_t> acknowledgers{};

@@ -8,13 +8,12 @@
 
 namespace conclave {
 
-// The leader of an election, as others see it.
 struct Leader {
   std::string key;
   std::string value;
   Fence fence;
   LeaseId lease = 0;
-  std::int64_t mod_revision = 0;  // the revision at which the leader last proclaimed `value`
+  std::int64_t mod_revision = 0;  // the revision at which the leader last wrote `value`
 
   friend bool operator==(const Leader&, const Leader&) = default;
 };

@@ -22,36 +22,34 @@ struct LeaderCacheOptions {
   Timeout open_timeout = std::chrono::seconds(30);
 };
 
-// What a LeaderCache knows about its election.
 struct LeaderView {
   std::optional<Leader> leader{};  // nullopt if nobody leads, or before the cache's first read
   // The state that `leader` has published in this term, if any; see Leadership::publish().
   std::optional<std::string> state{};
-  // True if the cache is following the changes, and the cluster has answered within the last 10 s.
-  // The cache asks every 5 s, so it takes several seconds to notice an outage.
+  // True if the cache's watch is running, and the cluster has answered within the last 10 s. The
+  // cache polls the cluster every 5 s, so it takes several seconds to notice an outage.
   bool current = false;
-  // The error while the cluster is unreachable or refuses the reads. The cache keeps retrying. If
-  // the user lacks only the permission to read the state, this error names that permission, `state`
-  // is nullopt, and `current` stays true.
+  // Set while the cluster is unreachable or refuses reads; the cache keeps retrying. If the user
+  // may read the leader but not its state, this error names the missing permission. In that case
+  // `state` is nullopt, and `current` stays true.
   std::optional<Error> problem{};
 };
 
-// Keeps an election's leader, and the state that the leader has published, in this process's
-// memory. The cache needs no session, and you need not give it a thread. To see every leader in
-// order, use an Observer (election.h) instead.
+// Keeps an election's leader, and the state that the leader has published, in memory. The cache
+// needs no session or thread. To see every leader in order, use an Observer (election.h) instead.
 //
-// Promises: a view's state always belongs to the term of the view's leader. While the cluster is
-// unreachable, the cache keeps the last view, with `current` false. Afterwards the cache catches
-// up, even after a compaction, a wipe or a restore.
+// Promises: a view's `state` was always published by the view's `leader` in that term. While the
+// cluster is unreachable, the cache keeps the last view, with `current` false. Afterwards the cache
+// catches up, even if the store has been compacted, wiped or restored.
 //
-// Caveats. Even a current view lags a little, so the leader may have been replaced. A Candidate
-// appears as `leader` before its on_leader has returned; to know that it is ready, wait for its
-// state. When a term ends, the state can disappear from the view a moment before the leader does.
+// Caveats. The view always lags a little, so the leader may already have been replaced. A Candidate
+// appears as `leader` before its on_leader callback has returned, so wait for its `state` if you
+// need it to be ready. When a term ends, `state` can be cleared a moment before `leader` is.
 //
 // Permissions: read access to "<name>/", and with `with_state` also to "+elect/<name>/state".
 //
-// Any thread may call the methods. The Client (or Store) should outlive the cache. You may only
-// destroy or assign to a moved-from cache.
+// Any thread may call the methods. The Client (or Store) should outlive the cache. A moved-from
+// cache may only be destroyed or assigned to.
 //
 //   Result<LeaderCache> masters = LeaderCache::open(client, "master");
 //   if (!masters) return masters.error();
@@ -59,8 +57,8 @@ struct LeaderView {
 //   if (view.leader && view.state == "ready") forward(request, view.leader->value);
 class LeaderCache {
  public:
-  // Blocks until the view is current. Fails with timed_out or unavailable if the cluster does not
-  // answer in time. Other errors: cancelled, invalid_argument, and refusals like permission_denied.
+  // Blocks until the view is `current`. Fails with timed_out or unavailable if the cluster does not
+  // answer in time. Other errors include cancelled, invalid_argument and permission_denied.
   static Result<LeaderCache> open(Store& store, const std::string& name,
                                   const LeaderCacheOptions& options = {},
                                   const std::stop_token& stop = {});
@@ -75,10 +73,10 @@ class LeaderCache {
   // Returns the newest view from memory, without asking the cluster.
   LeaderView view() const;
 
-  // Blocks until the view differs from `seen`, and returns the new view. Views differ in `leader`,
-  // `state`, `current`, or in whether there is a `problem`. A slow caller skips the views in
-  // between. Pass an empty view in the first call. Fails with cancelled if `stop` is requested,
-  // with timed_out at `deadline`, and with cancelled or invalid_argument if the Client is gone.
+  // Blocks until the view differs from `seen`, and returns the new view. It compares `leader`,
+  // `state`, `current`, and whether `problem` is set. A slow caller misses intermediate views. Pass
+  // an empty view in the first call. Fails with cancelled if `stop` is requested, with timed_out at
+  // `deadline`, and with cancelled or invalid_argument if the Client is gone.
   Result<LeaderView> next(const LeaderView& seen, const std::stop_token& stop = {},
                           std::optional<Instant> deadline = {}) const;
   // Like next(), but calls `done`; see session/handler.h. Destroying the cache cancels the wait.

@@ -79,7 +79,6 @@ std::vector<LeaderCacheMachine::Action> LeaderCacheMachine::take_actions() {
   return actions;
 }
 
-// A user may have permission to read the queue but not the state. The view is then still current.
 bool LeaderCacheMachine::lacks_right_to_state() const {
   const std::optional<Error>& problem = ranges_.back().follower.problem();
   return ranges_.size() > 1 && problem && problem->reason == ErrorReason::missing_right;

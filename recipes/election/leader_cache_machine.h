@@ -29,7 +29,7 @@ class LeaderCacheMachine {
   std::vector<Action> take_actions();
   Instant timer() const;
 
-  // The view as of the last take_actions(). Without further input, it becomes stale at stale_at().
+  // view() is updated by take_actions(). It becomes stale at stale_at() unless the store responds.
   LeaderView view() const;
   Instant stale_at() const;
 
@@ -45,8 +45,8 @@ class LeaderCacheMachine {
 
   std::string name_;
   std::string key_namespace_;
-  // Index 0 is the queue, and index 1 the state if `with_state` is set. The index also serves as
-  // the range's watch id, and as the lowest bit of its request ids.
+  // ranges_[0] is the election's queue, and ranges_[1] is the leader's state (only `with_state`).
+  // The index is also the range's watch id, and the lowest bit of the range's request ids.
   std::vector<Range> ranges_;
 };
 

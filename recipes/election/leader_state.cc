@@ -14,7 +14,7 @@
 namespace conclave::election {
 namespace {
 
-// A per-process counter is enough, since only counters with the same lease are compared.
+// Counters are compared only between writes on the same lease, so a per-process counter is enough.
 std::uint64_t next_counter() {
   static std::atomic<std::uint64_t> counter = 0;
   return ++counter;
@@ -36,8 +36,8 @@ Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const
 
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state) {
   const std::string key = state_key_of(guard.key());
-  // The counter is the first field, so comparing two values compares their counters. The counter
-  // begins with the writer's lease, because a pause can move the key to another process's lease.
+  // The counter is the first field, so comparing two values compares their counters. We prefix it
+  // with our lease id to ignore the counter of a process that held this term before a pause.
   const std::string writer = session::hex16(static_cast<std::uint64_t>(lease)) + "-";
   session::Fields fields;
   fields.set("counter", writer + session::hex16(counter));
@@ -55,13 +55,14 @@ Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::s
   fields.set("state", std::move(state));
   newest.failure.emplace_back(Put{.key = key, .value = fields.encode(), .lease = lease});
   Txn txn;
-  // Check the lease too: a pause moves the leader's key to another lease, and another process may
-  // then resume the term.
+  // Check that the leader's key is still on our lease. Pausing the election moves the key to
+  // another lease, and a different process may then continue the term.
   txn.compares = {guard.compare(),
                   {.key = guard.key(), .target = Compare::Target::lease, .number = lease}};
   txn.success.emplace_back(std::move(newest));
-  // etcd 3.4 checks no permissions in a nested transaction, but after a forbidden put it refuses
-  // every later write on the lease. Deleting an unused key makes etcd refuse this request instead.
+  // Work around etcd 3.4, which does not check permissions in a nested transaction. It would accept
+  // a forbidden put, and then refuse all later writes on our lease. So we add a top-level delete of
+  // an unused key, which makes etcd check the permission and refuse this request.
   txn.failure.emplace_back(Delete{.key = key + "+"});
   return txn;
 }

@@ -29,11 +29,11 @@ inline std::string state_key_of(std::string_view queue_key) {
   return state_key(queue_key.substr(0, queue_key.rfind('/')));
 }
 
-// Returns the transaction that publishes `state` for the term of `guard`. A late arrival is
-// harmless: it has no effect once the term has ended or a higher `counter` has been written.
+// Returns the transaction that publishes `state` for the leader that `guard` identifies. It writes
+// nothing if that leader's term has ended or a higher `counter` is stored, so a delay is harmless.
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state);
 
-// Returns the state in the value `stored`, or nullopt unless `leader` published it in this term.
+// Extracts the state from the key's value, `stored`. Returns nullopt if it is from another term.
 std::optional<std::string> state_of(const Leader& leader, std::string_view stored);
 
 // See Leadership::publish() and Leadership::async_publish().

@@ -13,9 +13,9 @@
 namespace conclave::election {
 namespace {
 
-// Deletes the state that a leader has published. It first waits until a read shows that the
-// leader's key is gone, because the leader cannot write the state after that. The delete requires
-// that the state is unchanged since that read, so a late delete cannot hit the next leader's state.
+// Deletes the state that a leader has published. It first reads until the leader's key is gone,
+// because from then on the leader cannot rewrite the state. It deletes the state only if it is
+// unchanged since that read, so that a delayed request cannot delete the next leader's state.
 class StateRemoval {
  public:
   struct Finished {};
@@ -39,8 +39,8 @@ class StateRemoval {
   void on_read(Instant now, const TxnResult& answer) {
     const std::vector<KeyValue>& own = std::get<GetResult>(answer.results.at(0)).kvs;
     const std::vector<KeyValue>& state = std::get<GetResult>(answer.results.at(1)).kvs;
-    // If our key is still on our lease, wait for its deletion. Otherwise a pause has moved the key,
-    // and the state must stay.
+    // If the leader's key is still on our lease, wait for its deletion. If it is on another lease,
+    // the election has been paused and the term continues, so keep the state.
     if (!own.empty()) return own.front().lease == lease_ ? try_later(now) : finish();
     if (state.empty() || session::Fields::of(state.front().value).text("key") != key_) {
       return finish();
@@ -54,7 +54,7 @@ class StateRemoval {
     const bool is_retryable = machine::is_transient(error.code) || machine::is_store_full(error) ||
                               error.reason == ErrorReason::login_refused;
     if (is_retryable) return try_later(now);
-    // Do not report this refusal: a user who may not delete the state probably published none.
+    // Suppress the error, because a user without this permission has probably published no state.
     if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }
@@ -86,11 +86,11 @@ class StateRemover final : public machine::Driver<StateRemover>, public session:
     std::shared_ptr<SessionMember>& companion = session.companions()[name];
     if (const auto former = std::static_pointer_cast<StateRemover>(companion)) {
       if (former->turn_.lock() == turn) return;
-      former->stop();  // the term has resumed after a pause, with a new Claim
+      former->stop();  // replace the old remover, because the term has resumed after a pause
     }
     const auto remover = std::make_shared<StateRemover>(turn, state_key, name);
     companion = remover;
-    // This wait never succeeds. The claim cancels it when the claim ends, which starts the removal.
+    // Start the removal when the term ends. `turn` then cancels its waits, which calls `fail`.
     turn->add_wait({.attempt = [] { return false; },
                     .fail = machine::if_alive(
                         *remover, [self = remover.get()](const Error&) { self->start(); })});
@@ -103,7 +103,7 @@ class StateRemover final : public machine::Driver<StateRemover>, public session:
         name_(std::move(name)),
         removal_(turn->key(), std::move(state_key), session_.lease()) {}
 
-  // The store deletes the state together with the lease, so nothing is left to do.
+  // The store deletes the state when the session's lease expires, so we need not delete it.
   void on_session_lost(const Error& /*reason*/) override { stop(); }
 
  private:

@@ -21,15 +21,15 @@ using locks::TokenRequest;
 constexpr Duration kDetachTimeout = std::chrono::seconds(10);
 constexpr std::chrono::hours kLongestDetachedTtl(8760);
 
-// Derives the lease id from the key's nonce, so a token finds its lease after the key is gone.
+// Derives the lease id from the key's name, so that we can find the lease after the key is deleted.
 LeaseId detached_lease_of(const Guard& held) {
   const auto nonce =
       leading_integer<std::uint64_t>(held.key().substr(held.key().rfind('-') + 1), 16);
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// Moves a held lock's keys to a new lease. On success, `turn` is not released, since that would
-// delete the keys. The session keeps `turn`, to remove any key that a delayed request recreates.
+// Moves a held lock's keys to a new lease. On success we must not release `turn`, because that
+// would delete the keys. The session keeps `turn` to clean up if a delayed request recreates a key.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),
@@ -49,7 +49,7 @@ Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Du
   return !released && released.error().code == Errc::session_lost ? released.error() : error;
 }
 
-// If `wait` is null, the function only tries to take the lock, and does not wait.
+// If `wait` is null, this function fails instead of waiting when the lock is taken.
 Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
                                       const DetachOptions& options, const AcquireOptions* wait) {
   if (options.ttl < std::chrono::seconds(1) || options.ttl > kLongestDetachedTtl) {
@@ -58,7 +58,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   std::vector<std::string> names = options.also;
   names.insert(names.begin(), name);
   session::TurnConfig config = session::lock_config(names, options.label, options.shared);
-  config.needs_new_key = true;  // a reused nonce would also reuse the lease id
+  config.needs_new_key = true;  // a reused key name would give a lease id that is already used
   const auto turn = wait == nullptr
                         ? session::try_turn(session.source(), std::move(config))
                         : session::wait_for_turn(session.source(), std::move(config), *wait);
@@ -121,8 +121,8 @@ Result<void> DetachedLock::release(Store& store, const std::string& name, const 
   const auto done = call_with_token(store, TokenRequest::Verb::release, name, token, timeout);
   if (done) return {};
   if (done.error().code != Errc::not_held) return done.error();
-  // `name` is not held, but the token's other locks may be. Release them, or they would block
-  // others until the TTL ends.
+  // The lock `name` is not held, but the token may cover other locks that still are. Release those
+  // locks now, so that their waiters need not wait for the TTL to expire.
   const Result<std::string> other =
       surviving_name(store, name, locks::guard_of_token(name, token).value(), deadline);
   if (!other && machine::is_transient(other.error().code)) {

@@ -14,24 +14,24 @@
 namespace conclave {
 
 struct DetachOptions {
-  // How long the lock stays held after acquire() or renew(). It must be from 1 s to a year.
+  // How long the lock stays held after acquire() or renew(). The range is 1 s to one year.
   std::chrono::seconds ttl{0};
   std::string label{};
   bool shared = false;              // take the lock as a reader; see shared_mutex.h
   std::vector<std::string> also{};  // more locks to take with the same token; see multi_mutex.h
 };
 
-// A lock that outlives the process which took it. It stays held until its TTL passes, or until
-// someone releases it with its token, such as a later step of a pipeline on another machine.
+// A lock that outlives the process which took it. The lock stays held until its TTL expires or
+// until any process, such as a later step of a pipeline, releases it with its token.
 //
 // Caveats. Nobody is notified when the lock expires or an operator removes it. So call renew()
 // before each step, and protect writes with `guard` or its fence. The token is not a secret: anyone
 // who can list the lock can derive it. etcd restarts the TTL when its Raft leader changes, so on
 // etcd the lock may stay held for longer than its TTL.
 //
-// The caller waits in the same queue as a Mutex (mutex.h), with a key on its session's lease. So a
-// waiter that crashes delays the others only for the session's TTL, not for the lock's. Once the
-// lock is held, its key moves to a lease of its own.
+// While the caller waits, it has a key on its session's lease, in the same queue as a Mutex
+// (mutex.h). A crashed waiter therefore blocks the queue only until its session expires. Once the
+// caller gets the lock, the key is moved to a new lease that has the lock's TTL.
 //
 // The struct is a plain value, and any thread may call its functions. `store` may be a Client.
 //
@@ -42,25 +42,25 @@ struct DetachOptions {
 //   // Later, in any process:
 //   return DetachedLock::release(client, "deploy", load());
 struct [[nodiscard]] DetachedLock {
-  std::string token;  // identifies this acquisition; begins with the fence and a "-"
+  std::string token;  // identifies this acquisition; begins with the fencing token and a "-"
   Guard guard;        // makes a transaction conditional on holding the lock `name`
-  // The lock is held until this time on this host's clock, unless someone releases or removes it.
+  // The lock is held until this time on this host's clock, unless it is released or removed sooner.
   Instant valid_until;
 
-  // Blocks until the lock is held and detached. Fails as Mutex::acquire() and try_acquire() do, or
-  // with invalid_argument if the TTL is out of range. After unknown_outcome (the cluster stopped
-  // responding while detaching), the session removes the lock, or the lock expires after `ttl`.
+  // Blocks until the lock is held and detached. Fails like Mutex::acquire() and try_acquire(), or
+  // with invalid_argument for a TTL out of range. unknown_outcome means that the cluster stopped
+  // responding while detaching. The session then removes the lock, or it expires after `ttl`.
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
                                       const DetachOptions& options,
                                       const AcquireOptions& wait = {});
   static Result<DetachedLock> try_acquire(Session& session, const std::string& name,
                                           const DetachOptions& options);
 
-  // The calls below act on all locks of the token, and `name` may be any of those locks. They retry
-  // until `timeout`; after unavailable or unknown_outcome, call them again. Other errors:
+  // A token can cover several locks. The calls below act on all of them, and `name` may be any one.
+  // They retry until `timeout`; after unavailable or unknown_outcome, call again. Other errors:
   //   invalid_argument   the token is malformed
   //   refused            the lock is not detached
-  //   not_held           the token is stale, and nothing was changed
+  //   not_held           the token no longer holds the lock, and nothing was changed
 
   // Restarts the TTL, and returns the new `valid_until`. This works even if the store is full.
   static Result<Instant> renew(Store& store, const std::string& name, const std::string& token,

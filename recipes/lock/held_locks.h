@@ -8,8 +8,8 @@
 namespace conclave::locks {
 
 // Returns the lock that a mutex's fence(), valid() and lost() report on, or null if none is held.
-// That is the calling thread's newest lock in `held`. A thread without a lock gets the oldest lock
-// of any thread, so that a lost lock does not look valid once another thread has taken the mutex.
+// This is the calling thread's newest lock in `held`. A thread without a lock gets the oldest lock
+// in `held`. Otherwise it could miss that a lock was lost, once another thread has taken the mutex.
 template <class Map>
 const typename Map::mapped_type* lock_in_question(const Map& held) {
   const auto [first, end] = held.equal_range(std::this_thread::get_id());

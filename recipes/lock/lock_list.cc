@@ -53,7 +53,7 @@ class ContenderScan {
   std::map<std::string, GetResult>& queues() { return queues_; }
 
  private:
-  // Fetches the values of the keys that may belong to a lock. Adjacent keys share one request.
+  // Fetches the values of keys that look like lock keys. Adjacent keys are read in one request.
   Result<void> fetch_contenders(const std::vector<KeyValue>& keys) {
     const auto may_be = [this](const KeyValue& kv) { return may_be_contender(kv.key); };
     for (auto first = std::ranges::find_if(keys, may_be); first != keys.end();) {
@@ -76,7 +76,7 @@ class ContenderScan {
   bool may_be_contender(std::string_view key) {
     const std::size_t slash = key.rfind('/');
     if (slash == std::string_view::npos || slash == 0) return false;
-    // Keys such as "+sem/…" and "+svc/…" belong to other recipes.
+    // Skip the keys that this library keeps for other purposes, such as "+sem/…" and "+svc/…".
     if (key.starts_with('+') && key.find('/') != slash && !key.starts_with(roots::kJobs)) {
       return false;
     }
@@ -85,7 +85,7 @@ class ContenderScan {
     return named != 0 && may_be_lease(named);
   }
 
-  // A data key such as "users/1234" also ends in hex digits, so check that the lease exists.
+  // An ordinary key such as "users/1234" also ends in hex digits, so check that the lease exists.
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
       const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
@@ -97,7 +97,7 @@ class ContenderScan {
           {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
-    // Without the list of leases, guess: a lease id that a server chose has more than 40 bits.
+    // If listing the leases has failed, guess by size: lease ids from a server have over 40 bits.
     return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
   }
 
@@ -125,8 +125,8 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   return listed;
 }
 
-// Marks a queue as an election if an election with hooks is running there, even if the queue also
-// has a lock's key. If the user may not read the election's keys, the queue stays a lock.
+// Changes a queue's kind from lock to election if it has failover keys under "c/" and "m/" (see
+// failover/KEYS.md). If reading those keys fails, the queue is still listed as a lock.
 void recognize_elections(Store& store, LockList& list) {
   if (std::ranges::count(list.queues, QueueKind::lock, &ListedQueue::kind) == 0) return;
   const auto root_of = [](const ListedQueue& one) {

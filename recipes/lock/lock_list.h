@@ -10,18 +10,18 @@
 
 namespace conclave {
 
-// What a queue is used for. This library writes the kind into each key's name. A key from etcdctl
-// or etcd's Go client counts as a lock key if its value is empty, and as an election key otherwise.
+// Whether a queue of keys is a lock or an election. This library puts the kind in each key's name.
+// A key from etcdctl or etcd's Go client counts as a lock key only if its value is empty.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
-  election,  // no key in the queue belongs to a lock, or an election with hooks is running
+  election,  // the queue has no lock key, or the election is running with failover hooks
   job,       // the lock that is held while a `conclave once` job runs
 };
 
 struct ListedQueue {
   std::string name;
   QueueKind kind = QueueKind::lock;
-  QueueState queue;  // has at least one holder or waiter, and omits all other keys
+  QueueState queue;  // the holders and waiters, of which there is at least one; no other keys
 };
 
 struct LockList {
@@ -32,8 +32,8 @@ struct LockList {
 // Lists all held locks and elections whose names begin with `prefix`, as of a single revision.
 //
 // Caveats. The call scans all keys that begin with `prefix`, and needs permission to read them. It
-// recognizes this library's keys, and keys that end in a lease id, which etcdctl and Go's
-// concurrency package create. Use Mutex::list() to see contenders with other kinds of keys.
+// recognizes only keys created by this library, etcdctl or Go's concurrency package (whose keys end
+// in a lease id). Use Mutex::list() to see holders and waiters that use other key names.
 //
 // Blocks for at most 5 s per request, and fails if a read fails. `store` may be a Client.
 Result<LockList> list_locks(Store& store, const std::string& prefix = {});

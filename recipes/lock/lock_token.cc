@@ -29,17 +29,17 @@ Instant surely_alive_until(Instant sent_at, Duration ttl) {
   return sent_at + ttl - session::default_margin(ttl);
 }
 
-// The state machine of a TokenRequest (see machine/operation.h). It retries until the deadline.
+// Carries out a TokenRequest, and retries until its deadline. See machine/operation.h.
 //
-// The machine first reads the lock's key, and the keys of any locks that were taken with that lock.
-// It checks the keys' create revisions, so that a stale token cannot affect a later holder. Then:
+// The machine first reads the key of each lock that the token covers. It checks the keys' create
+// revisions against the token, so that an old token cannot affect a later holder. Then:
 //
 // - detach grants a new lease and moves the keys to it. The keys keep their places in the queues.
 // - renew renews that lease, and release revokes it. Both work even if the store is full.
 // - downgrade writes "mode=shared" into the keys.
 //
-// Each write compares the mod revisions that were read, so a delayed write changes nothing. If the
-// compare fails, the keys are read again to see whether an earlier attempt has succeeded.
+// A write succeeds only if the keys are unchanged since that read, so a delayed write is harmless.
+// If the keys have changed, we read them again to see whether our earlier attempt has succeeded.
 class TokenMachine {
  public:
   using Value = Instant;
@@ -52,7 +52,7 @@ class TokenMachine {
         name_(request_.held.key().substr(0, request_.held.key().rfind('/'))) {}
 
   void start(Clocks clocks) {
-    // Count the TTL from now, because even a grant that seems to fail may have started the lease.
+    // Count the TTL from before the first grant, because a grant that times out may still succeed.
     valid_until_ = surely_alive_until(clocks.now, request_.ttl);
     read_keys(clocks.now);
   }
@@ -222,7 +222,7 @@ class TokenMachine {
   Step step_ = Step::read;
   std::vector<std::string> unread_;  // the names of the locks whose keys are still to be read
   std::vector<KeyValue> found_;
-  std::string missing_;  // one of the token's other locks that is no longer held
+  std::string missing_;  // the name of a lock that the token covers but no longer holds, or empty
   Instant valid_until_{};
   bool granted_ = false;
   bool uncertain_ = false;  // a write or a revoke got no response, and might still take effect

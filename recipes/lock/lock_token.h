@@ -25,7 +25,7 @@ struct TokenRequest {
   Verb verb = Verb::renew;
   Guard held{};
   Instant deadline{};
-  LeaseId new_lease = 0;  // only for detach; the id must never have been used
+  LeaseId new_lease = 0;  // only for detach; must be a lease id that has never been used
   Duration ttl{};         // only for detach
 };
 

@@ -52,12 +52,12 @@ struct MultiMutexOptions {
   bool shared = false;  // takes each lock as a reader; see shared_mutex.h
 };
 
-// Takes up to 32 locks at once: either all of them or none. Two contenders cannot deadlock, in
-// whatever order they name the locks, because a contender joins all its queues in one transaction.
+// Takes up to 32 locks at once: either all of them or none. One transaction joins the queues of all
+// the locks. So two MultiMutexes cannot deadlock, even if they list the locks in different orders.
 //
-// Caveats. While a MultiMutex waits for one lock, it keeps its place in the other queues, so later
-// contenders wait behind it. It can still deadlock with a process that holds one lock and then asks
-// for another. In all other respects it behaves like a Mutex (mutex.h), whose queues it shares.
+// Caveats. While a MultiMutex waits for one lock, it keeps its place in the other locks' queues, so
+// later callers wait behind it. It can deadlock with a process that holds one lock and then asks
+// for another. Otherwise it behaves like a Mutex (mutex.h), and uses the same queues.
 //
 // Any thread may call the methods. The Session should outlive the MultiMutex.
 //

@@ -19,9 +19,9 @@
 
 namespace conclave {
 
-// A held SharedMutex, for a writer or a reader. session/holding.h documents the methods. Each
-// reader has its own fencing token, which is higher than those of all earlier writers and lower
-// than those of all later writers.
+// A lock that a writer or a reader holds on a SharedMutex. session/holding.h documents the methods.
+// Each reader has its own fencing token. The token is higher than every earlier writer's token, and
+// lower than every later writer's token.
 class [[nodiscard]] ReadWriteLock : private Holding {
  public:
   using Holding::async_lost;
@@ -41,12 +41,12 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   Guard guard() const;
   GuardedTxn txn() const;
 
-  // Turns a writer into a reader, without letting another writer in between. The readers that wait
-  // directly behind it get the lock too. There is no upgrade, since two upgrading readers would
-  // deadlock. Blocks for at most `timeout`. No other thread may use the handle meanwhile.
+  // Turns a writer into a reader, without letting another writer in between. Readers that are next
+  // in the queue get the lock too. There is no upgrade, since two upgrading readers would deadlock.
+  // Blocks for at most `timeout`. No other thread may use this object during the call.
   //
-  // The handle becomes a reader even if the call fails. not_held means that the lock is lost. Retry
-  // after unavailable, unknown_outcome or resource_exhausted, since readers may still be blocked.
+  // shared() becomes true even if the call fails. not_held means that the lock is lost. Retry after
+  // unavailable, unknown_outcome or resource_exhausted, since other readers may still be blocked.
   Result<void> downgrade(Timeout timeout = std::chrono::seconds(5));
 
   // Releases the lock. It blocks and fails as Lock::release() does.
@@ -62,14 +62,14 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 
 // A distributed lock that either one writer or any number of readers can hold.
 //
-// It gives the same guarantees as Mutex (mutex.h), and uses the same queue. A Mutex of the same
-// name counts as a writer, as do etcdctl, Go's concurrency package, v3lock and earlier releases of
-// this library. The lock is fair, so nobody starves: a reader waits for all earlier writers, and a
-// writer waits for all earlier readers and writers.
+// SharedMutex gives the same guarantees as Mutex (mutex.h), and uses the same queue. A Mutex of the
+// same name counts as a writer, as do etcdctl, Go's concurrency package, v3lock and earlier
+// releases of this library. The lock is fair, so nobody starves: a reader waits for all earlier
+// writers, and a writer waits for all earlier readers and writers.
 //
 // Caveats. A reader that acquires the lock a second time deadlocks if a writer has queued in
-// between. A new reader has to fetch the keys of all readers back to the nearest writer, so
-// acquiring gets slower as the number of readers grows.
+// between. Acquiring gets slower as the number of readers grows, because a new reader fetches the
+// keys of all readers that have queued since the last writer.
 //
 // Any thread may call the methods. The Session should outlive the SharedMutex.
 //
@@ -99,7 +99,7 @@ class SharedMutex {
   void async_acquire(AsyncOptions options, Handler<ReadWriteLock> done);
 
   // These acquire the lock as a reader. try_acquire_shared() returns would_block if a writer holds
-  // the lock or is waiting for it.
+  // or waits for the lock.
   Result<ReadWriteLock> acquire_shared(std::stop_token stop = {});
   Result<ReadWriteLock> acquire_shared(const AcquireOptions& options);
   Result<ReadWriteLock> try_acquire_shared();
@@ -141,7 +141,6 @@ class SharedMutex {
   ReadWriteLock& held() CONCLAVE_LIFETIME_BOUND;
 
  private:
-  // If `options` is null, the call only tries to take the lock, and does not wait.
   Result<ReadWriteLock> take(bool shared, const AcquireOptions* options);
   void take_async(bool shared, AsyncOptions options, Handler<ReadWriteLock> done);
   bool lock_for(bool shared, Timeout timeout);

@@ -12,8 +12,8 @@
 namespace conclave {
 
 struct LockRecord {
-  QueueState queue{};  // has at least one contender
-  // The expiry time of each detached holder's lease, where it is known.
+  QueueState queue{};  // has at least one holder or waiter
+  // When the lease of each detached lock (detached_lock.h) expires. Unknown times are left out.
   std::map<LeaseId, std::int64_t> expires_ms{};
 
   std::int64_t expiry_of(const Contender& contender) const {

@@ -23,7 +23,7 @@ struct Reachability {
 using FollowUpdate = std::variant<Loaded, Advanced, Reachability>;
 
 // Watches a range of keys with a PrefixFollower, and calls `on_update` on the executor's thread. It
-// retries after every error. To give up on permanent errors, test them with is_transient().
+// retries after every error. A caller that wants to give up can check errors with is_transient().
 //
 // Any thread may call the methods. `on_update` must not destroy this object, and is not called once
 // the destructor has returned. The Store must outlive this object.
@@ -51,8 +51,7 @@ class AsyncFollower {
 //   BlockingFollower follower(store, FollowOptions::of_prefix("config/"));
 //   while (const std::optional<FollowUpdate> update = follower.next(stop)) apply(*update);
 //
-// Use it from one thread at a time, and never from the executor's thread. The Store must outlive
-// this object.
+// Use it from one thread at a time, and never the executor's thread. The Store must outlive it.
 class BlockingFollower {
  public:
   BlockingFollower(Store& store, FollowOptions options);
@@ -68,7 +67,7 @@ class BlockingFollower {
 
   const Executor& executor_;
   Inbox<FollowUpdate> inbox_;
-  std::atomic<std::size_t> waiting_ = 0;  // never less than the number of updates in the inbox
+  std::atomic<std::size_t> waiting_ = 0;  // counts inbox_'s updates; may briefly be too high
   std::atomic<bool> paused_ = false;
   AsyncFollower follower_;  // declared last, because it calls push() until it is destroyed
 };

@@ -18,12 +18,12 @@
 
 namespace conclave::machine {
 
-// An operation is a state machine (see driver.h) that retries until it has a result. It provides:
+// An operation is a state machine (see driver.h) that retries until it has a result. Its class has:
 //
 //   Value                         the type of its result
 //   Fact                          a variant of the events that it reports, which includes Ended
 //   start(clocks)
-//   give_up(clocks, cancelled)    called after a stop request or at the deadline, to make it end
+//   give_up(clocks, cancelled)    ends the operation after a stop request or at the deadline
 
 struct Clocks {
   Instant now;
@@ -36,14 +36,14 @@ struct Outage {
   Error error;
 };
 struct OutageOver {};
-// Reports the operation's result. This is its last event.
+// Reports the operation's result. The operation reports no events after this one.
 template <class Value>
 struct Ended {
   Result<Value> result;
 };
 
-// Returns the error for a retry that the store refused after an earlier write got no response. That
-// write might still take effect, so the error is unknown_outcome rather than a definite failure.
+// Returns the error to report when a write got no response and the store then refused the retry.
+// The first attempt might still take effect, so the error is unknown_outcome.
 inline Error refused_after_write(const Error& refusal) {
   return {Errc::unknown_outcome,
           "the request may take effect, although the store now refuses: " + refusal.message,
@@ -133,7 +133,7 @@ class OperationWait {
     executor_.post([driver = driver_, cancelled] { driver->give_up(cancelled); });
   }
 
-  // Waits for an operation that should end soon, and gives up if the executor does not respond.
+  // Waits for an operation that should end soon. Fails if the executor's thread does not respond.
   Result<Value> until_end(bool cancelled, const OnFact& on_fact) {
     // Allow extra time, because the operation may first wait for a request that is in flight.
     Patience patience(executor_, 3 * kRequestTimeout);
@@ -151,7 +151,8 @@ class OperationWait {
  private:
   Executor& executor_;
   std::shared_ptr<Inbox<Fact>> inbox_ = std::make_shared<Inbox<Fact>>();
-  // Set by whichever comes first: the task that starts the operation, or a caller that gives up.
+  // The task that starts the operation and a caller that gives up race to set this flag. If the
+  // caller wins, the operation never starts.
   std::shared_ptr<std::atomic_flag> is_start_decided_ = std::make_shared<std::atomic_flag>();
   std::shared_ptr<OperationDriver<Operation>> driver_;
 };

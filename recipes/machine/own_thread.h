@@ -8,9 +8,9 @@
 
 namespace conclave::machine {
 
-// Lets a blocking call detect that it runs on the executor's thread, where it would deadlock. That
-// happens if a completion handler makes the call. A custom Executor might not recognize its own
-// thread, so code that accepts a handler also calls mark_own_thread() on that thread.
+// A blocking call would deadlock on the executor's thread, for example in a completion handler.
+// These functions let the call detect that. A custom Executor might not recognize its own thread,
+// so code that accepts a handler also marks that thread with mark_own_thread().
 
 inline thread_local const Executor* executor_of_this_thread = nullptr;
 
@@ -27,8 +27,8 @@ inline Error background_error(const std::string& what) {
   return {Errc::unknown_outcome, what + " goes on in the background", ErrorReason::would_deadlock};
 }
 
-// Replaces timed_out with a would_deadlock error if the wait ended early only because it ran on the
-// executor's thread, where it must not block.
+// A wait on the executor's thread returns timed_out at once, because that thread must not block.
+// This function replaces that misleading error with would_deadlock.
 template <class T>
 Result<T> explain_early_timeout(const Executor& executor, std::optional<Instant> deadline,
                                 Result<T> result) {

@@ -1,6 +1,5 @@
-// The caller's cache is right because each watch starts just after the revision that the caller has
-// last heard of. Where that is impossible, the follower reports a Loaded before any further event.
-// It sends one probe at a time, and none while it loads. timer() checks this after each step.
+// The caller misses no change, because each watch starts right after the last revision reported to
+// the caller. If the store no longer has that revision, we report a new snapshot (Loaded) first.
 
 #include "conclave/machine/prefix_follower.h"
 
@@ -14,8 +13,8 @@ namespace conclave::machine {
 namespace {
 
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
-// Counting keys makes the store scan the range. So a range of n * kKeysPerProbe keys is counted
-// only in every n-th periodic read (probe), or sooner after an error or a mismatch.
+// Counting keys makes the store scan the range, so large ranges are counted less often. With 30,000
+// keys, only every third periodic read (probe) counts them, unless a probe fails or finds a change.
 constexpr std::int64_t kKeysPerProbe = 10'000;
 
 }  // namespace
@@ -28,7 +27,7 @@ PrefixFollower::PrefixFollower(FollowOptions options)
     : options_(std::move(options)),
       phase_(options_.after != 0 ? Phase::resuming : Phase::loading),
       revision_(options_.after),
-      // Checksums are only needed to verify periodic reads. If those are off, only count the keys.
+      // Only the periodic reads use the checksums. If those reads are off, just count the keys.
       digest_(options_.key, options_.range_end,
               options_.probe_interval > Duration(0) ? options_.detail : Detail::count) {}
 
@@ -125,8 +124,8 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
   if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
   switch (notice.kind) {
     case WatchNotice::Kind::created:
-      // Forget earlier mismatches, because a new watch needs time to catch up. Doing so before the
-      // store accepts the watch would let a refused watch keep the caller's cache stale for ever.
+      // Give the new watch time to catch up, by forgetting that a probe found unexpected keys. We
+      // wait for `created`, or else a watch that is always refused would never trigger a reload.
       mismatch_revision_ = 0;
       return;
     case WatchNotice::Kind::progress:
@@ -215,8 +214,8 @@ void PrefixFollower::on_probe(Instant now, const SentProbe& sent, const Result<G
     retry_at_ = Instant::max();
     start_watch();
   }
-  // Repeat the read at the last revision that the watch had delivered. If it matches there, the
-  // difference was only due to events that had not arrived yet.
+  // The keys may differ only because some watch events have not arrived yet. To find out, repeat
+  // the read at the last revision that the watch had delivered.
   mismatch_revision_ = sent.revision;
   probes_until_count_ = 0;
   Probe of_past = sent.probe;
@@ -234,7 +233,7 @@ void PrefixFollower::on_timer(Instant now) {
     if (phase_ != Phase::watching) {
       read_page(now);
     } else if (problem_ && options_.probe_interval == Duration(0)) {
-      // Reload, because the store has refused the watch and no periodic read would show changes.
+      // The store has refused the watch and periodic reads are off, so reload to see any changes.
       reload(now);
     } else {
       start_watch();

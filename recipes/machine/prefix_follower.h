@@ -25,22 +25,22 @@ struct FollowOptions {
 
   std::string key{};
   std::string range_end{};
-  // Resume the watch after this revision, which the caller has seen. 0 reads the current state.
+  // If nonzero, the watch resumes after this revision. If 0, the current keys are read first.
   std::int64_t after = 0;
   // The number of keys per read, or 0 for a single read. All pages are read at the same revision.
   std::int64_t page_size = 0;
   std::uint64_t cluster_id = 0;    // the cluster that `after` refers to, or 0 if unknown
   Detail detail = Detail::values;  // what to read initially; watch events always include values
-  // If the store refuses a request, retry instead of ending: once a second, or less often while
-  // it refuses the login or a right.
+  // Retry about once a second if the store refuses a request, instead of stopping. Retries slow
+  // down while the store keeps rejecting the login or denying permission.
   bool retries_refusals = false;
   // If a periodic read finds changes that the watch has not delivered, restart the watch instead of
-  // reloading the range. Set this if seeing every change matters more than having the latest state.
+  // rereading the range. The caller then sees every change, but may get the latest state later.
   bool waits_for_watch = false;
   // How often a read (a probe) checks that the store is reachable and has not been wiped. 0 turns
-  // probes off, which suits a caller that would notice a wipe by losing its lease.
+  // probes off. A caller that holds a lease can use 0, since a wipe also deletes its lease.
   Duration probe_interval = std::chrono::seconds(5);
-  // Limits the average rate at which keys and values are reread to verify the caller's cache.
+  // Limits how fast probes reread keys and values, on average, to verify the caller's cache.
   std::int64_t sampled_bytes_per_s = 1000;
 };
 
@@ -48,10 +48,9 @@ struct FollowOptions {
 struct Loaded {
   std::int64_t revision = 0;
   std::vector<KeyValue> kvs;  // sorted by key
-  // True if this is the state at FollowOptions::after. `kvs` is then empty if assume() was called.
+  // True if the snapshot is at revision FollowOptions::after. After assume(), `kvs` is then empty.
   bool resumed = false;
-  // True if the caller may have missed changes, because the store has compacted them, or because
-  // the store was wiped or restored from a backup.
+  // True if the caller may have missed changes, because the store was compacted, wiped or restored.
   bool gap = false;
   // True if a compaction caused the gap, and nothing suggests that the store was wiped or restored.
   bool is_only_compacted = false;
@@ -72,26 +71,26 @@ using FollowAction = std::variant<SendGet, StartWatch, StopWatch, Loaded, Advanc
 //
 // A watch does not report an unreachable cluster. It also misses a wipe or restore if the new store
 // has already reached the watch's revision. So this class also sends periodic reads, called probes.
-// It reloads the range, and sets Loaded::gap, when
+// It rereads the whole range, and sets Loaded::gap, in these cases:
 //
-// - the watch ends because the store no longer has the revisions that it needs,
-// - the cluster id changes, or the store's revision is below the follower's,
-// - a probe at the follower's own revision finds keys that differ from the follower's,
-// - two probes at the current revision find different keys, and the watch has delivered nothing
-//   between them (unless `waits_for_watch` is set), or
-// - the watch does not deliver the caller's own write; see expect_write().
+// - The watch ends because the store no longer has the revisions that the watch needs.
+// - The cluster id changes, or the store's revision goes backwards.
+// - A probe at the last revision that the watch delivered finds unexpected keys.
+// - Two probes at the current revision find unexpected keys, and the watch has delivered nothing
+//   between the two. `waits_for_watch` turns this case off.
+// - The watch does not deliver the caller's own write; see expect_write().
 //
 // Run it with driver.h or blocking_follower.h, or embed it by deriving from FollowingMachine.
 class PrefixFollower {
  public:
   explicit PrefixFollower(FollowOptions options);
 
-  // If the caller has cached the keys as of FollowOptions::after, it can pass them here before
-  // start(). They are then reread only if the store has a different key count at that revision.
+  // If the caller has cached the keys at revision FollowOptions::after, pass them before start().
+  // start() then only counts the keys at that revision, and rereads them if the count differs.
   void assume(std::span<const KeyValue> kvs);
   void start(Instant now);
-  // Reloads the range if the cluster id has changed, and returns true if so. Call it before each
-  // response and watch event, so that no watch waits for revisions of a replaced cluster. Optional.
+  // If the cluster id has changed, rereads the range and returns true. Calling this before each
+  // response and watch event is optional, but detects a replaced cluster sooner.
   bool on_cluster(Instant now, std::uint64_t cluster_id);
   void on_get(Instant now, std::uint64_t request, const Result<GetResult>& answer);
   void on_watch(Instant now, const WatchNotice& notice);
@@ -103,8 +102,8 @@ class PrefixFollower {
   // Rereads the range and sets Loaded::gap. Call this if the caller's cache seems to be wrong.
   void reload(Instant now);
   // Call expect_write() after a successful write to the range, and confirm_write() when an update
-  // shows that write. Without the confirmation, the follower reloads after 10 s. This detects a
-  // restore that undoes the write before the watch has delivered it.
+  // shows that write. If confirm_write() is not called within 10 s, the range is reread, because a
+  // restore from a backup may have undone the write.
   void expect_write(Instant now) { reload_at_ = now + std::chrono::seconds(10); }
   void confirm_write() { reload_at_ = Instant::max(); }
 
@@ -112,7 +111,7 @@ class PrefixFollower {
   Instant timer() const;
   // When the store last responded, or Instant::min() if it never has.
   Instant answered_at() const { return answered_at_; }
-  // The latest error, or nullopt once the store responds again. While set, the cache may be stale.
+  // The latest error. It is cleared when the store responds; until then, the cache may be stale.
   const std::optional<Error>& problem() const { return problem_; }
 
  private:
@@ -144,7 +143,7 @@ class PrefixFollower {
   FollowOptions options_;
   Phase phase_;
   bool paused_ = false;
-  bool assumes_keys_ = false;  // assume() has filled digest_
+  bool assumes_keys_ = false;  // true if the caller has passed its cached keys to assume()
   // While watching, this is the last revision whose events have been delivered. While loading, it
   // is the revision at which all pages are read, or 0 until the first page has arrived.
   std::int64_t revision_;
@@ -158,16 +157,16 @@ class PrefixFollower {
   Instant answered_at_ = Instant::min();
   std::optional<Error> problem_;
 
-  std::optional<SentProbe> probe_;     // set while `request_` is an unanswered probe
+  std::optional<SentProbe> probe_;     // the probe that is waiting for a response, if any
   Instant probe_at_ = Instant::max();  // Instant::max() while a probe is unanswered
   Instant sample_at_ = Instant::min();
   std::int64_t probes_until_count_ = 0;
-  std::int64_t mismatch_revision_ = 0;  // revision_ at the last probe that did not match, or 0
+  std::int64_t mismatch_revision_ = 0;  // revision_ when a probe last found unexpected keys, or 0
   std::vector<FollowAction> actions_;
 };
 
 // The base class of a state machine that embeds a PrefixFollower. `Own` lists the subclass's extra
-// action types. The subclass must not use SendGet or WatchId{}, which the PrefixFollower uses.
+// action types. SendGet and the watch id 0 are reserved for the PrefixFollower.
 template <class... Own>
 class FollowingMachine {
  public:

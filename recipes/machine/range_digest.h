@@ -18,7 +18,7 @@ enum class Detail : std::uint8_t {
   count,  // only the number of keys
 };
 
-// A read request, with the response that is expected if the store's keys match the digest.
+// A read request, and the response to expect if the store's keys match a RangeDigest.
 struct Probe {
   Get get{};
   std::optional<std::int64_t> count{};  // nullopt accepts any count
@@ -28,8 +28,8 @@ struct Probe {
   bool matches(const GetResult& answer) const;
 };
 
-// Keeps a checksum of each key in a range, to detect that the store was wiped or restored. The new
-// store can have the same cluster id, revision and number of keys, so the keys must be compared.
+// Keeps a checksum of each key in a range, to detect that the store was wiped or restored. The
+// cluster id, revision and key count cannot always show that, because all three may be unchanged.
 class RangeDigest {
  public:
   RangeDigest(std::string key, std::string range_end, Detail detail);
@@ -42,7 +42,7 @@ class RangeDigest {
   Probe count() const;
   // Returns a read that only fetches the store's revision, which is cheap even for a large range.
   Probe ping() const;
-  // Returns a read of roughly the next 4 kB of keys and values. Calls cycle through the range.
+  // Returns a read of about 4 kB of keys and values. Each call continues where the last one ended.
   Probe next_sample();
 
  private:

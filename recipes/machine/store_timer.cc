@@ -12,13 +12,13 @@ namespace conclave::machine {
 namespace {
 
 constexpr std::string_view kTimerLengthField = "length_ms=";
-// Marks a timer that does not share its lease, so whoever ends the timer may revoke the lease.
+// Marks a timer that is the only key on its lease, so the lease can be revoked with the timer.
 constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
 // If revoking a lease takes longer than this, the lease is left to expire by itself.
 constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
 constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
-// A placeholder until the timer's lease is granted. Neither servers nor we choose negative ids.
+// A placeholder until the timer's lease is granted. Real lease ids are never negative.
 constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
 std::chrono::milliseconds length_of_timer(std::string_view value) {
@@ -62,8 +62,8 @@ void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadli
        done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
 }
 
-// Grants the leases that the timers in `txn` need, one per recursive call, and then sends `txn`.
-// `granted` lists the leases granted so far.
+// Grants one lease per recursive call for the timers in `txn`, adding it to `granted`. When every
+// timer has a lease, sends `txn`.
 void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<LeaseId> granted,
                       Store::Done<TxnResult> done) {
   std::optional<std::chrono::seconds> ttl;
@@ -74,8 +74,8 @@ void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<Lease
     return store.txn(
         std::move(txn), deadline,
         [&store, granted = std::move(granted), done = std::move(done)](Result<TxnResult> answer) {
-          // Report a retryable error if a timer's short lease may have expired before the commit.
-          // Callers would take not_found to mean that their session's lease is lost.
+          // not_found may mean that a timer's short lease expired before the commit. Report a
+          // retryable error instead, or the caller would think that its session's lease is lost.
           if (!answer && answer.error().code == Errc::not_found && !granted.empty()) {
             return done(Error{Errc::unavailable, "a timer ran out too soon"});
           }

@@ -13,8 +13,8 @@
 
 namespace conclave::machine {
 
-// The base of an operation (operation.h) that sends one transaction after the other, and
-// tries again until its deadline while the cluster is unreachable.
+// The base class of an operation (operation.h) that sends a series of transactions, one at a time.
+// While the cluster is unreachable, it retries until its deadline.
 template <class T>
 class TxnLoop {
  public:
@@ -55,16 +55,16 @@ class TxnLoop {
   Instant timer() const { return std::min(retry_at_, deadline_); }
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
 
-  // Whether a write has got no answer, and may have been carried out or still be under way.
+  // Whether a write got no response, so that it may have been applied or may still be applied.
   bool is_in_doubt() const { return is_in_doubt_; }
 
  protected:
   explicit TxnLoop(Instant deadline) : deadline_(deadline) {}
 
-  // Returns the transaction to send: at the start, for a retry, and after an answer without end().
+  // Returns the next transaction to send. The loop keeps calling this until end() is called.
   virtual Txn next(Clocks clocks) = 0;
   virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
-  // Returns whether to go on after a full store has refused a write, which may still be applied.
+  // Returns whether to retry after a "store full" error. The write may have been applied anyway.
   virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
   // Returns whether to retry with a smaller transaction after a "too many operations" error.
   virtual bool goes_on_with_less() { return false; }
@@ -97,12 +97,12 @@ class TxnLoop {
   Error last_error_{Errc::unavailable, "no answer from the cluster"};
   Backoff backoff_ = kRetryBackoff;
   Instant retry_at_ = Instant::max();
-  bool is_writing_ = false;  // the request that is under way is a write
+  bool is_writing_ = false;  // the request in flight is a write
   bool has_ended_ = false;
 };
 
-// Runs `operation` to its end, without blocking. Call it in a task of the store's executor. `done`
-// is called once, also if the client is destroyed.
+// Starts `operation` and returns without blocking. Call this on the thread of the store's executor.
+// `done` is called exactly once, even if the client is destroyed first.
 template <class Operation>
 void start_txn_loop(Store& store, std::shared_ptr<Operation> operation, const std::stop_token& stop,
                     std::function<void(Result<typename Operation::Value>)> done) {
@@ -114,7 +114,7 @@ void start_txn_loop(Store& store, std::shared_ptr<Operation> operation, const st
   };
   Executor& executor = store.executor();
   if (executor.shutdown_token().stop_requested()) return done(forked_child_error());
-  // The call and its driver own each other until the end.
+  // `call` and its driver keep each other alive. The result handler below breaks this cycle.
   const auto call = std::make_shared<Call>();
   call->driver = std::make_shared<OperationDriver<Operation>>(
       store, std::move(operation),

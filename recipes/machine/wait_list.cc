@@ -42,7 +42,7 @@ void WaitList::wake() {
   }));
 }
 
-// A handler cannot invalidate the iterator, because its calls to the library only post tasks.
+// attempt() calls user code. The iterator stays valid, since the user's API calls only post tasks.
 void WaitList::attempt_all() {
   woken_ = false;
   for (auto entry = entries_.begin(); entry != entries_.end();) {

@@ -22,10 +22,8 @@ struct ChangeWait {
   std::function<void(Error)> fail{};  // called with cancelled or timed_out
 };
 
-// The asynchronous calls that wait for one state machine to change. Its Driver owns the list.
-//
-// Use it only on the executor's thread. Hold it in a shared_ptr, and call close() before dropping
-// it.
+// Holds the asynchronous calls that wait for a state machine to change. Use the list only on the
+// executor's thread. Its owner, a Driver, must keep it in a shared_ptr and close() it when done.
 class WaitList : public std::enable_shared_from_this<WaitList> {
  public:
   explicit WaitList(Executor& executor) : executor_(executor) {}
