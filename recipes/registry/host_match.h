@@ -18,8 +18,8 @@ Result<std::string> checked_host(const std::string& host);
 inline bool is_loopback_host(std::string_view host) {
   return host.starts_with("127.") || host == "::1" || host == "localhost";
 }
-// Detects an address with a "%", which is invalid in a host name but was accepted by release 0.1.
-// Bridges do not hand these out: one can make a gateway or a DNS resolver reject a whole list.
+// Returns true if the address contains "%". Release 0.1 accepted these invalid addresses. They must
+// not be sent to a gateway or a DNS resolver, which might then reject the whole list of addresses.
 inline bool has_impossible_host(std::string_view address) {
   return address.find('%') != std::string_view::npos;
 }

@@ -35,13 +35,13 @@ std::string machine_of(const Instance& instance);
 // Calls Registry::decide() for each instance whose address has this host, and returns them all.
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided);
-// Undoes decide_host(), even for instances that are not registered now, and returns the instances.
-// Each instance gets back the status and weight that an operator had set before, if any. A status
-// that was set for a single instance after decide_host() is kept.
+// Undoes decide_host(), and returns the affected instances, including any that are not registered
+// now. Each instance gets back its previous override, if it had any. If an operator has changed an
+// instance's status after decide_host(), that status is kept.
 //
-// If there is no decide_host() to undo, the call ends a rollout's drain of this host, or of the
-// machine that has an instance at this address. The result then also lists that machine's drained
-// election candidates, with "+elect/NAME" as their service.
+// If decide_host() was not called for `host`, this undoes a rollout's drain instead. `host` may be
+// any address at which the drained machine has an instance. The result then also lists the
+// machine's drained election candidates, with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
 // Returns the entries of `conclave elect --register` whose current leader is on this host.

@@ -6,9 +6,9 @@
 
 namespace conclave::registry {
 
-// Returns the origin to store when this process registers `instance`. The origin is empty if the
-// instance has the metadata external=true, meaning that it runs on another machine. Makes no DNS
-// lookup, and does not block.
+// Describes this machine, for storing in the key of `instance`. Returns an empty Origin if the
+// instance has the metadata external=true, which means that it runs on another machine. Makes no
+// DNS lookup, and does not block.
 Origin own_origin(const Instance& instance);
 // Whether `host`, a result of canonical_host(), is an address of this machine. Makes no DNS lookup.
 bool is_own_host(const std::string& host);

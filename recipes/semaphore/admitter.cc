@@ -10,8 +10,8 @@
 
 namespace conclave::semaphore {
 
-// Compares the requested limit with the stored limit only until the two have matched once. A waiter
-// therefore does not fail if an operator changes the limit later.
+// The requested limit must match the stored limit only once. After that we adopt the stored limit,
+// so that a waiter does not fail when an operator changes the limit.
 Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& stored) {
   if (*config_.limit_has_matched && stored) config_.demand.limit = stored->limit;
   Result<StoredLimit> limit = limit_for(config_.demand, stored);
@@ -32,8 +32,8 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = demand.transient && limit.mod_revision == 0;
-  // A run's record would outlive the holder and leave garbage behind. So a transient semaphore
-  // creates that record only when there is a checkpoint to keep.
+  // A transient semaphore must leave no keys behind, but a run's record has no lease. So the record
+  // is not created here, but only when the holder saves a checkpoint.
   terms.has_run =
       carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);

@@ -17,8 +17,8 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   int& restricted = config_.cache->batches_of_own_waiters;
   const bool only_own_waiters = restricted > 0;
   if (only_own_waiters) --restricted;
-  // A waiter that found no stored limit names the limit that it expects, in `transient_limit`. That
-  // value has not been checked yet, so it is compared with ours below.
+  // If the store has no limit key, each waiter writes the limit that it expects to its field
+  // `transient_limit`. We admit only waiters that expect the same limit as we do.
   const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
   std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;
   for (const auto& [ticket, passed] : seen.ahead) room -= passed.weight;
@@ -46,7 +46,8 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
     fields.set("slot", slot);
     fields.set("since_ms", std::max(now_ms, fields.bounded_number("since_ms")));
     fields.set("batch", std::ssize(admitted) + 1);
-    // The waiter's key expires with its lease, so this also checks that the lease exists.
+    // Admit the waiter only if its queue key is unchanged. That also proves that its lease is still
+    // alive, which the Put below requires.
     Txn admission;
     admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
     const std::string holder_key = requests_.keys().holder_of_waiter(waiter->key);

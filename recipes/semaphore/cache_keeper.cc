@@ -31,10 +31,10 @@ class CacheKeeper final : public session::SessionMember {
   void on_session_lost(const Error& /*reason*/) override { stop(); }
 
  private:
-  // Receiving one watch notice costs about as much as reading this many holders.
+  // One watch notification costs about as much as reading this many holder keys.
   static constexpr std::int64_t kHoldersPerNotice = 16;
 
-  // Watches for released permits. The watch may start late: HolderTable tolerates missed deletions.
+  // Watches for released permits. Missing a release is safe: the table only overestimates usage.
   void follow_releases() {
     const Watch releases{
         .key = holders_prefix_, .range_end = prefix_end(holders_prefix_), .no_put = true};

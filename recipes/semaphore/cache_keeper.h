@@ -5,15 +5,12 @@
 
 namespace conclave::semaphore {
 
-// Sets `config.cache` to the session's cache for this semaphore, and assigns `config.nonce`. The
-// session drops the cache a few seconds after the last call. While the cache has a table of
-// holders, the session watches for releases, unless rereading the holders would be cheaper.
+// Sets `config.cache` to the session's cache for this semaphore, and assigns `config.nonce`. Call
+// it on the session's executor. The session drops the cache a few seconds after the last call.
 //
-// The nonces of one cache count down from a random number. The session's holder keys therefore
-// share a prefix, so that one watch covers them all. Also, queue keys that are made from the same
-// revision sort in the order of the requests.
-//
-// Call it on the session's executor.
+// Each call assigns the previous nonce minus one. Key names end with the nonce, so the session's
+// holder keys share a prefix, and one watch can cover them all. Counting down also keeps the
+// session's waiters in the order of their calls, because queue keys sort from newest to oldest.
 void join_session_cache(session::SessionCore& session, PermitConfig& config);
 
 }  // namespace conclave::semaphore

@@ -14,7 +14,7 @@ HolderTable::HolderTable(const Keys& keys, std::int64_t revision,
 
 void HolderTable::add(const std::vector<KeyValue>& holders) {
   for (const KeyValue& kv : holders) {
-    // A malformed key (no "ZONE/") gets weight 0. It is kept since the store counts it too.
+    // Keep a malformed key (no "ZONE/") with weight 0, so that size() matches the store's count.
     Entry entry{.create_revision = kv.create_revision};
     if (kv.key.find('/', prefix_size_) != std::string::npos) {
       entry.weight = weight_of(kv.value);
@@ -49,7 +49,7 @@ void HolderTable::note_deletion(const Event& event) {
 Usage HolderTable::usage(const std::string& zone_prefix,
                          const std::set<std::string>& released) const {
   Usage usage{.revision = revision_, .free_slots = {}};
-  // This size is enough to contain the kLargestBatch lowest free slots.
+  // Even if each holder occupies one of these slots, kLargestBatch of them remain free.
   std::vector<int> holders_of_slot(entries_.size() + kLargestBatch);
   const auto count = [&](const std::string& key, const Entry& entry, int sign) {
     usage.weight += sign * entry.weight;

@@ -13,8 +13,8 @@ void OwnKeys::note_admitted(std::int64_t create_revision) {
 void OwnKeys::note_error(Request::Kind request, const Error& error) {
   if (request == Request::Kind::read || request == Request::Kind::other_write) return;
   if (error.code == Errc::unavailable || error.code == Errc::permission_denied) return;
-  // Even a refused write may have created its keys: etcd applies the write that exceeds its quota.
-  // But only after a transient error can the request still be in flight and create them later.
+  // The write may have been applied despite the error: etcd applies a write that exceeds its quota.
+  // After a transient error, the write may also still be in flight and be applied later.
   unanswered_.insert(request);
   if (machine::is_transient(error.code)) may_arrive_late_ = true;
 }

@@ -17,7 +17,7 @@ void PermitKeeper::send(Instant now, Request request, Txn txn) {
 
 void PermitKeeper::read(Instant now) {
   stale_ = false;
-  // Calling report() here would make GCC 14 warn falsely about an uninitialized value.
+  // This bypasses report(), to avoid a false "uninitialized value" warning from GCC 14.
   actions_.emplace_back(std::in_place_type<Fact>, Polling{});
   send(now, Request::read, read_request());
 }

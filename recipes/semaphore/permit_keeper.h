@@ -19,19 +19,19 @@ namespace conclave::semaphore {
 // After an outage, waiters pause this long, so that holders can write back any lost permits.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
-// Monitors a permit that belongs to one host and has no lease, and writes it back if the store
-// loses it. Semaphores and rollouts use different keys, so each has its own subclass. Run it with
-// machine/operation.h. It fails with not_held if the permit was revoked, and with cancelled or
-// unavailable after give_up(). Unless the goal is `keep`, it also fails on a permanent store error.
+// Monitors a permit that has no lease, and writes it back if the store loses it. Semaphores and
+// rollouts each have a subclass for their key layout. machine/operation.h runs this state machine.
+// The result is not_held if the permit was revoked, and cancelled or unavailable after give_up(). A
+// permanent store error also ends the operation, except with Goal::keep.
 //
-// It polls every second, because a watch may stay silent when the store is wiped or restored. Each
-// permit is created with a second key, the receipt, which only the holder deletes. If the permit is
-// gone but its receipt exists, then an operator, a deadline or another host has revoked the permit.
+// The keeper polls every second, because a watch may not notice a wipe or a restore. Each permit
+// has a second key, the receipt, which only the holder deletes. If the permit's key is gone but the
+// receipt still exists, the permit was revoked.
 //
-// If both keys are gone, either the holder has finished or the store has lost data. The host's disk
-// may be out of date, so the keeper checks a third key. That key is never deleted, and holds a
-// number that grows with each permit for this id. If the number is missing or lower than ours, data
-// was lost. Since the host is still working, the permit is then written back, even above the limit.
+// If both keys are gone, either the holder has finished or the store has lost data. To tell which,
+// the keeper reads a counter that grows with each permit for this id and is never deleted. If the
+// counter is missing or lower than our permit's value, the store has lost data. The keeper then
+// writes the permit back, even if that exceeds the limit, because the host is still working.
 class PermitKeeper {
  public:
   enum class Goal : std::uint8_t {
@@ -92,13 +92,12 @@ class PermitKeeper {
   // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
-  // Called when the permit is gone. If the job is over, this must call send() or end(), and return
-  // true.
+  // Called when the permit is gone. If the job is over, it calls send() or end() and returns true.
   virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void on_updated(std::int64_t /*revision*/) {}
   virtual std::string why_revoked() const = 0;
 
-  // Sends `txn`. It must have compares that make it harmless if it arrives late or twice.
+  // Sends `txn`. The caller must add compares, so that a late or duplicate delivery is harmless.
   void send(Instant now, Request request, Txn txn);
   // Reads the store again after kPollInterval, or at once if `key` is deleted after `revision`.
   void wait(Instant now, const std::string& key, std::int64_t revision);

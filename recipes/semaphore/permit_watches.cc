@@ -29,13 +29,14 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
   bool shares_queue_watch = seen.older_lease == config_.lease;
   if (requests_.is_admissible() && obstacle.kind == Obstacle::Kind::older_waiter) {
-    // Watch our own key too: a batch can admit us but miss the waiter ahead, if that joined late.
+    // Extend the range to our own queue key. Another waiter may admit us, and delete our key,
+    // without deleting the key ahead of us.
     ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
-    // Watching the whole queue wakes us for every batch, so do it only if few batches are ahead.
+    // A watch of the whole queue fires for every admission, so use it only near the queue's head.
     const std::int64_t batch = config_.cache->batch_size;
     if (batch > 1 && seen.older_count <= kMostBatchesAhead * batch) shares_queue_watch = true;
   }
-  // In a long queue, use a separate watch. A shared one would deliver many irrelevant releases.
+  // In a long queue, open our own watch. The session's watch would wake us for unrelated keys.
   const bool is_long_queue = seen.older_count > kShortQueueWaiters && !shares_queue_watch;
   if (mode_ == Mode::session_watch && is_long_queue) mode_ = Mode::one_own_watch;
   if (mode_ != Mode::session_watch) return watch(kAhead, std::move(ahead), seen.revision);
@@ -45,9 +46,9 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   actions_.emplace_back(session::Follow{std::move(ahead), seen.revision});
 }
 
-// The waiters of one session share a watch of the whole queue, and a watch of their holder keys.
+// Subscribes to the session's shared watches of the whole queue and of the session's holder keys.
 void PermitWatches::follow_queue(const Reading& seen) {
-  constexpr std::size_t kCountingDigits = 8;  // the nonce's last digits; see cache_keeper.h
+  constexpr std::size_t kCountingDigits = 8;  // a session's nonces differ only in the last digits
   const std::string queue = seen.older.substr(0, seen.older.rfind('/') + 1);
   actions_.emplace_back(session::Follow{
       {.key = queue, .range_end = prefix_end(queue), .no_put = true}, seen.revision, seen.older});
@@ -95,14 +96,14 @@ void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& 
   };
   const bool all = mode_ == Mode::all_own_watches;
   const bool needs_limit = obstacle.kind == Obstacle::Kind::limit;
-  // Leave the fast path early: it does not watch the limit key, so it would miss a raised limit.
+  // Open the remaining watches soon. Until we watch the limit key, we would miss a raised limit.
   if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kLongestUnwatchedLimit);
   watch_ahead(seen, obstacle);
   if (all && seen.level != Level::outside) {
     watch(kOwnKey, {.key = requests_.waiter_key(seen.level)}, seen.revision);
   }
-  // Watch our key in the queue that all zones share. A delayed request might still create that key,
-  // and it would block other waiters.
+  // A request of ours that timed out might still add our key to the global queue, where it would
+  // block other waiters. Watch that key, so that we notice if it appears.
   watch_if(may_be_at_gate && seen.level == Level::zone, kGateKey, {.key = requests_.gate_key()});
   const Keys& keys = requests_.keys();
   watch_if(all && needs_limit, kLimit, {.key = keys.limit});

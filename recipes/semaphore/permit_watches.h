@@ -12,9 +12,9 @@
 
 namespace conclave::semaphore {
 
-// Opens and closes the watches of one waiter or holder. Creating watches is expensive compared with
-// a short wait. So at first (the fast path) it watches only the keys that it waits for, if possible
-// through a watch that its session keeps open (session/turn/kept_watches.h).
+// Opens and closes the watches of one waiter or holder. Creating a watch is expensive, so a waiter
+// starts on a "fast path": it watches only the keys that block it, if possible through a watch that
+// its session already has open. The other watches are created only if the wait takes longer.
 class PermitWatches {
  public:
   static constexpr session::WatchId kAhead{0};  // watches the waiter ahead of us, or the holders
@@ -34,16 +34,16 @@ class PermitWatches {
   void watch_ahead(const Reading& seen, const Obstacle& obstacle);
   void watch_all(Instant now, const Reading& seen, const Obstacle& obstacle, bool may_be_at_gate);
   void watch_holder(std::int64_t after) { watch(kOwnKey, {.key = requests_.holder_key()}, after); }
-  // Records the size of the batch that admitted us, as an estimate for the session's later waiters.
+  // Records how many waiters were admitted together with us. watch_ahead() uses this estimate.
   void note_batch(std::int64_t size);
   void stop_following();
   void stop_all();
 
   // Returns true if the notice means that the state read at `read_revision` may be out of date.
   bool on_notice(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
-  // Switches to the session's watch, and returns true, if our own watch has started at a past
-  // revision. etcd delivers events to such a watch up to 100 ms late. The caller should then read
-  // the store again, unless an event arrives within kLateWatchGrace.
+  // etcd delivers events up to 100 ms late to a watch that starts at a past revision. If `notice`
+  // shows that our watch did so, this switches to the session's shared watch and returns true. The
+  // caller should then read the store again, unless an event arrives within kLateWatchGrace.
   bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
   // Both functions inspect a notice from the session's shared watches. own_admission_in() returns
   // our holder key if another waiter has just created it, or else nullptr. announces_admission()

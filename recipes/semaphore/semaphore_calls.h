@@ -15,14 +15,14 @@ namespace conclave::semaphore {
 // Like Semaphore::status(), with the same errors, but faster because it does not read the waiters.
 Result<SemaphoreState> status_without_queue(Store& store, const std::string& name);
 
-// Adds new failures to the stored count. Call this before removing a run or its holder. Otherwise
-// the run's failure would be forgotten, and a semaphore that status() showed as frozen would thaw.
+// Adds new failures to the stored count. Call this before deleting a run or its holder, or else the
+// run's failure is never counted, and a semaphore that should be frozen keeps granting permits.
 Result<void> count_failures(Store& store, const std::string& name,
                             Duration timeout = std::chrono::seconds(5));
 
-// Read and write a checkpoint without a Permit object, for use in a holder's child process. `txn`
-// is an uncommitted transaction with the permit's Guard, and `key` comes from Keys::checkpoint().
-// The errors are those of Permit::save_checkpoint().
+// These functions let a holder's child process, which has no Permit object, read and write the
+// checkpoint. `txn` is an uncommitted transaction with the permit's Guard, and `key` comes from
+// Keys::checkpoint(). They fail with the same errors as Permit::save_checkpoint().
 Result<std::optional<std::string>> read_checkpoint(GuardedTxn txn, const std::string& key,
                                                    Duration timeout = std::chrono::seconds(5));
 Result<void> write_checkpoint(const GuardedTxn& txn, const std::string& key,

@@ -11,7 +11,7 @@ namespace conclave::semaphore {
 // safe, because each transaction has compares for the cached values that it relies on. Use the
 // cache only on the session's executor. cache_keeper.h decides how long the cache lives.
 struct SessionCache {
-  // The cached holders. Null unless there are too many holders to read them for each admission.
+  // The cached holders. This is null if there are few holders, because reading them is then cheap.
   std::shared_ptr<HolderTable> holders{};
 
   // QuickEntry uses these two fields to join a busy queue with fewer requests.
@@ -21,7 +21,7 @@ struct SessionCache {
   // The approximate size of recent batches. PermitWatches uses it to choose a watch.
   std::int64_t batch_size = 1;
 
-  // After a refused batch, this many further batches admit only this session's waiters.
+  // If the store refuses a batch, this many later batches include only this session's waiters.
   int batches_of_own_waiters = 0;
 };
 

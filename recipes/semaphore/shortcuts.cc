@@ -34,8 +34,8 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
                     same_id->key};
   }
   requests_.draw_ticket(seen.revision, *limit);
-  // Join the queue before recording failures or taking a durable permit. These writes have no
-  // lease. A compare on our queue key keeps them from being applied after we have given up.
+  // Recording a failure or taking a durable permit writes keys without a lease. Join the queue
+  // first, so that those writes can depend on our queue key and fail if they arrive after we left.
   const bool counts = seen.first && limit->limit.failure_budget > 0;
   if (counts && !uncounted_failures(seen, now_ms).empty()) return std::nullopt;
   const bool room = has_room_after_waiters(seen, *limit);
@@ -50,7 +50,7 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
 std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen) {
   if (seen.ahead.empty()) return wait_behind(now, seen);
   const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
-  // The limit may change again before we are first in the queue, so only try_acquire() fails here.
+  // On a limit mismatch, acquire() keeps waiting, because the limit may change again meanwhile.
   if (!limit) return config_.only_if_free ? Step(limit.error()) : wait_behind(now, seen);
   const bool room = has_room_after_waiters(seen, *limit);
   if (!room && config_.only_if_free) return no_room(*limit);
@@ -64,9 +64,9 @@ std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen
                   .recheck_at = (is_confirmed ? now : stall_->since) + overtake_delay(seen)};
 }
 
-// Tracks how long the oldest waiter has been stalled. The time restarts with each new holder,
-// because a new holder makes the oldest waiter's pending transaction fail. Otherwise a stream of
-// overtaking waiters could starve a waiter that is only slow.
+// Tracks how long the oldest waiter has left a free permit unused. The clock restarts whenever
+// another waiter gets a permit, because that makes the oldest waiter's transaction fail. Without
+// the restart, a slow waiter could be overtaken forever.
 void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit) {
   const auto& [ticket, waiter] = *seen.ahead.rbegin();
   const Demand oldest{.weight = waiter.weight, .zone = waiter.zone};
@@ -81,8 +81,8 @@ void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredL
   if (now >= stall_->since + overtake_delay(seen)) stall_->is_confirmed = true;
 }
 
-// A dead waiter causes no watch event, and a release must not wake the whole queue, so waiters also
-// poll. The interval grows with our position in the queue, and with the time since the queue moved.
+// Waits for the waiter ahead, and also polls, because a crashed waiter causes no watch event. We
+// poll less often if we are far back in the queue, or if the queue has not moved for a while.
 Obstacle QueueBypass::wait_behind(Instant now, const Reading& seen) {
   constexpr std::int64_t kAlwaysNearWaiters = 32;
   constexpr Duration kPausePerWaiter = std::chrono::milliseconds(500);
@@ -119,7 +119,7 @@ Request QuickEntry::first_request() const {
 }
 
 Request QuickEntry::entry(const Reading& seen) const {
-  // Only the first attempt may use the cheaper request: a retry must look for the first's write.
+  // A retry must use enter(), which also reads whether an earlier attempt has created our key.
   const bool expects_others = seen.level == Level::outside && !seen.first && !config_.only_if_free;
   return expects_others && requests_.is_admissible() ? requests_.enter_briefly()
                                                      : requests_.enter();
@@ -153,7 +153,7 @@ bool HolderCache::needs_full_read(const Reading& seen) {
     cached.reset();
     return true;
   }
-  // Do not cache what a waiter in a zone's queue has read: it covers only that zone's holders.
+  // A read at Level::zone returns only the holders of one zone, so it must not be cached.
   if (!seen.table || seen.level == Level::zone) return false;
   // With a failure budget the cache is useless: each admission must read all runs to find failures.
   const bool is_useful = seen.limit && seen.limit->limit.failure_budget == 0 &&
@@ -186,7 +186,7 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   }
   seen->usage = seen->table->usage(requests_.zone_holders(), released);
   const Demand& demand = config_.demand;
-  // The session's table may have gained holders of our zone since our read.
+  // Check the zone's limit again: other contenders share the table, and may have added holders.
   if (!zone_has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
   if (!has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
   Request request = admitter_.admit(*seen, *seen->limit, now_ms);
@@ -194,7 +194,8 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   // The events may be stale, and a delayed request may have added an older waiter.
   for (const std::string& key : released) request.txn.compares.push_back(absent(key));
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
-  // Our read may be hours old. Check that no waiter has since joined between the batch's members.
+  // We chose the other waiters to admit from an old read. Fail if a new waiter has since been
+  // inserted between them, because we would overtake that waiter.
   if (request.admits_others) {
     const auto others = static_cast<std::size_t>(config_.terms->own.batch - 1);
     request.txn.compares.push_back({.key = seen->behind.at(others - 1).key,

@@ -20,12 +20,12 @@ class QueueBypass {
   // holder has the same id, takes over its permit if that is durable, and otherwise waits for it.
   std::optional<Step> on_arrival(const Reading& seen, Request::Kind last_request,
                                  std::int64_t now_ms);
-  // Decides what a contender does behind other waiters. An oldest waiter that leaves a free permit
-  // unused may be dead. After a delay the contender overtakes it, if the limit has room for the
-  // contender and all waiters ahead. Without that room, try_acquire() fails and acquire() waits.
+  // Decides what to do while other waiters are ahead. If the oldest waiter leaves a free permit
+  // unused, it may be dead, so we overtake it after a delay. This requires enough free permits for
+  // us and all waiters ahead. If there are too few, try_acquire() fails and acquire() waits.
   std::optional<Step> behind_waiters(Instant now, const Reading& seen);
-  // Call this before a read that the poll timer triggers. Near the head of the queue, it turns on
-  // surveys: reads of all holders and all waiters ahead. A moving queue never pays for surveys.
+  // Call this before each poll. If we are near the head of the queue, the poll then also reads all
+  // holders and all waiters ahead (a "survey"), to detect a stalled waiter.
   void survey_if_near() {
     if (is_near_ && !config_.only_if_free) requests_.set_surveying(true);
   }
@@ -54,8 +54,8 @@ class QueueBypass {
   bool is_near_ = false;  // few enough waiters are ahead that reading them all is worth the cost
 };
 
-// Joins the queue with fewer requests if the session has recently found it busy. The contender does
-// not check whether it could skip the queue: it reads only the limit, and then the waiter ahead.
+// Joins the queue with fewer requests if the session has recently found other waiters in it. A
+// permit is then unlikely to be free, so we read only the limit and the waiter ahead of us.
 class QuickEntry {
  public:
   QuickEntry(const PermitConfig& config, const PermitRequests& requests)

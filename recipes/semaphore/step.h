@@ -33,8 +33,8 @@ struct Request {
   std::int64_t session_revision = 0;  // SessionCache::revision when the request was sent
 };
 
-// What keeps a contender from getting its permit. The contender waits until `key` is deleted,
-// except in try_acquire(), which waits only for older waiters and otherwise fails with would_block.
+// Describes what keeps a contender from getting its permit. acquire() waits until `key` is deleted.
+// try_acquire() waits only for Kind::older_waiter, and fails with would_block for the other kinds.
 struct Obstacle {
   // `limit` means that the semaphore is full or frozen, so a change of the limit may also help.
   enum class Kind : std::uint8_t { older_waiter, holder_of_same_id, limit };

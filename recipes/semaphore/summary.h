@@ -29,8 +29,8 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
       .gauges = {overdue, state.frozen ? 1 : 0, waiting}};
   if (state.frozen) {
     out.problem("frozen", "is frozen: " + state.frozen_reason);
-    // The reason names the host that has failed, and an operator's own follows after "; ". The
-    // budget cannot tell who has frozen it, because it may have been changed since.
+    // Parse the reason to see whether failures caused the freeze. (The failure budget may have
+    // changed since, so we cannot use it.) Any text after "; " was added by an operator.
     const std::string cause = state.frozen_reason.substr(0, state.frozen_reason.find("; "));
     const bool by_failures = state.failures > 0 && (cause.ends_with(" has failed") ||
                                                     cause.find(" have failed") != cause.npos);

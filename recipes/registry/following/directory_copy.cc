@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kForm = "conclave directory 1\n";
 constexpr std::size_t kChecksumBytes = 4;
 constexpr std::int64_t kDeletedRevision = -1;
-// A cache file below this size is rewritten in full, instead of getting a journal of changes.
+// A cache file below this size is rewritten on each change. Larger files get a journal instead.
 constexpr std::size_t kJournalledBytesMin = 32 << 10;
 
 void append_text(std::string& out, std::string_view text) {
@@ -117,7 +117,7 @@ std::filesystem::path copy_path(const std::filesystem::path& given,
 }
 
 Result<DirectoryCopy> read_copy(const std::filesystem::path& path) {
-  // A file this large cannot be our cache file. Return `refused`, so that it is not overwritten.
+  // A file this large is not our cache file. `refused` tells the caller not to overwrite it.
   if (std::error_code unknown;
       std::filesystem::file_size(path, unknown) > kStoreCopyBytesMax && !unknown) {
     return Error{Errc::refused, path.string() + " is " + over_limit_text(kStoreCopyBytesMax)};

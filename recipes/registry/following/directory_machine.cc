@@ -5,18 +5,18 @@
 namespace conclave::registry {
 namespace {
 
-// An outage is a time of more than kOutage without a response from the store. Healthy instances may
-// lose their leases just after an outage, so those that vanish within kGracePeriod stay listed.
+// If the store has not responded for kOutage, healthy instances may lose their leases when it
+// recovers. So instances that vanish within kGracePeriod after the recovery stay listed.
 constexpr Duration kOutage = std::chrono::seconds(8);
 constexpr Duration kGracePeriod = std::chrono::seconds(10);
 constexpr std::int64_t kPageSize = 1000;
 // Limits the background reads that verify the cache, as there may be thousands of watchers.
 constexpr std::int64_t kSampledBytesPerSecond = 100;
-// After publishing a view, wait this long per unit of DirectoryState::view_cost(). This keeps the
-// share of time spent on building views small, however large they are.
+// After publishing a view, wait this long per unit of DirectoryState::view_cost(). Large views are
+// thus rebuilt less often, which limits the CPU time spent on them.
 constexpr Duration kPausePerCost = std::chrono::microseconds(1);
-// Gateways poll the store this often, because only a read reveals that the watch's server has
-// stopped responding. A gateway must learn of a draining instance before its drain time ends.
+// How often a gateway polls the store. A watch on a dead server just goes silent, so without
+// polling the gateway could miss that an instance is draining.
 constexpr Duration kGatewayProbeInterval = std::chrono::seconds(1);
 constexpr Duration kOtherServicesInterval = std::chrono::seconds(2);
 // The interval between reads of the whole registry grows by this much for each key. All gateways
@@ -64,9 +64,9 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   take_updates(now);
 }
 
-// Returns true if instances that are absent from `loaded` might still be alive, as after a restore.
-// A restore to a higher revision looks like a compaction, unless some key has an older value again.
-// When starting from the cache file, a compaction is normal and is no reason for distrust.
+// Returns true if the store may have lost data, so that instances absent from `loaded` may still be
+// alive. A reload after a plain compaction returns false, unless a key has gone back to an older
+// value, which reveals a restore.
 bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
   if (live_) return !loaded.is_only_compacted || !state_.may_precede(loaded.revision, loaded.kvs);
   if (!begun_with_copy_) return false;
@@ -85,8 +85,8 @@ void DirectoryMachine::take_updates(Instant now) {
   if (needs_other_services() && now >= reads_others_at_) read_other_services(now);
 }
 
-// Whether to read other services, to see if one has taken over the address of a vanished instance.
-// A directory that watches all services sees that without an extra read.
+// A gateway that still routes to a vanished instance must read the other services too, because one
+// of their instances may now be using the same address.
 bool DirectoryMachine::needs_other_services() const {
   return config_.is_for_gateway && state_.shows_missing(config_.service);
 }

@@ -1,6 +1,5 @@
-// Updates are incremental: a change to one entry also adjusts the counts and indexes. These must
-// always agree with the entries, or a view would keep or drop the wrong instances. In tests,
-// refresh() checks the counts whenever it builds a service's view.
+// Each change to an entry also updates the counts and indexes incrementally. In tests, refresh()
+// checks that the counts still match the entries.
 
 #include "conclave/registry/following/directory_state.h"
 
@@ -14,11 +13,11 @@
 namespace conclave::registry {
 namespace {
 
-// If two instances have shared an address for this long, both are taken to be alive. The key of a
-// dead instance would have expired, since the usual TTL is much shorter.
+// If two instances have shared an address for this long, we assume that both are alive. A dead
+// instance's key would have expired by then, because the usual TTL is much shorter.
 constexpr Duration kSharingTime = std::chrono::minutes(1);
-// A key with a low revision may come from a backup, or may be new in a wiped store. If the key
-// still exists after this time, a live process must be renewing its lease.
+// A key with an unexpectedly low revision may come from a restored backup, so its instance may be
+// dead. If the key still exists after this time, we trust that a live process renews its lease.
 constexpr Duration kDoubtTime = std::chrono::minutes(10);
 
 }  // namespace
@@ -52,7 +51,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key)) gone.push_back(key);
   }
-  // Erase in key order, so that an instance's override is still known when the instance is erased.
+  // Sorting erases an instance before its override. update() must still see the override then.
   std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
@@ -163,7 +162,7 @@ void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) 
   }
   if (!is_new) return;
   Address& address = addresses_.at(instance.address);
-  // load() passes instances in key order, so this arrival may be older than the recorded ones.
+  // load() goes by key order, not by revision, so `arrival` may be older than `address.last`.
   Arrival arrival{instance.service, entry.written, now};
   if (arrival.revision >= address.last.revision) std::swap(arrival, address.last);
   if (arrival.service != address.last.service &&
@@ -188,7 +187,8 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   const bool is_instance = name.kind == EntryName::Kind::instance;
   const bool got = before.gets_requests();
   const bool gets = entry.gets_requests();
-  // Trust a "draining" status: it lasts only seconds, so it is unlikely to come from a backup.
+  // If a restore has reset the key to a status that gets no requests, the instance may still be up.
+  // But believe "draining": that status lasts only seconds, so a backup is unlikely to contain it.
   const bool is_outdated = is_instance && origin.is_rolled_back && !gets && entry.announced &&
                            entry.announced->status != InstanceStatus::draining;
   const bool stays =
@@ -256,7 +256,7 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
       read(decode_instance(*name, kv), entry.announced);
     } else {
       read(decode_override(kv), entry.decided);
-      // load() passes even an older override after its instance, so keep the higher revision.
+      // The override may be older than the instance's key, so use the higher of the two revisions.
       if (entry.announced) entry.revision = std::max(entry.revision, entry.written);
     }
   });
@@ -305,10 +305,10 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 }
 
 bool DirectoryState::was_large(const Service& service) const {
-  // Require two missing instances: a single one may be a crash in a service that was scaled down.
+  // Require two missing instances, so that a service scaled down to one instance does not count.
   if (service.most_available >= rule_.min && service.missing.count() > 1) return true;
-  // Also count instances that an override has taken out, even if this directory never saw them up.
-  // An override may belong to a former primary, so require that several instances were up at once.
+  // Instances that an override has disabled count towards the size too. But require that several
+  // instances were up at once, so that a single primary with disabled predecessors is not "large".
   const auto absent = std::ranges::count_if(
       service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
   return service.most_available > 1 && service.missing.count() + absent >= rule_.min;

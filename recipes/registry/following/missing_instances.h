@@ -11,8 +11,8 @@
 
 namespace conclave::registry {
 
-// The instances of one service whose keys vanished without a deregistration. All of them may vanish
-// or return at once, so the operations on a single instance avoid iterating over the others.
+// The instances of one service whose keys vanished without a deregistration. All instances may
+// vanish at once, so add() and remove() must not take linear time.
 class MissingInstances {
  public:
   struct Missing {
@@ -23,8 +23,8 @@ class MissingInstances {
     std::int64_t expected = 0;  // set by add(): the service's size at that time, plus `left_`
   };
 
-  // Records an instance that is not yet missing. `available` is the number of instances that were
-  // receiving requests just before it vanished, including itself.
+  // Records that an instance has vanished. It must not be recorded already. `available` is the
+  // number of instances that were receiving requests just before, including this instance.
   void add(Missing missing, std::int64_t available);
   void remove(const std::string& id);
   // Lowers expected(), because an instance has stopped serving in an orderly way, such as a drain.
@@ -34,7 +34,7 @@ class MissingInstances {
   void keep(const std::string& id) { not_kept_.erase(id); }
   // Calls keep() for all missing instances, and returns the ids of those not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
-  // While set, all missing instances count as kept. Returns the ids whose is_kept() changes.
+  // If `is_set`, is_kept() is true for all missing instances. Returns the ids that this affects.
   std::set<std::string> set_last_resort(bool is_set) {
     return std::exchange(is_last_resort_, is_set) != is_set ? not_kept_ : std::set<std::string>();
   }
@@ -45,8 +45,8 @@ class MissingInstances {
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.
   std::int64_t count() const { return std::ssize(by_id_); }
-  // Returns how many instances the service should have: its largest size (available plus missing)
-  // just before one of the missing instances vanished, minus the orderly departures since then.
+  // Returns how many instances the service should have. This is the largest size that add() has
+  // recorded for a missing instance, minus the instances that have left normally since then.
   std::int64_t expected() const;
 
  private:

@@ -84,14 +84,14 @@ Result<void> MissingKey::write(const BridgeReport& report, const std::stop_token
     if (!opened) return opened.error();
     session_ = std::move(*opened);
   }
-  // The "bridge-" prefix keeps the key from ending in a bare lease id, as etcdctl's lock keys do.
+  // Without "bridge-", the key would be PREFIX/LEASE, and be mistaken for the key of an etcd lock.
   const LeaseId lease = session_->lease();
   const std::string key =
       std::string(roots::kMissing) + "bridge-" + hex(static_cast<std::uint64_t>(lease));
   const Result<TxnResult> done =
       session::commit(store_, {.success = {Put{key, value, lease}}}, kMissingRequestTimeout);
-  // A write with an unknown outcome could arrive late and overwrite a newer report. A compare
-  // cannot prevent that, since bridges may not read these keys. So switch to a new lease and key.
+  // This write could still arrive later and overwrite a newer report, so switch to a new lease and
+  // key. We cannot guard writes with a compare, because we may lack permission to read the key.
   if (!done && done.error().code == Errc::unknown_outcome) {
     session_.reset();
     written_.clear();

@@ -21,9 +21,9 @@
 // requests. See DirectoryOptions::keep_for.
 //
 // Only a process that saw an instance vanish knows about it. So each bridge (a process that serves
-// the registry in another protocol) lists its missing instances in a key of its own. `conclave
-// discover` and `conclave status` read these keys. Each has a lease, and disappears with its
-// bridge. `conclave render` reports in the same way that it cannot update its gateway.
+// the registry over DNS, xDS or HTTP) writes its missing instances to its own key, under a lease.
+// `conclave discover` and `conclave status` read these keys. `conclave render` also writes a key,
+// to report that it cannot update a gateway's configuration.
 namespace conclave::registry {
 
 // Maps the id of each missing instance to its address.
@@ -62,8 +62,8 @@ std::string missing_text(const MissingAddresses& missing);
 // The key in which this process keeps a BridgeReport. Not thread-safe.
 class MissingKey {
  public:
-  // The most instances that one key lists. The limit protects a store that has only just recovered,
-  // because all reporting processes write at the same moment.
+  // The maximum number of instances in one key. After an outage all bridges write their reports at
+  // once, and large reports could overload the store.
   static constexpr std::size_t kInstancesMax = 500;
 
   explicit MissingKey(Store& store) : store_(store) {}
@@ -78,9 +78,9 @@ class MissingKey {
   std::string written_;
 };
 
-// Reads the reports of all bridges and merges them. An instance listed as missing may just have
-// registered again. Blocks for one read. Returns an empty report on an error, because the user
-// might lack permission to read these keys.
+// Reads the reports of all bridges in one blocking request, and merges them. A listed instance may
+// have registered again since. If the read fails (for example with permission_denied), the result
+// is an empty report.
 BridgeReport read_bridge_reports(Store& store);
 MissingAddresses still_missing(MissingAddresses missing, const ServiceView& service);
 

@@ -18,13 +18,13 @@ namespace conclave {
 // Returns true if the Directory has had no response from the store yet, or none for longer than its
 // usual polling interval allows.
 bool is_unreachable(const DirectoryStatus& status);
-// Like is_unreachable(), but with a shorter limit. It is for servers that relay the registry over
-// DNS, xDS or HTTP. They poll more often, and should quickly send their clients to another server.
+// Like is_unreachable(), but with a shorter timeout. DNS, xDS and HTTP servers use this function,
+// so that their clients can fail over to another server quickly.
 bool is_cut_off(const DirectoryStatus& status);
 
-// Decides when to report an unreachable store: at once, then at intervals that grow from 30 s to an
-// hour, and when the store responds again. It also reports, once each, that the Directory had to
-// reload all keys, and that its cache file cannot be written.
+// Produces log messages about the store. An outage is reported at once, and repeated at intervals
+// that grow from 30 s to an hour. There is also one message when the store recovers, when the
+// Directory reloads all keys, and when the cache file becomes unwritable.
 class OutageReport {
  public:
   std::optional<std::string> update(Instant now, const DirectoryStatus& status);
@@ -45,8 +45,8 @@ Result<Directory> open_with_retries(Store& store, DirectoryOptions options, cons
                                     const std::stop_token& stop = {});
 
 // Monitors a Directory on a background thread, and passes warnings about outages to `tell`. It also
-// reports the missing instances (missing_report.h) of `services`, or of all services if that set is
-// empty. The store and the directory must outlive this object.
+// reports instances of `services` that have vanished but still get requests (see missing_report.h).
+// An empty set means all services. The store and the directory must outlive this object.
 class DirectoryReporter {
  public:
   DirectoryReporter(Store& store, const Directory& directory, WarningSink tell,
