@@ -44,8 +44,8 @@
 // coroutine, the wait begins at the co_await. The destructor of a held lock or an open Session
 // blocks until the cluster responds, so co_await async_release() or async_close() first.
 //
-// GCC 12 destroys the members of an aggregate twice if it is made inside a co_await expression, and
-// so corrupts the heap. No library can prevent or detect that. Put a Get, a Put, a transaction or
+// If you construct an aggregate inside a co_await expression, GCC 12 destroys its members twice and
+// corrupts the heap. No library can prevent or detect this bug. Put a Get, a Put, a transaction or
 // options into a variable first, as the example below does.
 //
 // The io_context, the Client, the Session and the handles may be destroyed in any order. Destroying
@@ -53,8 +53,8 @@
 //
 // Each wait completes on the handler's executor, with the Result that the blocking call would
 // return. Until then, the wait counts as outstanding work of that executor. A handler without an
-// executor runs on the client's loop thread, under the rules of handler.h. The stop token in the
-// options cancels the wait. From Boost 1.77 on, any signal on the cancellation slot does so too.
+// executor runs on the client's loop thread, under the rules of handler.h. To cancel a wait, use
+// the stop token in the options or, from Boost 1.77 on, any signal on the cancellation slot.
 //
 //   #include <conclave/lock/mutex.h>
 //   #include <boost/asio/use_awaitable.hpp>
@@ -131,8 +131,8 @@ class Operation final : public Abandonable {
   using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
 
  public:
-  // False for plain callbacks and futures, which have no io_context. Querying their executor for a
-  // context would start Asio's global thread pool.
+  // Whether the handler belongs to an io_context. Plain callbacks and futures do not. We must not
+  // ask their executor for a context, because that would start Asio's global thread pool.
   static constexpr bool kHasContext =
       !std::is_same_v<AsioExecutor, boost::asio::system_executor> && !requires {
     typename AsioHandler::future_type;
@@ -185,7 +185,7 @@ class Operation final : public Abandonable {
   }
 
  private:
-  // These members refer to the io_context, so they must be destroyed before the io_context is.
+  // These members refer to the io_context, so they must not outlive the io_context.
   struct Pending {
     explicit Pending(AsioHandler given)
         : work(boost::asio::get_associated_executor(given)), handler(std::move(given)) {}
@@ -216,7 +216,7 @@ auto initiate(Options options, Begin begin, Token&& token) {
                                                            std::move(begin));
 }
 
-// Deduces the type of an async_ method's options, so that this header need not include the class.
+// Deduces an async_ method's options type, so this header need not include Mutex, Client etc.
 template <class Class, class Options, class Done>
 std::decay_t<Options> options_of(void (Class::*)(Options, Done));
 template <class Class, class Options, class Done>

@@ -13,7 +13,7 @@ namespace conclave {
 // occupies no thread while it waits. session/asio.h adapts these calls to Boost.Asio and co_await.
 //
 // Caveats. A handler runs on the client's loop thread, which also renews the sessions, so it must
-// be quick and must not throw. If a stop request comes too late, the handler still gets the result.
+// be quick and must not throw. A call may still succeed after you have requested a stop.
 //
 // The library never blocks the loop thread. In a handler or a lost() callback:
 //

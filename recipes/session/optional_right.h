@@ -2,8 +2,8 @@
 
 namespace conclave::session {
 
-// While this object exists, the client does not report a missing permission as a fault when this
-// thread calls a function of store_calls.h. See store/expected_refusal.h.
+// Marks this thread's calls through store_calls.h as optional while this object exists. If such a
+// call lacks a permission, it still fails, but the client emits no ClientEvent::Kind::refused.
 class ScopedOptionalRight {
  public:
   explicit ScopedOptionalRight(bool is_optional = true);

@@ -12,8 +12,8 @@ namespace conclave::session {
 // With at_one_revision, a long read fails if its revision is compacted before the last page.
 enum class Pages : std::uint8_t { at_one_revision, each_at_newest };
 
-// Reads the range of `get` in pages of `get.limit` keys, and passes each page to `take`, which may
-// move from it. Blocks until the range ends, `take` returns false, or a read or `take` fails.
+// Reads the range of `get` in pages of `get.limit` keys, and passes each page to `take`. Blocks
+// until the range ends, `take` returns false, or an error occurs. `take` may move from the page.
 inline Result<void> read_in_pages(Store& store, Get get, Pages pages,
                                   const std::function<Result<bool>(GetResult& page)>& take) {
   for (;;) {

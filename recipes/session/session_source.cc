@@ -61,8 +61,6 @@ SessionSource::Core SessionSource::stop_reopening() {
   return latest();
 }
 
-// The functions below let acquisitions wait for a session.
-
 std::optional<Result<SessionSource::Core>> SessionSource::outcome(InPause in_pause) const {
   if (is_closed_) return Result<Core>(closed_session_error());
   if (executor().shutdown_token().stop_requested()) return Result<Core>(destroyed_client_error());
@@ -149,16 +147,16 @@ void SessionSource::count_wait(InPause in_pause, Duration waited) const {
   if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
 }
 
-// A waiter may see its key deleted before the session notices that the lease is lost, and then
-// fails with not_held instead of session_lost. Either error may come from a wipe or a restore, so
-// the retry waits for requeue_delay() after both, even if the session still looks valid.
+// Retries after session_lost, and also after not_held, because a waiter may see its key deleted
+// before the session notices the lost lease. The cause may be a wipe or a restore of the store, so
+// the retry first waits for requeue_delay() to let former holders stop.
 bool SessionSource::prepare_retry(const Core& session, const Error& error) {
   if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
   if (error.reason == ErrorReason::session_closed) return false;
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   {
     const std::lock_guard lock(mutex_);
-    // The session has been replaced already, and on_opened() has set the delay for the new one.
+    // If the session was already replaced, on_opened() has set the delay, so only retry.
     if (session != latest_) return true;
     usable_at_ = usable_at;
   }
@@ -178,13 +176,11 @@ void SessionSource::wake_at(Instant when) {
 }
 
 void SessionSource::wake() {
-  // Lock the mutex, or a waiter that has checked the clock but is not asleep yet would miss this.
+  // Notify under the mutex. Otherwise a waiter that is about to sleep could miss the wake-up.
   const std::lock_guard lock(mutex_);
   changed_.notify_all();
   async_waits_->wake();
 }
-
-// The functions below replace a session that is lost.
 
 bool SessionSource::is_closed() const {
   const std::lock_guard lock(mutex_);
@@ -211,7 +207,7 @@ void SessionSource::open_after(Duration pause) {
 }
 
 void SessionSource::on_opened(const Result<void>& opened) {
-  // Count the delay from now: a former holder cannot learn of its loss while the store is down.
+  // Start the delay only now, because former holders could not notice their loss during an outage.
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   std::unique_lock lock(mutex_);
   // No cleanup is needed here, because stop_reopening() has posted a task that closes `opening_`.
@@ -226,8 +222,8 @@ void SessionSource::on_opened(const Result<void>& opened) {
   usable_at_ = usable_at;
   const Core former = std::exchange(latest_, opening_);
   lock.unlock();
-  // The former session has tried to revoke its lease, but probably during an outage. Without
-  // another attempt, its keys could block their queues for a whole TTL.
+  // Revoke the old session's lease again, because the first attempt probably failed in an outage.
+  // Otherwise the keys on that lease could block other waiters for a whole TTL.
   revoke(former->lease());
   follow(std::exchange(opening_, nullptr));
   wake();

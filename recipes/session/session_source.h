@@ -19,12 +19,12 @@
 
 namespace conclave::session {
 
-// After a session is lost, acquisitions pause for requeue_delay(). This says what a caller that
-// waits for a session does during that pause.
+// After a session is lost, new acquisitions pause for requeue_delay(), so that former holders have
+// time to stop. This enum says what a caller that asks for a session does during the pause.
 enum class InPause : std::uint8_t {
   wait,
   fail,    // fail with would_block, as try_acquire() does
-  ignore,  // return the session at once; for a caller that acquires nothing
+  ignore,  // return the session at once; for callers that do not take a lock
 };
 
 struct SessionWait {
@@ -39,12 +39,12 @@ inline InPause in_pause_for(bool only_if_free) {
 
 // Provides the session for each acquisition of a lock, a permit or a leadership.
 //
-// For a plain Session, that is always the same session. For a lasting Session, the source opens a
-// new session after each loss, and retries the acquisitions that the loss has interrupted.
-// Acquisitions may use the new session only after requeue_delay().
+// Normally, every acquisition gets the same session. With SessionOptions::lasting, this class opens
+// a new session whenever the current session is lost. It waits for requeue_delay(), and then
+// retries the interrupted acquisitions on the new session.
 //
-// Any thread may call the public methods. Ownership is shared. A lasting source stays alive, and
-// keeps opening sessions, until stop_reopening() is called or the client is destroyed.
+// Any thread may call the public methods. Ownership is shared. With SessionOptions::lasting, this
+// object stays alive and reopens sessions until stop_reopening() or the client's destruction.
 class SessionSource final : public SessionMember,
                             public std::enable_shared_from_this<SessionSource> {
  public:
@@ -57,13 +57,13 @@ class SessionSource final : public SessionMember,
 
   Executor& executor() const { return first_->executor(); }
   bool is_lasting() const { return reopen_with_.has_value(); }
-  // Returns the session that was opened last, which may be lost. A forked child gets the first one.
+  // Returns the newest session, even if it is lost. In a forked child, returns the first session.
   Core latest() const;
   // Ends all waits for a session. Returns the latest session, which the caller has to close.
   Core stop_reopening();
 
-  // Calls `attempt(session)`, which blocks until it has acquired something, and returns its Result.
-  // `limits` must have the same stop token and deadline as `attempt` uses.
+  // Waits for a session, calls the blocking `attempt(session)`, and returns the attempt's Result.
+  // `limits` must have the stop token and the deadline that `attempt` uses.
   template <class Attempt>
   std::invoke_result_t<Attempt, const Core&> acquire(const SessionWait& limits, Attempt attempt) {
     if (!reopen_with_) return attempt(first_);
@@ -86,7 +86,7 @@ class SessionSource final : public SessionMember,
     call->limits = limits;
     call->attempt = std::move(attempt);
     call->done = std::move(done);
-    // An executor drops its tasks when it shuts down, so call the handler from here in that case.
+    // An executor drops its tasks at shutdown, so this callback makes sure that `done` still runs.
     call->on_shutdown.emplace(executor().shutdown_token(), [weak = std::weak_ptr(call)] {
       if (const auto waiting = weak.lock()) waiting->finish(destroyed_client_error());
     });
@@ -94,7 +94,7 @@ class SessionSource final : public SessionMember,
   }
 
  private:
-  // The state of one async_acquire() on a lasting source, which is kept from attempt to attempt.
+  // The state that one async_acquire() call keeps while it retries on new sessions.
   template <class T>
   struct Call {
     void finish(Result<T> result) {
@@ -123,7 +123,7 @@ class SessionSource final : public SessionMember,
   // Returns true if an attempt that has failed on `session` with `error` should be retried.
   bool prepare_retry(const Core& session, const Error& error);
 
-  // Hold mutex_ to call these two. outcome() returns nullopt if the caller has to keep waiting.
+  // Both methods need mutex_ to be held. outcome() returns nullopt if the caller must keep waiting.
   std::optional<Result<Core>> outcome(InPause in_pause) const;
   Error error_of_ended_wait(InPause in_pause, bool was_cancelled, Duration waited) const;
 

@@ -14,14 +14,14 @@
 #include "conclave/session/queue.h"
 #include "conclave/store/store.h"
 
-// The types with which a recipe (locks, semaphores and so on) describes its state. Each recipe does
-// so in its own summary.h. That file is all that `conclave status`, the web console's overview and
-// metrics, shell completion and the hints about missing permissions know about the recipe.
+// The types that a recipe (locks, semaphores and so on) uses to describe its state, in the recipe's
+// own summary.h. `conclave status`, the web console's overview and metrics, shell completion and
+// the hints about missing permissions all get their data from that description.
 //
 // Times are in milliseconds since 1970, and 0 means that the time is not set.
 namespace conclave::summary {
 
-// The parts of a status line. Times are formatted only for display, so a summary does not go stale.
+// The parts of a status line. They store absolute times, so a cached summary stays correct.
 struct Name {
   std::string text;  // a name that a user has chosen; the display may shorten it
 };
@@ -44,22 +44,24 @@ struct Field {
   std::variant<std::monostate, bool, std::int64_t, std::string, Objects> value;
 };
 
-// The origins of a problem, such as hosts or causes, each with a level of severity. A silenced
-// problem counts again with a new origin or a higher level, so an improvement must bring neither.
+// Maps each origin of a problem, such as a host, to a severity level. If an operator has silenced
+// the problem, a new origin or a higher level raises the alert again. So a recipe must not add an
+// origin or raise a level when the problem gets better.
 using Extent = std::map<std::string, std::int64_t>;
 
-// Something that an operator should know about.
+// A problem or a notice that an operator should see.
 struct Finding {
   bool is_problem = true;  // false for a state that an operator has requested, or that is harmless
   std::string kind{};      // a fixed word for scripts, such as "overdue" or "no_leader"
   std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
-  // What tells apart the problems of one item that share this kind: for example all hosts that have
-  // failed, although `text` names only the first. A subject that is affected twice is listed twice.
-  // The silences of release 0.9 go by these alone, so a kind's subjects must never change.
+  // What the problem affects, for example every failed host. List a subject twice if it is affected
+  // twice. Never change how a `kind` names its subjects: silences stored by release 0.9 match on
+  // those names.
   std::vector<std::string> subjects{};
-  Extent extent{};  // what a silence covers; empty: the subjects
-  // If `extent` is a sample: the revisions at which its origins began. A silence covers older ones.
+  Extent extent{};  // if this is empty, silences use `subjects` as the origins
+  // The revision at which each origin appeared. Set this if `extent` lists only some origins. A
+  // silence then also covers the unlisted origins that appeared before the silence was created.
   std::map<std::string, std::int64_t> began_at{};
 };
 
@@ -69,7 +71,7 @@ struct Summary {
   std::vector<Field> fields{};         // for `conclave status -w json`
   std::vector<std::int64_t> gauges{};  // in the order of Recipe::gauges
   std::vector<Finding> findings{};
-  // The next time at which the summary may change although no key does, such as a deadline.
+  // The next time at which the summary may change without any write, for example at a deadline.
   std::int64_t next_change_ms = 0;
   std::any state{};  // the full state, for the recipe's page in the console
 
@@ -83,7 +85,7 @@ struct Summary {
   void notice(std::string kind, std::string text, std::int64_t since_ms = 0) {
     findings.push_back({false, std::move(kind), std::move(text), since_ms});
   }
-  // These add to the finding that was added last. A subject is an origin too.
+  // Both methods extend the latest finding. add_subject() also counts its subject as an origin.
   void add_origin(const std::string& origin, std::int64_t level = 1) {
     findings.back().extent[origin] = level;
   }
@@ -105,7 +107,7 @@ inline std::string first_and_more(const std::string& first, std::int64_t count, 
   return first + " and " + std::to_string(count - 1) + " more " + of_many;
 }
 
-// A metric for Prometheus, with one value for each item.
+// Describes a Prometheus gauge. Each item, such as a lock or a rollout, gets its own time series.
 struct Gauge {
   const char* name;
   const char* help;
@@ -113,22 +115,23 @@ struct Gauge {
 
 struct Recipe {
   std::string_view plural;  // such as "semaphores"
-  // The prefix of all this recipe's keys, before the item's name. Empty if keys can be anywhere.
+  // The common prefix of the recipe's keys, such as "+sem/". The item's name follows the prefix. It
+  // is empty for a recipe whose keys can be anywhere.
   std::string_view root;
-  // Returns the prefixes that a user of the item needs to read and write, the main prefix first.
+  // Returns the key prefixes for which a user of this item needs permissions, main prefix first.
   std::vector<std::string> (*prefixes_of)(std::string_view name);
   std::span<const Gauge> gauges{};
-  // Reads one item. `earlier` is its previous summary, or null. Returns not_found if the item does
-  // not exist, and another error if its keys cannot be decoded. Leave this pointer null if the web
-  // console needs more state between reads than a Summary holds.
+  // Reads one item. `earlier` is the item's previous summary, or null. Returns not_found if the
+  // item does not exist, and another error if its keys cannot be decoded. This pointer is null if
+  // the web console has its own reader for the recipe.
   Result<Summary> (*read)(Store& store, const std::string& name, const Summary* earlier,
                           std::int64_t now_ms) = nullptr;
-  // Lists the names of all items. Leave it null if that is no cheaper than reading all items.
+  // Lists the names of all items. Leave this null if listing costs as much as reading every item.
   Result<std::vector<std::string>> (*names)(Store& store) = nullptr;
-  // The sub-prefix under which an item stores the user's own data. The web console skips it.
+  // The sub-prefix where an item stores user data. The web console ignores those keys.
   std::string_view data_folder{};
-  // An item may have millions of keys. The console then keeps none of them, and calls `read` on the
-  // real store every few seconds.
+  // Set this if an item can have millions of keys. The web console then does not cache the keys,
+  // and instead calls `read` on the cluster every few seconds.
   bool is_polled = false;
 };
 

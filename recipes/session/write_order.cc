@@ -32,7 +32,7 @@ bool WriteOrder::needs_repeat(const Txn& sent, const TxnResult& answer) {
 Result<TxnResult> WriteOrder::commit(Store& store, const Txn& txn, const std::string& key,
                                      Duration timeout) {
   const Instant deadline = Timeout(timeout).deadline_from(store.executor().now());
-  // No revision is known yet, so read one. That is cheaper than a write whose compare would fail.
+  // Without a known revision, the write's compare would probably fail. It is cheaper to read first.
   if (revision_ == 0) {
     const Result<GetResult> seen = read(store, {.key = key, .keys_only = true}, timeout);
     if (!seen) return seen.error();

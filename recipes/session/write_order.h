@@ -13,16 +13,16 @@ namespace conclave::session {
 // Returns a compare that succeeds if `key` is absent, or has not been written after `revision`.
 Compare unchanged_since(std::string key, std::int64_t revision);
 
-// Keeps a delayed write from overwriting a newer one. A write that got no answer may be applied
-// much later, so each write requires that its key is unchanged since a revision that the writer has
-// seen. A second request is needed only if a delayed write or another client changed the key.
+// Keeps a delayed write from overwriting a newer value. The store may apply an unanswered write
+// much later. So each write checks that its key has not changed since the last revision that the
+// writer saw. If a delayed write or another client did change the key, the writer retries.
 //
-// After an unanswered write, always send the next write, even if the store already has its value.
+// After an unanswered write, never skip the next write, even if the key already has that value.
 //
 // One object may serve several keys. Any thread may call the methods.
 class WriteOrder {
  public:
-  // `revision` must be one that the store has reached. The more recent, the rarer a second request.
+  // The store must have reached `revision`. A recent revision makes retries less likely.
   explicit WriteOrder(std::int64_t revision = 0) : revision_(revision) {}
   void note_revision(std::int64_t revision) { revision_ = revision; }
 

@@ -9,7 +9,7 @@
 namespace conclave::session {
 namespace {
 
-// A healthy store may take this long to answer, so a shorter timeout is not reported as an outage.
+// A healthy store may take this long to answer, so shorter waits report timed_out, not unavailable.
 constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
 
 Error overdue_error() {
@@ -75,8 +75,8 @@ bool Claim::is_overdue() const {
   return due != Instant::max() && executor().now() >= due;
 }
 
-// A heartbeat races with check_heartbeat(), which gives the claim up. Both compare-and-swap
-// `heartbeat_due_`, so only one of them wins.
+// This call can race with check_heartbeat(), which releases the lock if the heartbeat is late. Both
+// functions compare-and-swap `heartbeat_due_`, so only one of them wins.
 void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) {
   if (!executor().runs_here()) return;
   const Instant now = executor().now();
@@ -84,7 +84,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
   Instant former = heartbeat_due_;
   while (now < former && !heartbeat_due_.compare_exchange_weak(former, due)) {
   }
-  // A later deadline needs no new task, because the timer rereads `heartbeat_due_` when it fires.
+  // If the deadline only moved later, keep the timer. It rereads `heartbeat_due_` when it fires.
   if (former <= due) return;
   caller_runs::post_to_own_thread(executor(),
                                   [self = shared_from_this(), on_overdue = std::move(on_overdue)] {
@@ -95,7 +95,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
 
 void Claim::check_heartbeat() {
   executor().cancel(std::exchange(heartbeat_timer_, 0));
-  // Check the phase, not `held_`: a claim that has lost one of several keys still holds the others.
+  // Do not check `held_` here. It is false once one key is lost, but other keys may still be held.
   if (machine_->phase() != ClaimMachine::Phase::holding) return;
   Instant due = heartbeat_due_;
   if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
@@ -105,14 +105,14 @@ void Claim::check_heartbeat() {
     return;
   }
   if (on_overdue_) on_overdue_();
-  // Report the loss before releasing, so that the holder is told before the next waiter gets in.
+  // Report the loss first, so that the holder knows before the next waiter gets the lock.
   report(ClaimLost{overdue_error()});
   machine_->release();
   run();
 }
 
 std::optional<Error> Claim::why_lost() const {
-  // Read `held_` first: `is_lost_` is set before `held_` is cleared, so no loss can be missed.
+  // A loss sets `is_lost_` and then clears `held_`, so read `held_` first to avoid missing a loss.
   const bool is_held = held_;
   if (is_lost_) return first_loss_;
   if (is_held && is_overdue()) return overdue_error();
@@ -149,7 +149,7 @@ void Claim::end_hold(Instant deadline, std::function<void()> done) {
   const auto ended = [done = std::move(done)](const auto&) { done(); };
   if (!resign_) return release(deadline, ended);
   resign_();
-  // This wait never succeeds. The claim cancels it when the claim ends, which calls `done`.
+  // Call `done` when the claim ends or the deadline passes. Both events make this wait fail.
   add_wait({.deadline = deadline, .attempt = [] { return false; }, .fail = ended});
 }
 
@@ -164,14 +164,14 @@ void Claim::commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult>
   if (std::exchange(has_last_commit_, true)) return done(TxnResult());
   if (resign_) return store().txn(std::move(txn), deadline, end_with);
 
-  // The release can finish first, if it times out or the session ends. Only the transaction's
-  // answer says whether the write was applied, so `done` is called when both have finished.
+  // Call `done` only when both the release and the transaction have finished. The release may time
+  // out or lose its session first, but only the transaction's answer says if the write was applied.
   const auto last = std::make_shared<LastCommit>(LastCommit{std::move(done)});
   withheld_ = &last->keys;
   release(deadline, [last](const Result<void>&) { last->finish_part(); });
   withheld_ = nullptr;
-  // Put the deletes first: conclaved recognizes a release by its first operation, and then lets the
-  // next writes share one disk sync.
+  // Put the deletes first, because conclaved recognizes a lock release by its first operation. The
+  // server then lets the writes that follow share one disk sync.
   for (const RemoveKey& own : last->keys) txn.success.emplace(txn.success.begin(), Delete{own.key});
   store().txn(std::move(txn), deadline,
               [self = shared_from_this(), last](Result<TxnResult> answer) {
@@ -189,7 +189,7 @@ void Claim::settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnRes
     returns_nonce_ = false;  // the transaction may still be applied, so do not reuse the keys
   }
   for (const RemoveKey& own : keys) {
-    // A delayed request may recreate an `uncertain` key, so let remove_key() watch for that.
+    // A delayed request may recreate an `uncertain` key. remove_key() then deletes the key again.
     if (has_deleted && !own.uncertain) {
       on_removed(own.key == key_, {.found = true, .first_attempt = true});
     } else {
@@ -277,7 +277,7 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
-  // This is no real loss: after commit_and_release(), the hand-over in `resign_` deletes the key.
+  // Do not report a loss if our own commit_and_release() has made `resign_` delete the key.
   if (resign_ && has_last_commit_) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
@@ -296,8 +296,8 @@ void Claim::count_hold() {
   if (since) store().monitor()->count_hold(executor().now() - *since);
 }
 
-// Call this before telling the user that the claim has ended, so that the user's next claim can
-// reuse the nonce.
+// Returns the nonce (the random part of our key names) to the session for reuse. Call this before
+// telling the user that the claim has ended, so that the user's next claim can get the nonce.
 void Claim::return_nonce_if_clean() {
   if (!returns_nonce_ || removals_ > 0 || !machine_->ended_cleanly()) return;
   returns_nonce_ = false;

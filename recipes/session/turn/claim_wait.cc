@@ -38,9 +38,8 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
     if (!done_) return leave_gate();
     started_ = true;
     const auto self = shared_from_this();
-    // Cancel our timer, because the Claim enforces the deadline from now on. Free the EntryGate
-    // slot after kRequestTimeout at the latest, so that a stuck request cannot block other
-    // acquisitions.
+    // The Claim enforces the deadline from now on, so reuse our timer. It now frees the EntryGate
+    // slot after kRequestTimeout, so that a stuck request cannot block other acquisitions.
     executor_.cancel(timer_);
     timer_ = executor_.run_at(executor_.now() + kRequestTimeout, [self] { self->leave_gate(); });
     claim_->start([self](Result<void> result) { self->finish(std::move(result)); },
@@ -223,7 +222,7 @@ void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim:
 }
 
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
-  // There is nothing to do if, for example, a handle is destroyed after its release().
+  // The claim may be released already, for example if a destructor runs after release().
   if (claim->is_released()) return {};
   Executor& executor = claim->executor();
   if (machine::is_own_thread(executor)) {
@@ -235,7 +234,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
       claim->store(),
       [claim, deadline](Claim::Done done) { claim->release(deadline, std::move(done)); }, deadline,
       Patience::kUsualSlack);
-  // Mark the lock as no longer held now, because the task that releases it might not have run yet.
+  // After a failure, the release task may not have run yet. Make valid() return false anyway.
   if (!released) claim->announce_release();
   return released;
 }

@@ -25,12 +25,11 @@ constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};
-  // Must equal the ClaimMachine's deadline. With it, the wait times out even on a blocked executor.
+  // Must equal the ClaimMachine's deadline. This copy ends the wait even if the executor is stuck.
   std::optional<Instant> deadline{};
-  // An optional progress callback, which runs on the waiting thread. It is called when a contender
-  // is first found ahead, whenever that contender changes, and every `status_interval`. If `stale`
-  // is true, the callback should read the queue again. The callback returns the number of keys that
-  // the store scanned for that read.
+  // An optional progress callback, which runs on the waiting thread. It is called when we start to
+  // wait, whenever the contender ahead of us changes, and every `status_interval`. If `stale` is
+  // true, the callback should read the queue again. It returns the number of keys in the queue.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
   // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
@@ -38,8 +37,8 @@ struct ClaimWait {
   std::function<void()> give_back_unused{};
 };
 
-// Returns how long a waiter may reuse its last read of a queue with `keys` keys. Longer queues are
-// read less often, so that the load that each waiter puts on the store stays constant.
+// Returns how long a waiter may cache its read of a queue that has `keys` keys. A longer queue
+// costs more to read, so it is read less often. That keeps the load per waiter constant.
 Duration status_lifetime(std::int64_t keys);
 
 // Returns the time between two progress callbacks: `interval`, but at least 1 ms.
@@ -50,8 +49,7 @@ Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
 
 // Starts `claim` and blocks until it is granted. Fails with the ClaimMachine's error, or with
 // error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked child or
-// on the executor's thread. If `on_status` throws, the wait is cancelled and the exception is
-// rethrown.
+// on the executor's thread. If `on_status` throws, this cancels the wait and rethrows.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
 // Like wait_for(), but calls `done` instead of blocking. Give the ClaimMachine the same deadline.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);

@@ -44,8 +44,8 @@ Get ContenderKeys::read_older_keys(const OwnKey& own, std::int64_t max_create_re
   return get;
 }
 
-// One transaction creates all keys, so all queues agree on the order of any two contenders. Each
-// contender waits only for older contenders, which rules out a deadlock.
+// Creates our keys for all locks in one transaction, so any two contenders have the same order in
+// every queue. A contender waits only for older contenders, so they cannot deadlock.
 Txn ContenderKeys::create_txn(bool needs_empty_queue) const {
   Txn txn;
   txn.success.reserve(2 * size());

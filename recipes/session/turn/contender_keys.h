@@ -24,8 +24,8 @@ struct OwnKey {
   std::string key;
   WatchId watch;
   State state = State::unwatched;
-  // A reader uses this to skip other readers: every key between this create revision and ours is
-  // known to be a reader's. 0 means that nothing can be skipped.
+  // For shared locks: all keys between this create revision and our key belong to other readers, so
+  // the next read of the queue skips them. 0 means that no keys are skipped.
   std::int64_t skip_above = 0;
 };
 
@@ -63,17 +63,17 @@ class ContenderKeys {
   // Returns a transaction that reads the queues and creates our keys. If our keys already exist,
   // the transaction only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
-  // Returns SendTxn::queue for create_txn(), or "" if TxnMerger must not merge the request. A
-  // compare that is likely to fail rules out merging, as all merged requests would be sent again.
+  // Returns our queue's prefix if TxnMerger may merge create_txn() with other requests, or else "".
+  // Requests that are likely to fail are not merged, since a failure resends the whole batch.
   std::string queue_to_merge(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }
-  // Removes keys that have the same names as ours but that we did not create. Returns true if there
-  // were any. A restored backup can bring back such keys, and we cannot adopt them, because their
-  // earlier owner may have been a reader.
+  // Deletes keys that have our key names but that we did not create, and returns true if it found
+  // any. A restored backup can bring back such keys. We cannot reuse them, because they may mark a
+  // shared lock while we want an exclusive lock.
   bool remove_restored(const TxnResult& answer);
-  std::int64_t create_revision() const { return create_revision_; }  // 0: unknown
+  std::int64_t create_revision() const { return create_revision_; }  // 0 if not known yet
 
   // Builds a read of our keys and of the older keys in each queue. split_read() splits the answer.
   Txn read_txn(bool serializable = false);
@@ -82,8 +82,8 @@ class ContenderKeys {
   Reads reads_at(const TxnResult& answer, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
-  // Call this if no predecessor was found. Returns true if some older keys are still unread, or if
-  // a former holder's key must be deleted first (see is_debris()). The next read_txn() does that.
+  // Call this if no predecessor was found. Returns true if we must send another read_txn(), either
+  // to read more of the older keys, or to delete a former holder's key that has no lease.
   bool needs_another_read(Reads queues);
   bool predecessor_has_left(const std::vector<Event>& events) const;
 
@@ -93,17 +93,18 @@ class ContenderKeys {
   }
   OwnKey* watched_by(WatchId watch);
 
-  // Marks the key as lost, removes what may be left of it, and returns the error for the user.
+  // Marks the key as lost, deletes it if it may still exist, and returns the error for the user.
   Error note_loss(OwnKey& own, KeyLoss loss);
   std::size_t lost_count() const { return lost_count_; }
   void remove();
   void remove_if_created();
   void forbid_reuse() { keys_not_reusable_ = true; }
-  // Whether the session's next contender may use the same keys.
+  // Returns true if the session may use these key names again for a later acquisition.
   bool are_reusable() const;
 
  private:
-  // `unanswered` is final, because a request that got no response may create the keys at any time.
+  // Once a create request gets no answer, the state stays `unanswered` for good. The store may
+  // apply that request at any later time.
   enum class Creation : std::uint8_t { not_created, created, unanswered };
 
   bool is_uncertain() const { return creation_ == Creation::unanswered; }
@@ -117,8 +118,8 @@ class ContenderKeys {
   std::int64_t create_revision_ = 0;
   std::size_t lost_count_ = 0;
   bool keys_not_reusable_ = false;
-  // The number of keys per read. A single key would not be enough, because keys of nested locks
-  // ("a/b" inside "a") may lie between our key and its predecessor.
+  // The number of keys per read. It is more than 1 because keys of nested locks ("a/b" inside "a")
+  // may lie between our key and its predecessor.
   std::int64_t page_size_ = 4;
   std::string debris_;  // a former holder's key without a lease, which the next read_txn() deletes
 };

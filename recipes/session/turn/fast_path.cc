@@ -10,14 +10,14 @@ namespace {
 
 // At most this many waiters watch the whole queue, because each release wakes all of them.
 constexpr std::int64_t kMostQueueFollowers = 4;
-// A waiter in a longer queue than this skips the fast path. The fast path can cost an extra scan of
-// the whole queue, and the wait would outlast kFastPathWait anyway.
+// If a queue has more keys than this, its waiters skip the fast path. They would wait longer than
+// kFastPathWait anyway, and the fast path can cost an extra scan of the whole queue.
 constexpr std::int64_t kLongQueue = 2000;
 
 }  // namespace
 
-// Elections do not use the fast path. Their terms are long, and a waiting candidate must notice at
-// once when a transfer of leadership deletes its key.
+// Elections do not use the fast path, because leaders stay for a long time. Also, a waiting
+// candidate must notice at once when a leadership transfer deletes its key.
 void FastPath::start(Instant now) {
   if (config_.is_lock()) state_ = State::not_following;
   ends_at_ = now + kFastPathWait;
@@ -27,10 +27,10 @@ bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
   const GetResult& page = predecessor.older_keys;
   if (page.more && page.count > kLongQueue) return false;
   if (is_following()) return true;
-  // Only a reader needs put events, which tell it that the writer ahead has downgraded to a reader.
+  // Only readers need put events: a put shows that the writer ahead has downgraded to a reader.
   Watch watch{.key = predecessor.key, .no_put = !config_.shared};
   state_ = State::following_predecessor;
-  // For a reader, use the size of the whole queue, because its read skips the readers just ahead.
+  // Count the keys ahead of us. For a reader, `page.kvs` is incomplete, so use the queue's size.
   const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
   if (!page.more && ahead <= kMostQueueFollowers && keys_.size() == 1) {
     watch.key = predecessor.own.prefix;
@@ -65,8 +65,8 @@ bool FastPath::is_stale(Instant now, std::int64_t revision) const {
   return reads_serializably() && (now >= ends_at_ || revision < read_revision_);
 }
 
-// All events are applied before the contender may take the lock, because one revision can delete
-// both the holder's key and ours.
+// Applies the whole batch of events before the caller may take the lock, because one revision can
+// delete both the holder's key and our key.
 FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events) {
   std::vector<KeyValue>& older = std::get<GetResult>(older_keys_).kvs;
   for (const Event& event : events) {
@@ -86,7 +86,7 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // In these two states, the grant rests on watch events or a serializable read, not on a quorum.
+  // Remember if we got the lock without a quorum read, so that TurnMachine does that read later.
   if (is_following() || reads_serializably()) unfollow(State::granted_without_quorum);
 }
 

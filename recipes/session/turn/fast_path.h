@@ -8,11 +8,11 @@
 
 namespace conclave::session {
 
-// Saves requests when a lock is awaited or held only briefly. Instead of starting its own watches,
-// the contender subscribes to ("follows") a watch that its session keeps open (kept_watches.h). The
-// first few waiters subscribe to the whole queue, so they can take the lock without another read.
-// The others subscribe to their predecessor's key, and then do a serializable read of the queue,
-// which needs no round trip to a quorum. ../README.md explains why delayed events are safe.
+// Saves requests when a lock is awaited or held only briefly. The contender starts no watches, but
+// subscribes to ("follows") a watch that its session keeps open (kept_watches.h). The first few
+// waiters follow the whole queue, so they can take the lock without another read. Other waiters
+// follow only the key ahead. When that key is deleted, they do a serializable read of the queue,
+// which needs no quorum. ../README.md explains why delayed events are safe.
 class FastPath {
  public:
   struct NeedsRead {};
@@ -25,7 +25,7 @@ class FastPath {
       : config_(config), keys_(keys), actions_(actions) {}
 
   void start(Instant now);
-  // Subscribes to events after `revision`. Returns false instead if the queue is too long.
+  // Subscribes to the events after `revision`. Refuses a very long queue, and returns false.
   bool follow(const Predecessor& predecessor, std::int64_t revision);
   Outcome on_notice(Instant now, const WatchNotice& notice);
   // Returns true if the answer to a serializable read is unusable: the fast path's time is up, or

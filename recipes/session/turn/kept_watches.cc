@@ -10,12 +10,12 @@ namespace conclave::session {
 namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
-// A new subscriber gets the events of this many recent revisions, since an event can arrive before
-// the response that makes a waiter subscribe. The limit counts revisions, not events, because a
-// semaphore's batch has many events in one revision.
+// Each watch buffers the events of this many revisions and replays them to new subscribers. A
+// waiter subscribes only after it has read the queue, so its event may have arrived already. We
+// count revisions, not events, because a semaphore can change many keys in one revision.
 constexpr int kRecentRevisions = 8;
-// A watch without subscribers is closed after this many notices, since reopening is cheaper than
-// receiving more. A range watch has a higher limit, since it also gets events while we hold a lock.
+// Close a watch without subscribers after this many notifications, because reopening it is cheaper.
+// A range watch gets a higher limit, because it also receives events while we hold the lock.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 
@@ -23,7 +23,8 @@ WatchNotice watch_began_at(std::int64_t revision) {
   return {.kind = WatchNotice::Kind::created, .revision = revision};
 }
 
-// Drops events up to `after`. Keys are reused, so an old deletion could look like a new release.
+// Keeps only the events after revision `after`. Lock keys are reused, so a waiter could mistake an
+// old deletion for a new release.
 WatchNotice events_after(std::int64_t after, const std::vector<Event>& events) {
   WatchNotice notice;
   std::ranges::copy_if(events, std::back_inserter(notice.events),
@@ -49,7 +50,7 @@ struct KeptWatches::Kept {
 
   Name name;
   std::unique_ptr<WatchHandle> handle;
-  // `recent` has every event after the revision `since`, which is unset until the watch starts.
+  // `recent` holds all events after revision `since`. `since` is unset until the watch has started.
   std::optional<std::int64_t> since;
   std::vector<Event> recent;
   std::map<std::uint64_t, Subscriber> subscribers;

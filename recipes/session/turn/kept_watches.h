@@ -36,9 +36,9 @@ class KeptWatches {
   KeptWatches(const KeptWatches&) = delete;
   KeptWatches& operator=(const KeptWatches&) = delete;
 
-  // Sends the events after revision `after` to `sink`. The first notice is `created`. If that
-  // notice's revision is above `after`, the events in between are missing. If `only_key` is set,
-  // the sink gets only the batches of events that include this key.
+  // Sends the events after revision `after` to `sink`. The first notice is `created`, with the
+  // revision at which the watch's events begin. If that is above `after`, some events are missing.
+  // If `only_key` is set, the sink gets only the batches of events that include this key.
   Subscription subscribe(Watch watch, std::int64_t after, Sink sink,
                          const std::string& only_key = {});
   void unsubscribe(Subscription& subscription);

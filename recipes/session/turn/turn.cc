@@ -10,7 +10,7 @@
 namespace conclave::session {
 namespace {
 
-// Returns the contender's position in the queue of the first lock in `names` that it still awaits.
+// Finds the first lock in `names` that we still wait for, and returns our position in its queue.
 Result<QueuePlace> read_waiting_place(const Claim& turn, const std::vector<std::string>& names,
                                       int last_position) {
   Result<QueuePlace> place = QueuePlace();
@@ -101,7 +101,7 @@ TurnConfig lock_config(const std::vector<std::string>& names, const std::string&
 
 std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfig config) {
   const bool reuses_keys = config.is_lock() && !config.needs_new_key;
-  // The claim calls this only once, so `config` can be moved.
+  // The Claim calls this lambda only once, so the lambda may move from `config`.
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;
     config.nonce = nonce;
@@ -116,7 +116,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource
                                              TurnConfig config, const AcquireOptions& options) {
   return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
                          [&](const std::shared_ptr<SessionCore>& session) {
-                           // Copy `config` only for a lasting session, which may retry.
+                           // A lasting session may retry, so it needs a copy of `config`.
                            return wait_on_session(
                                session, source->is_lasting() ? config : std::move(config), options);
                          });

@@ -10,8 +10,8 @@
 // ahead of a contender that has seen no predecessor. A contender gets the lock at most once, and
 // only while its session is valid and it has lost none of its keys.
 //
-// These steps come first in this file, and the handling of failures follows. `fast_path_` only
-// saves requests.
+// This file has these four steps first, and then the failure handling. You can ignore `fast_path_`
+// at first: it is an optimization that saves requests (see fast_path.h).
 
 #include "conclave/session/turn/turn_machine.h"
 
@@ -61,7 +61,7 @@ void TurnMachine::watch_own_key(std::int64_t revision) {
   if (!fast_path_.is_on()) keys_.start_watches(revision);
 }
 
-// Step 2: find the predecessor. `queues` has the keys that are older than ours, the nearest first.
+// Step 2: find the predecessor. `queues` lists the keys that are older than ours, newest first.
 void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   CONCLAVE_CHECK(underway(), "a contender gets its turn once, and only during the wait");
   phase_ = Phase::waiting;
@@ -70,7 +70,7 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
     return wait_behind(moment.now, *predecessor);
   }
   if (keys_.needs_another_read(queues)) return reread_queue(moment.now);
-  // If the lease has expired, the next contender may already hold the lock.
+  // Do not take the lock if our lease may have expired, since the next waiter may already hold it.
   if (!moment.session_valid()) {
     return end({Errc::session_lost, "the session ran out while waiting"});
   }
@@ -144,8 +144,9 @@ void TurnMachine::release() {
 // The rest of this file handles name clashes with elections, failed requests, lost keys, timeouts
 // and the fast path.
 
-// A lock waiting in the queue of an election with hooks would block the next failover. So if a
-// candidate is ahead, read the election's "m/" records, which only an election with hooks has.
+// A lock that waits in an election's queue would block the next failover. So if a candidate is
+// ahead of us, read the election's "m/" records, and refuse the lock if any exist. Candidates write
+// these records if they have hooks or --priority-from, for example.
 bool TurnMachine::check_for_election(Instant now, Reads queues) {
   if (!config_.is_lock() || config_.only_if_free) return false;
   for (; checked_names_ < keys_.size(); ++checked_names_) {
@@ -165,7 +166,7 @@ bool TurnMachine::check_for_election(Instant now, Reads queues) {
   return false;
 }
 
-// If the user may not read the election's keys, keep waiting. `conclave status` reports the clash.
+// If we lack permission to read the records, keep waiting. `conclave status` reports name clashes.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
   if (!answer) expect_refusal();
@@ -179,8 +180,8 @@ void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer)
 }
 
 void TurnMachine::on_request_failed(Instant now, const Error& error) {
-  // Retry even a permanent error if we are taking over the existing key of a paused leader. Giving
-  // up would delete that key, on which the leader still relies.
+  // A leader that resumes after a failover pause takes over its existing key. In that case, retry
+  // even a permanent error, because giving up would delete the key that the leader still needs.
   const bool retries =
       is_transient(error.code) || (config_.enters_with == key() && error.code != Errc::not_found);
   if (phase_ == Phase::entering && !retries) {
@@ -213,7 +214,7 @@ void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
   if (const auto predecessor = keys_.find_predecessor(queues)) {
     return leave({Errc::would_block, predecessor->own.name + " is taken"});
   }
-  // The queue has keys, but none blocks us: they belong to nested locks, or to fellow readers.
+  // The queue's keys belong to nested locks or to other readers. They do not block us, so retry.
   needs_empty_queue_ = false;
   create_key(now);
 }
@@ -239,7 +240,7 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
   }
 }
 
-// A holder that loses one of several locks keeps the rest until release(): they may be in use.
+// If a holder loses one of several locks, keep the others until release(), as they may be in use.
 void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
   if (own.state == OwnKey::State::lost) return;
   const Error error = keys_.note_loss(own, loss);
@@ -257,7 +258,7 @@ void TurnMachine::on_key_lost(Moment moment, OwnKey& own, KeyLoss loss) {
   }
 }
 
-// The store deletes the keys with the lease, so nothing has to be removed here.
+// We need not delete our keys here, because the store deletes them when the lease ends.
 void TurnMachine::on_session_lost(const Error& reason) {
   const Error error{Errc::session_lost, reason.message, reason.reason};
   if (underway()) return end(error);
@@ -323,7 +324,7 @@ void TurnMachine::leave_fast_path(Instant now) {
   const bool replaces_read = fast_path_.reads_serializably();
   fast_path_.turn_off();
   if (replaces_read) return reread_queue(now);
-  // If a request is in flight or about to be retried, its response will start the watches.
+  // If a request is in flight or about to be retried, we start the watches when it is answered.
   if (phase_ == Phase::entering || pending_ || retry_at_ != Instant::max()) return;
   if (needs_read) return reread_queue(now);
   watch_own_key(read_revision_);

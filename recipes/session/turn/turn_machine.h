@@ -67,7 +67,7 @@ class TurnMachine final : public ClaimMachine {
   bool needs_empty_queue_ = config_.only_if_free;
   std::string predecessor_;
   std::size_t checked_names_ = 0;   // how many of keys_ are known not to clash with an election
-  bool checks_election_ = false;    // the latest request is check_for_election()'s read
+  bool checks_election_ = false;    // true if check_for_election() sent the latest request
   std::int64_t read_revision_ = 0;  // the revision of the last response that showed our keys
 };
 

@@ -12,23 +12,23 @@
 namespace conclave::session {
 namespace {
 
-// Merging starts above this many unanswered requests. With fewer, it costs more than it saves.
+// Merge only if more than this many requests are in flight. With fewer, merging is slower.
 constexpr std::size_t kMergeThreshold = 8;
 // A transaction may have 128 operations, and each merged request has at most two.
 constexpr std::size_t kMostParts = 64;
-// How long to gather requests. Wait longer while a merged transaction is in flight, because its
-// answer triggers many new requests.
+// How long to collect requests before sending them. Wait longer while a merged transaction is in
+// flight, because its answer will trigger many new requests.
 constexpr Duration kLingerBehindMerge = std::chrono::milliseconds(1);
 constexpr Duration kLingerOfFirstMerge = std::chrono::microseconds(100);
-// Stop merging for this long after a refusal, since a missing permission or a low limit on
-// operations would cause the same refusal again.
+// If the server rejects a merged transaction, stop merging for this long. The cause may be a
+// missing permission or a low limit on operations, so the next attempt would fail too.
 constexpr Duration kPauseAfterRefusal = std::chrono::minutes(1);
 
 }  // namespace
 
 void TxnMerger::send(machine::SendTxn request, Store::Done<TxnResult> done) {
   if (request.queue.empty() || !store_.lacks_batches()) {
-    send_gathered();  // first, or a try_acquire() could overtake the release of the same lock
+    send_gathered();  // keep the order, so a try_acquire() cannot overtake the lock's release
     return machine::send_txn(store_, std::move(request.txn), request.deadline, std::move(done));
   }
   Part part{std::move(request), std::move(done)};
@@ -60,7 +60,7 @@ void TxnMerger::send_alone(Part part) {
              });
 }
 
-// The operations are not nested, because etcd 3.4 checks no permissions in nested transactions.
+// Builds one flat transaction, because etcd 3.4 does not check permissions in nested transactions.
 void TxnMerger::send_gathered() {
   if (gathered_.empty()) return;
   store_.executor().cancel(std::exchange(linger_timer_, 0));
@@ -85,10 +85,10 @@ void TxnMerger::send_gathered() {
 void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
   const bool is_refused = !answer && !machine::is_transient(answer.error().code);
   if (is_refused) paused_until_ = store_.executor().now() + kPauseAfterRefusal;
-  // After a failed compare or a refusal, resend each request alone. A full store is the exception,
-  // because etcd applies the write that exceeds its quota even though it returns an error.
+  // If a compare failed or the server rejected the transaction, resend each request alone. Do not
+  // resend if the store is full: etcd returns an error then, but may have applied the write.
   if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
-    expect_refusal();  // the request that caused the refusal will be refused again when sent alone
+    expect_refusal();  // do not report this error; the request at fault will get it again
     for (Part& part : parts) send_alone(std::move(part));
     return send_gathered();
   }

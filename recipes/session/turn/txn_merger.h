@@ -11,10 +11,10 @@
 
 namespace conclave::session {
 
-// Saves calls to etcd when many threads of one session use different locks. The requests that
-// create and delete lock keys are merged into one transaction, with all their compares and success
-// operations. If a compare fails, nothing is applied, and each request is sent again alone. Merged
-// requests get the same revision, and all fail if the answer is lost or the store is full.
+// Saves calls to etcd when many threads of one session use different locks. This class merges the
+// requests that create and delete lock keys into one transaction. If one compare fails, nothing is
+// applied, and each request is sent again alone. Merged requests get the same revision. They all
+// fail together if the answer is lost or the store is full.
 //
 // Invariants:
 // - No two requests in a transaction are for the same queue, or for nested queues. If two keys of
