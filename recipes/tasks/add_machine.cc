@@ -1,9 +1,9 @@
 // Adds tasks in batches: one transaction reads which ids are new, and a second writes those tasks.
 //
 // If a write's response is lost, the tasks' keys cannot show whether it was applied, because a
-// worker may have finished the tasks since. So each write also appends its nonce to a receipt key,
-// and requires that key to be unchanged. At most one of the retries is then applied, and the
-// receipt shows which. Each batch picks one of 256 receipt keys at random, so conflicts are rare.
+// worker may have finished the tasks since. So each write appends a random nonce to a receipt key,
+// and requires that key to be unchanged. Only one retry can then succeed, and the receipt has its
+// nonce. Each batch picks one of 256 receipt keys at random, so producers rarely conflict.
 
 #include "conclave/tasks/add_machine.h"
 
@@ -21,7 +21,8 @@ namespace {
 
 using session::hex16;
 
-// A task needs three keys. A mirror copies up to 100 keys at once, and a request may have 1.5 MiB.
+// A batch has at most 32 tasks, because each task has 3 keys and a mirror copies only 100 keys at
+// once. Its size is limited too, because the store accepts requests of up to 1.5 MiB.
 constexpr std::int64_t kLargestBatch = 32;
 constexpr std::size_t kBatchBytes = std::size_t{512} * 1024;
 constexpr std::size_t kNonceSize = 16;
@@ -41,7 +42,7 @@ bool has_nonce(std::string_view receipt, std::string_view nonce) {
 
 Result<void> check_task(const NewTask& task) {
   if (Result<void> valid = session::check_part("the id", task.id); !valid) return valid;
-  // JSON and Python cannot carry such an id unchanged.
+  // Reject invalid UTF-8, because JSON output and the Python client would alter the id.
   if (!is_utf8(task.id)) return Error{Errc::invalid_argument, "the id is not UTF-8"};
   if (task.payload.size() <= Task::kLargestPayload) return {};
   return Error{Errc::invalid_argument, "the payload has " + std::to_string(task.payload.size()) +
@@ -102,7 +103,7 @@ void AddMachine::on_answer(machine::Clocks clocks, const TxnResult& answer) {
   if (batch_start_.read(keys_, answer, key_at(answer, kTail))) plan_write(clocks.now, answer);
 }
 
-// Returns true if the batch still has to be written.
+// Checks the receipt for an earlier write of this batch. Returns true if a write is still needed.
 bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
   for (const Write& write : writes_) {
     if (!has_nonce(receipt.value, write.nonce)) continue;
@@ -122,7 +123,8 @@ bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
 }
 
 void AddMachine::plan_write(Instant now, const TxnResult& answer) {
-  // Counting is slow, so state/tail stores a count. Each later write has added one batch at most.
+  // Counting tasks is slow, so use the count cached in state/tail. Assume that each write since
+  // then has added a full batch.
   const KeyValue& tail = key_at(answer, kTail);
   session::Fields counted = session::Fields::of(tail.value);
   if (counts_tasks_) {
@@ -132,7 +134,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   std::int64_t room = std::max<std::int64_t>(options_.max_backlog, 0) -
                       counted.bounded_number("tasks") -
                       (tail.version - counted.bounded_number("version")) * kLargestBatch;
-  // In a mirrored store, state/tail has a lower version than the one stored with the count.
+  // A mirror copies values but not versions, so in a mirrored store the cached count is unusable.
   const bool is_copy = tail.version < counted.bounded_number("version");
   if (!std::exchange(counts_tasks_, false) && (room < kLargestBatch || is_copy)) {
     counts_tasks_ = true;
@@ -160,7 +162,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
       break;
     }
   }
-  // If an earlier write may still arrive, write even without tasks: a changed receipt blocks it.
+  // Write even an empty batch if an earlier write may still arrive: the new receipt makes it fail.
   if (added.empty() && !is_in_doubt_) {
     if (!write.outcomes.empty()) return finish_batch(now, write.outcomes);
     return fail({Errc::resource_exhausted, "the queue " + keys_.name() +
@@ -168,12 +170,12 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
                                                std::to_string(options_.max_backlog) + " tasks"});
   }
 
-  // Other producers may write first, as long as the backlog surely has room for all batches.
+  // Tolerate concurrent adds, but only as many as fit within max_backlog if each is a full batch.
   txn.compares.push_back(
       {.key = keys_.tail(),
        .relation = Compare::Relation::less,
        .number = tail.version + 1 + std::max<std::int64_t>(room, 0) / kLargestBatch});
-  // A restore lowers the tail's version. Tasks added later would then sort before these tasks.
+  // Fail if a restore has lowered the tail's version, or newer tasks would sort before this batch.
   txn.compares.push_back(
       {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
   txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));
@@ -208,7 +210,7 @@ void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcom
   if (first_ == tasks_.size()) end(std::move(report_));
 }
 
-// The next read shows whether the write was carried out.
+// A full store may apply a write despite its error, so continue and read the receipt to find out.
 bool AddMachine::goes_on_when_full(const Error& refusal) {
   refusal_ = refusal;
   return true;

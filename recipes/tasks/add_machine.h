@@ -13,12 +13,11 @@
 
 namespace conclave::tasks {
 
-// Returns invalid_argument if the id or the payload is not allowed.
 Result<void> check_task(const NewTask& task);
-// Checks each task. The error names the first invalid one.
+// Returns invalid_argument for the first task whose id or payload is not allowed.
 Result<void> check_tasks(const std::vector<NewTask>& tasks);
 
-// The state machine of TaskQueue::add(). Its result is always a report. add_machine.cc explains it.
+// Implements TaskQueue::add(); see add_machine.cc. Errors are returned inside the AddReport.
 class AddMachine final : public machine::TxnLoop<AddReport> {
  public:
   // The tasks must pass check_tasks(). `seed` must never be the same for two calls.
@@ -28,7 +27,7 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
  private:
   struct Write {
     std::string nonce{};
-    std::vector<AddOutcome> outcomes{};  // of the batch's first tasks; the others did not fit
+    std::vector<AddOutcome> outcomes{};  // one per task, omitting tasks beyond max_backlog
   };
 
   Txn next(machine::Clocks clocks) override;
@@ -53,13 +52,13 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
   std::size_t batch_size_ = 0;  // how many tasks the latest read covered
   bool counts_tasks_ = false;   // the next read counts the whole backlog
   std::string receipt_key_;
-  KeyValue receipt_;           // the receipt that all of `writes_` compare against
+  KeyValue receipt_;           // the receipt key as last read; `writes_` require it unchanged
   std::vector<Write> writes_;  // writes with an unknown outcome; at most one is applied
   std::optional<Txn> planned_;
   bool awaits_write_ = false;
   std::optional<Error> refusal_;  // the error with which a full store refused a write
   BatchStart batch_start_;
-  bool counts_added_ = true;  // see batch.h
+  bool counts_added_ = true;  // whether writes update the progress counters of batch.h
 };
 
 }  // namespace conclave::tasks

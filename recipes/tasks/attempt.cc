@@ -8,11 +8,11 @@
 namespace conclave::tasks {
 namespace {
 
-// A transaction may have 128 operations, and the queue needs the others.
+// A transaction may have 128 operations. The queue reserves 8, and the user gets the rest.
 constexpr std::size_t kMostWrites = 120;
 constexpr std::size_t kLongestReason = 1000;
 
-// Stores a checkpoint. Each write compares the claim, and never replaces a newer checkpoint.
+// Stores a checkpoint if the claim key still exists. A delayed write never replaces a newer one.
 class SaveMachine final : public machine::TxnLoop<void> {
  public:
   SaveMachine(const Guard& claim, Put put, std::shared_ptr<session::WriteOrder> order,
@@ -58,7 +58,7 @@ void shorten(std::string& text) {
   text.resize(size);
 }
 
-// The end of `bytes`, as UTF-8 that begins with a whole character.
+// Returns the last kLargestOutput bytes as valid UTF-8, without splitting a character.
 std::string last_of_output(std::string_view bytes) {
   // This cut may split a character, but the second cut below removes the fragment.
   bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * Task::kLargestOutput));
@@ -126,7 +126,7 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
       !result && (machine.is_in_doubt() || result.error().code == Errc::unknown_outcome);
   state_->has_ended = result.has_value();
   if (machine.has_lost_claim()) {
-    // Tell the claim of the loss, which its own machine may not have seen.
+    // The claim key is gone. Report the loss now, because the key's watch may not have fired yet.
     claim_->on_session_lost(claim_->session().why_lost().value_or(not_held(*state_)));
   }
   if (result || is_dropped_) return drop(claim_->executor().now(), [] {});
@@ -138,7 +138,7 @@ void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused)
   if (has_end_under_way_) return done();
   // After this process was paused, the session may have expired without the claim noticing yet.
   if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
-  // There is no claim key to remove, so release() would wait until the deadline for nothing.
+  // No claim key has to be deleted here, so do not let release() wait for the deadline.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
 }

@@ -11,13 +11,13 @@
 
 namespace conclave::tasks {
 
-// Task::save_checkpoint() for any process that knows the claim. `order` may serve several calls.
+// Saves a checkpoint without a Task handle. Several calls may share one `order`.
 void save_checkpoint(Store& store, const Guard& claim, std::string key, std::string bytes,
                      std::shared_ptr<session::WriteOrder> order, const AsyncOptions& options,
                      Handler<void> done);
 
-// A task that a worker has taken; Task passes its calls on to this class. The user must call end()
-// or drop(). No call blocks. Threads: the executor's tasks, unless a method says otherwise.
+// Implements Task: one attempt at a task. The owner must call end() or drop(). No call blocks. Call
+// methods only on the executor, unless noted otherwise.
 class Attempt final : public std::enable_shared_from_this<Attempt> {
  public:
   Attempt(std::shared_ptr<session::Claim> claim, std::shared_ptr<AttemptState> state)
@@ -25,15 +25,15 @@ class Attempt final : public std::enable_shared_from_this<Attempt> {
         state_(std::move(state)),
         checkpoint_order_(std::make_shared<session::WriteOrder>(state_->fence.revision)) {}
 
-  // From any thread.
+  // Any thread may call these three methods.
   const std::shared_ptr<session::Claim>& claim() const { return claim_; }
   const AttemptState& state() const { return *state_; }
   bool valid() const { return claim_->valid() && !state_->is_ending; }
 
-  // Results and errors are those of Task. `options` must have a deadline.
+  // These methods have the same results and errors as Task's. `options` must have a deadline.
   void save_checkpoint(std::string bytes, const AsyncOptions& options, Handler<void> done);
   void end(End end, const AsyncOptions& options, Handler<TxnResult> done);
-  // Releases the claim, for ~Task(). With `is_unused`, the attempt does not count against retries.
+  // Releases the claim without ending the task. With `is_unused`, the attempt is not counted.
   void drop(Instant deadline, std::function<void()> done, bool is_unused = false);
 
  private:

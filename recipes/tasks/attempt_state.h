@@ -15,7 +15,7 @@ namespace conclave::tasks {
 
 // One task's share of the response to the start transaction (step 3 in task_machine.cc).
 struct StartOutcome {
-  TxnResult reads{};  // the answer, with only the reads of this task
+  TxnResult reads{};  // the response, reduced to the reads for this task
   bool is_in_doubt = false;
   Fence lock_fence{};
 };
@@ -23,20 +23,20 @@ struct StartOutcome {
 // What the Worker has to do when a TaskMachine has ended.
 enum class Recovery : std::uint8_t {
   none,
-  take_again,           // the wait has failed with a transient error
-  reopen_lock_session,  // the lock's lease is gone; take again under a new one
-  close_sessions,       // the store was restored, and may have brought back keys of both leases
+  take_again,           // retry the take() call, which hit a transient error
+  reopen_lock_session,  // the lock's lease is gone; get a new lease and retry
+  close_sessions,       // the store was restored; revoke both leases to delete restored keys
 };
 
 struct AttemptState;
 
-// An extra task that one start transaction starts. The Worker hands it to another waiting take.
+// An extra task that a group start has claimed. The Worker hands it to another waiting take() call.
 struct GroupMember {
   std::uint64_t nonce = 0;  // the nonce in the name of the task's slot
   std::shared_ptr<AttemptState> state{};
 };
 
-// What the machines of one attempt share with each other and with the Worker.
+// The state of one attempt, shared by its state machines and the Worker.
 struct AttemptState {
   explicit AttemptState(Keys queue) : keys(std::move(queue)) {}
 
@@ -47,18 +47,18 @@ struct AttemptState {
   Record record{};
   std::string payload{};
   std::optional<std::string> checkpoint{};
-  std::int64_t added_revision = 0;  // tells apart tasks that have had the same id
+  std::int64_t added_revision = 0;  // the task's create revision; differs if its id is added again
   std::int64_t record_revision = 0;
   Fence fence{};
   Instant granted_at{};
 
   std::vector<GroupMember> group{};
-  // Set for a member of a group, whose TaskMachine then begins at the end of step 3.
+  // Set if another take() call has already started this task. TaskMachine then skips steps 1 to 3.
   std::optional<StartOutcome> start{};
 
-  std::atomic<bool> is_ending = false;  // the transaction that ends the attempt may be applied
-  std::atomic<bool> has_ended = false;  // that transaction is known to be applied
-  bool owes_give_back = false;          // the store may count an attempt that was not used
+  std::atomic<bool> is_ending = false;  // a write that ends the attempt may have been sent
+  std::atomic<bool> has_ended = false;  // the store has confirmed the end of the attempt
+  bool owes_give_back = false;          // the attempt must be subtracted from the task's count
   Recovery recovery = Recovery::none;
 };
 

@@ -44,7 +44,7 @@ Tally tally_of(const GetResult& counts, const std::string& prefix) {
   return tally;
 }
 
-// The totals since the queue was created. `batch/start` has those at the start of the batch.
+// Totals since the queue was created. `batch/start` stores their values at the start of the batch.
 struct Totals {
   std::int64_t finished = 0;
   std::int64_t uncounted = 0;  // transactions that have added tasks without counting them
@@ -102,7 +102,7 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
     return read_at(answer, first_read_ + index);
   };
   const bool has_counted = std::exchange(step_, Step::answered) == Step::count_tasks;
-  // The first batch of a queue needs no mark, because all totals are 0.
+  // Do not write `batch/start` if tasks are running, or if the queue is new and all totals are 0.
   if (tail.version == 0 || result(kRunningTasks).count > 0) return true;
   const auto head = leading_integer<std::uint64_t>(key_at(answer, first_read_ + kHead).value, 16);
   if (has_counted) {
@@ -112,7 +112,7 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
     mark_ = Put{mark_key(keys), session::encode_record(totals)};
     return true;
   }
-  // If state/head is below the newest tasks' sequence number, they still wait, unless removed.
+  // If state/head has not reached the newest tasks, and none were removed, the queue is still busy.
   const auto last = session::Fields::of(tail.value).bounded_number(kLastNumber);
   const bool may_be_removed =
       tally_of(result(kCounts), removed_prefix(keys)).last_revision > tail.mod_revision ||

@@ -8,19 +8,19 @@
 #include "conclave/store/types.h"
 #include "conclave/tasks/entries.h"
 
-// Counts the finished tasks of a batch. Everything here is pure.
+// Counts how many tasks have finished since tasks were last added to an idle queue (a "batch").
 //
-// Workers count nothing. Producers count the tasks that they add, and operators those that they
-// remove. Any other task that has left the queue has finished.
+// Producers count the tasks that they add, and operators count the tasks that they remove. So
+// workers need no counter: finished = added - removed - still queued.
 //
-// A count needs no compare, so producers do not hold each other up: a transaction that adds 7 tasks
-// puts the key `batch/added/7`, whose version says how often that has happened.
+// The counters are key versions, so concurrent producers never conflict. For example, adding 7
+// tasks puts the key `batch/added/7`, and its version says how often 7 tasks were added.
 namespace conclave::tasks {
 
 Put count_added(const Keys& keys, std::int64_t tasks);
 // A negative `tasks` corrects the count for tasks whose removal has failed.
 Put count_removed(const Keys& keys, std::int64_t tasks);
-// For a removal from a full store, which refuses puts. The count is unknown until the next batch.
+// Replaces count_removed() if the store is full. The count is then unknown until the next batch.
 Delete forget_counts(const Keys& keys);
 
 // How many tasks of the current batch have finished. `counts` has the keys in `batch/`, and
@@ -30,21 +30,21 @@ std::optional<std::int64_t> finished_in_batch(const Keys& keys, const GetResult&
 
 // Finds out whether a producer's tasks begin a new batch, because no task waits or runs.
 //
-// etcd takes long to count a backlog. So the first read only looks for signs that the queue is
-// busy, and a second read counts the tasks if there are no such signs.
+// Counting a long queue is slow on etcd. So the first read makes cheap checks for a running or
+// waiting task, and only if those find none does a second read count the tasks.
 class BatchStart {
  public:
-  // The field of `state/tail` that has the NUMBER of the tasks that were added last.
+  // The field of `state/tail` that stores the sequence number of the newest tasks.
   static constexpr const char* kLastNumber = "last";
 
   // Appends this check's reads to the producer's `reads`, unless the check is complete.
   void add_reads(const Keys& keys, std::vector<Op>& reads);
-  // Takes the answer to those reads. Returns false if another read is needed.
+  // Interprets the response to add_reads(). Returns false if another read is needed.
   bool read(const Keys& keys, const TxnResult& answer, const KeyValue& tail);
 
-  // The put of `batch/start`, if a batch begins. The producer writes it with its first tasks.
+  // Returns the put of `batch/start` if a new batch begins. Commit it with the first added tasks.
   const std::optional<Put>& mark() const { return mark_; }
-  // Call this when the mark is written, or cannot be.
+  // Call this once mark() has been committed, or if the transaction has no room for it.
   void end();
 
  private:

@@ -16,7 +16,7 @@ EndOutcome outcome_of(End::Kind kind, const EndTraces& traces) {
     return traces.is_queued || traces.has_other_finished ? not_written : unknown;
   }
   if (traces.has_finished || traces.is_abandoned) return not_written;
-  // While a worker keeps its lease, only that worker and an operator's removal delete its claim.
+  // If the lease is still alive, assume that our own write deleted the claim.
   return traces.has_outlived_claim ? unknown : written;
 }
 
@@ -42,7 +42,7 @@ Txn EndMachine::next(Clocks clocks) {
   is_reading_ = refusal_ || (yields() && !tail_version_);
   if (is_reading_) return {.success = std::move(txn.failure)};
   if (end_.kind != End::Kind::finish) {
-    // The worker of an earlier attempt may have changed the record by giving that attempt back.
+    // Compare the record too: an earlier attempt's worker may have corrected the attempt count.
     txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
     txn.success = end_.kind == End::Kind::fail
                       ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)
@@ -95,7 +95,7 @@ void EndMachine::on_answer(Clocks, const TxnResult& answer) {
   record_revision_ = task.mod_revision;
 }
 
-// The claim is gone, so no write of this attempt can arrive any more. Finds out whether one did.
+// The claim is gone, so no delayed write can succeed now. Finds out whether an earlier write did.
 void EndMachine::settle(const TxnResult& answer) {
   const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
   const KeyValue& task = key_at(answer, 1);
@@ -127,7 +127,7 @@ void EndMachine::settle(const TxnResult& answer) {
             " has ended"});
 }
 
-// If the store is full, retry a finish once without the put in done/, since deletes still work.
+// A full store still accepts deletes, so retry finish() once without the put in done/.
 bool EndMachine::goes_on_when_full(const Error& refusal) {
   if (std::exchange(is_store_full_, true) || end_.kind != End::Kind::finish) refusal_ = refusal;
   return true;

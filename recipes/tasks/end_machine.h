@@ -14,32 +14,30 @@ namespace conclave::tasks {
 struct End {
   enum class Kind : std::uint8_t { finish, fail, put_back };
   Kind kind = Kind::finish;
-  Txn writes{};           // for `finish`
-  std::string reason{};   // for `fail`
-  std::string output{};   // for `fail`
-  bool is_quick = false;  // for `put_back`; see kQuickPutBack
+  Txn writes{};           // used only by Kind::finish
+  std::string reason{};   // used only by Kind::fail
+  std::string output{};   // used only by Kind::fail
+  bool is_quick = false;  // the task is put back within kQuickPutBack of its start
 };
 
-// What a read shows of an attempt whose claim is gone.
+// The evidence of how an attempt ended, collected after its claim key has been deleted.
 struct EndTraces {
   bool has_finished = false;        // this attempt has finished the task
   bool has_other_finished = false;  // another attempt has finished the task
   bool is_queued = false;           // the task is still in the queue
-  bool is_abandoned = false;        // the queue treats this attempt as a dead worker's
-  bool has_outlived_claim = false;  // the worker has lost its session or its claim
+  bool is_abandoned = false;        // the queue treats this attempt's worker as dead
+  bool has_outlived_claim = false;  // the worker saw its session expire or its claim key vanish
 };
 enum class EndOutcome : std::uint8_t { written, not_written, unknown };
-// Decides whether a write of step 4 that got no answer has been carried out.
+// Decides whether the write that ends an attempt was applied, after its response was lost.
 EndOutcome outcome_of(End::Kind kind, const EndTraces& traces);
 
-// Step 4 of a worker (see task_machine.cc). Its result is that of the user's writes.
+// Finishes, fails or puts back a task (step 4 in task_machine.cc). Returns the user's Txn results.
 //
-// Invariants:
-// - Each write compares the claim and deletes it, so at most one write of an attempt takes effect.
-// - Only a full store sets `refusal_`, and after that the machine only reads.
+// Each write checks the claim key and deletes it, so at most one write per attempt takes effect.
 class EndMachine final : public machine::TxnLoop<TxnResult> {
  public:
-  // `is_in_doubt`: an earlier EndMachine of this attempt has ended with a write in doubt.
+  // Pass `is_in_doubt` if an earlier call tried to end this attempt and its outcome is unknown.
   EndMachine(std::shared_ptr<AttemptState> state, End end, Instant deadline, bool is_in_doubt);
 
   bool has_lost_claim() const { return has_lost_claim_; }
@@ -57,10 +55,10 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   End end_;
   Record record_;
   std::int64_t record_revision_;
-  std::optional<std::int64_t> tail_version_;  // read only if the task yields
+  std::optional<std::int64_t> tail_version_;  // read only to move the task to the queue's end
   bool is_reading_ = false;                   // the latest transaction has no writes
   bool is_store_full_ = false;
-  std::optional<Error> refusal_;  // a full store's error; the write may be applied anyway
+  std::optional<Error> refusal_;  // set if the store is full; after that, the machine only reads
   bool has_lost_claim_ = false;
 };
 

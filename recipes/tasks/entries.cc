@@ -19,7 +19,7 @@ using session::hex16;
 
 constexpr std::string_view kRetryFolder = "retry/";
 constexpr std::string_view kDeathReason = "its worker has died";
-// With many retries, a record would otherwise grow without a bound.
+// Limits Record::dead_slots, which would otherwise keep growing if a task has many retries.
 constexpr std::size_t kMostDeadSlots = 32;
 
 // The order of the reads in status_txn().
@@ -123,7 +123,7 @@ std::int64_t Record::due_ms() const {
 }
 
 std::chrono::milliseconds Record::pause() const {
-  // Even a millisecond is beyond the longest pause after this many doublings.
+  // After 22 doublings even 1 ms exceeds kLongestPause, so stop there to avoid an overflow.
   const std::int64_t doublings = std::clamp<std::int64_t>(attempts - 1, 0, 22);
   return std::min(std::min(retry_pause, kLongestPause) * (1 << doublings), kLongestPause);
 }
@@ -184,14 +184,14 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
   const bool is_revived = record.state() == TaskState::failed && has_attempt_left(record);
   std::string place = keys.root() + record.place;
   if (still_runs || is_revived) {
-    // A later attempt of another worker may have set the task aside.
+    // If another worker has run the task since, that later attempt decides when the retry is due.
     place = record.slot == slot ? keys.retry(kDueAtOnce, record.order)
                                 : place_after_attempt(keys, record, wall_ms);
   }
   return move_to(keys, std::move(record), place);
 }
 
-// The new key contains the fence, so tasks with the same sequence number take turns.
+// The new key contains the fence, so it sorts behind tasks that were moved to the end earlier.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence) {
   --record.attempts;
   const std::string prefix = hex16(static_cast<std::uint64_t>(number));
@@ -219,7 +219,7 @@ Txn retry_txn(const Keys& keys, const KeyValue& kv) {
 
 Txn remove_txn(const Keys& keys, const KeyValue& kv) {
   Record record = Record::of(kv);
-  // An earlier failure may have left output behind.
+  // A task that has ever failed may have a stale output key, so delete that key too.
   record.has_output = record.has_output || !record.reason.empty();
   return {.compares = {modified_at(kv.key, kv.mod_revision)}, .success = erase(keys, record)};
 }

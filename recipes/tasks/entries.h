@@ -13,20 +13,19 @@
 #include "conclave/store/types.h"
 #include "conclave/tasks/task_queue.h"
 
-// The keys of a task queue, which KEYS.md describes, and the rules by which a task moves between
-// them. Everything here is pure.
+// Builds a task queue's keys (see KEYS.md) and the operations that move a task. No I/O is done.
 namespace conclave::tasks {
 
 // Special due times for keys in `retry/`. They sort before all real times.
 constexpr std::int64_t kDueAfterDeath = 0;
 constexpr std::int64_t kDueAtOnce = 1;
 constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
-// A task goes to the end of the queue when it is put back this many times in a row, each time this
-// soon after its start. Otherwise it would keep all other tasks from starting.
+// If a task is put back this many times in a row, each time within kQuickPutBack of its start, it
+// goes to the end of the queue. Otherwise it would keep all other tasks from starting.
 constexpr std::int64_t kQuickPutBacksToYield = 5;
 constexpr std::chrono::milliseconds kQuickPutBack = std::chrono::seconds(1);
 
-// With an empty argument, a function returns the prefix of its keys.
+// Builds the keys of one queue. Without an id or a slot, a method returns the keys' common prefix.
 class Keys {
  public:
   explicit Keys(std::string_view name);
@@ -64,19 +63,19 @@ class Keys {
   std::string root_;
 };
 
-// The value of `task/ID`, and of the key that `place` names. The two are always written together,
-// so they have the same mod revision.
+// A task's metadata. It is stored twice: in `task/ID`, and in the key that `place` names. One
+// transaction always writes both keys, so they have the same mod revision.
 struct Record {
   std::string id{};
   std::string order{};  // sorts the tasks by arrival; ORDER in KEYS.md
-  std::string place{};  // its key in waiting/, started/, retry/ or failed/, without the root
+  std::string place{};  // the task's key in waiting/, started/, retry/ or failed/, without the root
   std::int64_t attempts = 0;
   std::int64_t deaths = 0;
-  std::vector<std::string> dead_slots{};  // slots counted as deaths; a live worker undoes that
+  std::vector<std::string> dead_slots{};  // the slots of the attempts whose worker is presumed dead
   std::string reason{};
-  // Whether `output/ID` belongs to `reason`. Release 0.9 drops this field and leaves that key.
+  // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
-  std::int64_t quick_put_backs = 0;  // in a row; see kQuickPutBack
+  std::int64_t quick_put_backs = 0;  // how many times in a row the task was put back quickly
   // The remaining fields describe the latest attempt.
   std::string slot{};
   HolderInfo worker{};
@@ -86,34 +85,34 @@ struct Record {
   void describe(session::FieldCodec& codec);
   static Record of(const KeyValue& kv);
   TaskState state() const;
-  std::int64_t due_ms() const;  // of a task in retry/
+  std::int64_t due_ms() const;  // returns 0 unless the task is in retry/
   std::chrono::milliseconds pause() const;
 };
 
-// The operations that store `record` with `key` as its place, and delete its former place.
+// Returns the operations that move the task from its current key, `record.place`, to `key`.
 std::vector<Op> move_to(const Keys& keys, Record record, const std::string& key);
 std::vector<Op> erase(const Keys& keys, const Record& record);
 
-// The operations that end an attempt. The caller must delete the claim key.
+// Each after_*() returns the operations that end an attempt. The caller must delete the claim key.
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
                               std::string output, std::int64_t wall_ms);
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms);
-// Takes back the attempt in `slot`, whether it still runs or was counted as a death. Returns no
-// operations if the record has no such attempt.
+// Removes the attempt in `slot` from the task's attempt count, whether the attempt is running or
+// was recorded as a death. Returns no operations if the record has no such attempt.
 std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::string& slot,
                                   std::int64_t wall_ms);
-// Takes back the attempt that runs, and puts the task behind all waiting ones. `number` is a
-// version that `state/tail` has had during the attempt.
+// Moves a running task to the end of the queue, without counting the attempt. `number` must be a
+// version of `state/tail` that was read during the attempt.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
 
 // Lowers `state/head` to the sequence number `number` if needed, so that workers find the task.
 Txn lower_head(const Keys& keys, const std::string& number);
 
-// An operator's changes. `kv` is `task/ID` or the task's place, and must be unchanged.
+// Retry or remove a task. `kv` has the task's record; the Txn fails if that key has changed since.
 Txn retry_txn(const Keys& keys, const KeyValue& kv);
 Txn remove_txn(const Keys& keys, const KeyValue& kv);
 
-// One read for TaskQueue::status(). It fetches no task.
+// Builds the read for TaskQueue::status(). It counts the tasks without fetching them.
 Txn status_txn(const Keys& keys);
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer);
 TaskInfo info_of(const Record& record);
@@ -123,12 +122,12 @@ Result<void> check_name(std::string_view name);
 Compare none_between(std::string key, std::string range_end);
 Get read_prefix(const std::string& prefix);
 Get count_prefix(const std::string& prefix);
-// The answer to the Get at `index`; an empty one if there is none.
+// Returns the result of the Get at `index`, or an empty result if there is no such Get.
 const GetResult& read_at(const TxnResult& answer, std::size_t index);
-// The first key of that answer, or the one with the given name. An absent key has version 0.
+// Return the first key of the Get at `index`, or look up `key`. A missing key has version 0.
 const KeyValue& key_at(const TxnResult& answer, std::size_t index);
 const KeyValue& key_in(const GetResult& read, const std::string& key);
-// The number with which the key's value begins, or 0.
+// Parses the number at the start of the key's value. Returns 0 if there is no number.
 std::int64_t number_in(const KeyValue& kv);
 void append(std::vector<Op>& ops, std::vector<Op> more);
 

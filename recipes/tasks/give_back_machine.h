@@ -12,9 +12,8 @@
 
 namespace conclave::tasks {
 
-// Takes back an attempt that the store may count although it was not used.
-//
-// Invariant: the attempt has not ended by step 4. Each write compares the record that it has read.
+// Lowers a task's attempt count again if the attempt was lost in an outage, or never reached the
+// user. Must not be used after finish(), fail() or put_back() has succeeded.
 class GiveBackMachine final : public machine::TxnLoop<void>, public session::SessionMember {
  public:
   explicit GiveBackMachine(std::shared_ptr<const AttemptState> state)
@@ -23,7 +22,7 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
   }
 
  private:
-  // The read also deletes the lock's key, so that a delayed step 3 can no longer start the task.
+  // Also delete the lock's key, so that a delayed start transaction can no longer start the task.
   Txn next(machine::Clocks) override {
     is_reading_ = !write_;
     if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);
@@ -33,7 +32,7 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
     if (!is_reading_) return answer.succeeded ? end({}) : void();
     const KeyValue& task = key_at(answer, 0);
     Record record = Record::of(task);
-    // A lost attempt resets the count of quick put-backs.
+    // This attempt did not end in a quick put-back, so reset the count of consecutive put-backs.
     if (record.slot == state_->slot) record.quick_put_backs = 0;
     std::vector<Op> ops = after_giving_back(state_->keys, record, state_->slot, clocks.wall_ms);
     if (ops.empty()) return end({});
@@ -42,7 +41,7 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
   }
   bool goes_on_when_full(const Error&) override { return true; }
   void on_session_lost(const Error&) override {}
-  // If the session deleted the claim, the attempt would count as that of a dead worker.
+  // Keep the session from deleting the claim key, which would make this worker look dead.
   void list_keys(session::KeySet& keys) const override {
     keys.insert(state_->keys.claim(state_->slot));
   }

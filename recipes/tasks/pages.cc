@@ -10,7 +10,7 @@
 namespace conclave::tasks {
 namespace {
 
-// However many keys there are, only about this many reads walk over all of them.
+// Limits how many reads scan to the end of the prefix. With more keys, each such read fetches more.
 constexpr std::int64_t kWideReads = 16;
 constexpr std::int64_t kFewestNames = 2000;
 

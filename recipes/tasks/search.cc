@@ -17,13 +17,13 @@ using session::hex16;
 // The order of the reads in request().
 enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetries, kWaiting };
 
-// A transaction may have 128 operations, of which a move needs three.
+// A transaction may have 128 operations, and moving one task takes three.
 constexpr std::size_t kMostMoves = 40;
-// The window (the range of sequence numbers in one read) narrows if it has more tasks than this.
+// If one read's range of sequence numbers has more tasks than this, the range is halved.
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
 
-// The version of `state/head` from which this generation of `done/` counts first attempts.
+// Returns the version of `state/head` from which starts are counted until done/ is rotated again.
 std::int64_t start_of(const KeyValue& generation) {
   return leading_integer<std::int64_t>(generation.value.substr(generation.value.find(' ') + 1));
 }
@@ -53,7 +53,7 @@ Txn Search::request(std::int64_t wall_ms) {
   return {.success = {
               read_prefix(keys_.state()), read_slots(keys_.started()), read_slots(keys_.claim()),
               first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due)),
-              // No pause is this long, so a clock is wrong. Treat such a task as due.
+              // A due time this far ahead comes from a wrong clock, so treat the task as due.
               first_of(keys_.retry(not_due + 2 * kLongestPause.count()), end), std::move(waiting)}};
 }
 
@@ -98,7 +98,7 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
   return {running > 0 ? Kind::wait : Kind::empty};
 }
 
-// A slot gets its claim in the transaction that starts its task, so a missing claim stays missing.
+// Requeues or fails started tasks that have no claim key. A deleted claim key never comes back.
 SearchResult Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const {
   SearchResult found{Kind::tidy};
   for (const KeyValue& place : read_at(answer, kStarted).kvs) {
@@ -129,7 +129,7 @@ std::optional<SearchResult> Search::forget_old_ids(const GetResult& state) const
                    machine::start_timer(keys_.timer(), bounds_.age)}}};
 }
 
-// Moves the window to state/head. Doubles its width if the first waiting task lay beyond it.
+// Moves the read range to state/head. Widens the range if it has missed the first waiting task.
 void Search::move_window(const GetResult& state, const GetResult& waiting, bool has_read_all) {
   const auto head = leading_integer<std::uint64_t>(key_in(state, keys_.head()).value, 16);
   const std::uint64_t end = window_begin_ + hints_.width;
@@ -143,7 +143,7 @@ void Search::move_window(const GetResult& state, const GetResult& waiting, bool 
   hints_.head = head;
 }
 
-// `places` has one task, or else waiting tasks in their order.
+// Plans the start of the tasks in `places`: either one retry, or consecutive waiting tasks.
 SearchResult Search::start(std::span<const KeyValue> places, const GetResult& state) {
   SearchResult found{.kind = Kind::start};
   std::vector<Compare>& compares = found.txn.compares;
@@ -151,7 +151,8 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // A task that is put back repeatedly gets a key named after its fence, so it starts alone.
+      // Never start a task in a group if it was just put back. If it moves to the end of the queue,
+      // its new key contains its fence, and the tasks of a group share one fence.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
       // state/head will skip the range between the two tasks, so check that it is still empty.
       compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
@@ -161,7 +162,8 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
-  // The version of state/head counts first attempts, so skip it for a task that was put back.
+  // The version of state/head is used to count first attempts. A task that was put back has been
+  // counted already, so do not write state/head for it.
   const Record& first = found.tasks.front();
   if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(found, state);
   return found;
@@ -170,7 +172,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
 void Search::raise_head(SearchResult& found, const GetResult& state) {
   Txn& txn = found.txn;
   txn.compares.push_back(unchanged(state, keys_.head()));
-  // A slow producer may have added a task with a lower sequence number since the read.
+  // Raise state/head only if no slow producer has added an earlier task since our read.
   const std::string first_place = keys_.root() + found.tasks.front().place;
   const auto number = leading_integer<std::uint64_t>(found.tasks.back().order, 16);
   txn.success.emplace_back(
@@ -178,8 +180,8 @@ void Search::raise_head(SearchResult& found, const GetResult& state) {
           .success = {Put{keys_.head(), hex16(number)}}});
   if (found.tasks.size() == 1) return;
   hints_.head = number;
-  // The version of state/head grows by one for the whole group. Lower the generation's starting
-  // version by the number of other tasks, so that all of them are counted.
+  // done/ is rotated after a number of starts, measured by the version of state/head. A group
+  // raises that version by only one, so count the other tasks by lowering the stored baseline.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);

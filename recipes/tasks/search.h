@@ -13,7 +13,7 @@
 
 namespace conclave::tasks {
 
-// The most tasks that one transaction starts. Each needs 9 of its 128 operations.
+// The most tasks that one transaction can start: it may have 128 operations, and a task needs 9.
 constexpr std::size_t kLargestGroup = 13;
 
 // State that all take() calls of one worker share.
@@ -21,12 +21,12 @@ struct Hints {
   std::uint64_t head = 0;     // the sequence number at which to look for waiting tasks
   std::uint64_t width = 16;   // how many sequence numbers one read covers
   std::int64_t revision = 0;  // the highest store revision seen
-  std::vector<std::uint64_t> group_nonces{};  // one for each take that waits to join a group
+  std::vector<std::uint64_t> group_nonces{};  // one nonce per call waiting for a group start
   Instant no_groups_until = Instant::min();   // set when the store refuses a group start
-  std::optional<Error> outage{};  // why the latest request got no answer, if it got none
+  std::optional<Error> outage{};  // set if the latest request failed with a transient error
 };
 
-// A generation of `done/` ends after this many first attempts, or after this time.
+// The older of the two `done/` folders is emptied after this many first attempts, or this time.
 struct DoneBounds {
   std::int64_t tasks = 100'000;
   std::chrono::milliseconds age = std::chrono::hours(24);
@@ -35,10 +35,10 @@ struct DoneBounds {
 struct SearchResult {
   enum class Kind : std::uint8_t {
     read_again,
-    tidy,   // `txn` moves the tasks of dead workers, or forgets old ids
-    start,  // `tasks` may start, if the compares of `txn` hold and its operations are carried out
-    wait,   // for a change, or for `pause`
-    empty,  // no task waits, runs or pauses
+    tidy,   // commit `txn`, which requeues dead workers' tasks or deletes old finished ids
+    start,  // start `tasks`, in a transaction that includes `txn`
+    wait,   // wait until the queue changes, or until `pause` has passed
+    empty,  // every task has finished or failed
   };
   Kind kind = Kind::read_again;
   Txn txn{};
@@ -46,16 +46,16 @@ struct SearchResult {
   std::optional<std::chrono::milliseconds> pause{};
 };
 
-// Finds out what a worker should do next. etcd counts all keys of a range whatever the limit, so
-// the usual read covers only a few waiting tasks, and only the retries that are due.
+// Decides what a worker should do next. etcd scans a whole range even if the read has a limit, so a
+// search normally reads only a short range of waiting tasks, and only the retries that are due.
 class Search {
  public:
   Search(Keys keys, Hints& hints, DoneBounds bounds)
       : keys_(std::move(keys)), hints_(hints), bounds_(bounds) {}
 
-  // The caller may append reads of its own.
+  // Returns the next read to send. The caller may append its own reads.
   Txn request(std::int64_t wall_ms);
-  // Takes the answer to the latest request().
+  // Interprets the response to the latest request().
   SearchResult read(const TxnResult& answer, std::int64_t wall_ms);
 
  private:

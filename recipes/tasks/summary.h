@@ -17,20 +17,20 @@
 
 namespace conclave {
 
-// The counts of a queue, and a few of its tasks. Its size does not depend on the backlog.
+// A queue's counts, and a sample of its tasks. The record stays small however long the queue is.
 struct TaskQueueRecord {
   static constexpr std::int64_t kSampleSize = 50;
-  // Up to this many failed tasks, the sample has the newest ones. Sorting loads all of them.
+  // Sorting failed tasks by age loads all of them, so the sample is sorted only up to this many.
   static constexpr std::int64_t kSortedMax = 10'000;
 
   TaskQueueStatus status{};
   std::vector<TaskInfo> running{};
   std::vector<TaskInfo> failed{};
-  // The revision at which each of `failed` was set aside, by its id. The console retries a task
-  // only if the failure that it has shown is still the last one.
+  // Maps the id of each task in `failed` to the revision at which it failed. The console uses this
+  // to refuse a retry if the task has failed again since the page showed it.
   std::map<std::string, std::int64_t> failed_at{};
 
-  // Includes retrying and abandoned tasks, since operators need not tell those apart.
+  // Includes retrying and abandoned tasks, because to an operator they are all waiting to run.
   std::int64_t waiting() const { return status.unfinished() - status.running; }
   bool lacks_worker() const { return waiting() > 0 && !status.has_worker() && !status.paused; }
 };
@@ -39,7 +39,7 @@ inline std::string counted_tasks(std::int64_t count) {
   return std::to_string(count) + (count == 1 ? " task" : " tasks");
 }
 
-// "12 waiting, 3 running, 0 failed; 4 workers, limit 3, paused"
+// Returns text such as "12 waiting, 3 running, 0 failed; 4 workers, limit 3, paused".
 inline std::string task_counts_text(const TaskQueueStatus& status) {
   return std::to_string(TaskQueueRecord{status}.waiting()) + " waiting, " +
          std::to_string(status.running) + " running, " + std::to_string(status.failed) +
@@ -79,7 +79,7 @@ inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue
   return out;
 }
 
-// Errors: not_found: the queue has never been used.
+// Returns the queue's status, or not_found if the queue has never been used.
 inline Result<TaskQueueStatus> existing_queue_status(const TaskQueue& queue) {
   Result<TaskQueueStatus> status = queue.status();
   if (!status || status->exists) return status;

@@ -29,7 +29,7 @@ Executor& executor_of(const std::shared_ptr<Attempt>& attempt) {
   return checked(attempt).claim()->executor();
 }
 
-// These two run `call(options, handler)` on the executor.
+// call_and_wait() and call_later() run `call(options, handler)` on the executor.
 template <class T, class Call>
 Result<T> call_and_wait(Executor& executor, Timeout timeout, Call call) {
   const Instant deadline = timeout.deadline_from(executor.now());

@@ -26,23 +26,23 @@ class Attempt;
 // One attempt at a task, which TaskWorker (task_worker.h) has taken. End it with finish(), fail()
 // or put_back(). Move-only.
 //
-// If you destroy the handle without ending it, the task is treated as if this process had died: the
-// attempt is used, and the next worker takes the task over. The destructor waits up to a second.
+// If you destroy the handle without ending it, the queue acts as if this process had died: the
+// attempt counts, and another worker takes the task over. The destructor blocks for up to a second.
 //
-// If the handle is lost with its session, as in an outage, the attempt is not used. The library
-// tells the queue so in the background, as soon as the cluster is reachable again.
+// If the session is lost, for example in an outage, the attempt does not count against the task's
+// retries. The library corrects the count in the background once the cluster is reachable again.
 //
-// Caveat: a task runs at least once, so its work should be idempotent. A process that is paused for
-// longer than its session's TTL works on beside the worker that has taken its task over. The store
-// refuses its finish(), its checkpoints and its txn(). Other resources need fence() for that.
+// Caveat: a task may run more than once, so make its work idempotent. If a process is paused beyond
+// its session's TTL, it may resume while another worker runs its task. The store then rejects the
+// old handle's finish(), checkpoints and txn(). Protect other resources with fence().
 //
 // Threads: any thread may call any method, but do not move or destroy the handle while another
-// thread uses it. A moved-from handle may only be destroyed, assigned to, or asked valid().
+// thread uses it. After a move, you may only destroy the handle, assign to it, or call valid().
 class [[nodiscard]] Task {
  public:
   static constexpr std::size_t kLargestPayload = std::size_t{64} * 1024;
   static constexpr std::size_t kLargestCheckpoint = std::size_t{1024} * 1024;
-  // How long a call that writes tries again by default while the cluster is unreachable.
+  // By default, a write is retried for this long while the cluster is unreachable.
   static constexpr std::chrono::seconds kTimeout{30};
   static constexpr std::size_t kLargestOutput = 2048;
 
@@ -52,19 +52,19 @@ class [[nodiscard]] Task {
 
   const std::string& id() const CONCLAVE_LIFETIME_BOUND;
   const std::string& payload() const CONCLAVE_LIFETIME_BOUND;
-  // 1 for the first attempt. An attempt that was not used leaves its number to the next one.
+  // The attempt's number, from 1. Attempts that were put back or lost in an outage do not count.
   std::int64_t attempt() const;
-  // Whether a failure of this attempt sets the task aside.
+  // Returns true if the task has no retries left, so fail() would mark it as failed.
   bool is_last_attempt() const;
-  // Why the task has last failed, also if an operator has retried it since. Empty if it never has.
+  // The reason for the task's latest failure, or empty. An operator's retry does not clear it.
   const std::string& last_failure() const CONCLAVE_LIFETIME_BOUND;
-  // What earlier attempts had saved when this one began; nullopt: nothing.
+  // The task's checkpoint at the start of this attempt, or nullopt if none was saved.
   const std::optional<std::string>& checkpoint() const CONCLAVE_LIFETIME_BOUND;
 
-  // These methods work like a lock's; see session/holding.h. The fence is higher than that of every
-  // earlier attempt. Different tasks share a fence only with TaskWorkerOptions::group_starts. The
-  // handle is also lost if an operator removes the task, or the store is restored. An overdue
-  // heartbeat counts as the worker's death, and so uses the attempt.
+  // These methods work like a lock's; see session/holding.h. Each attempt at a task has a higher
+  // fence than the previous attempt. Two tasks can share a fence only with group_starts. The handle
+  // is also lost if an operator removes the task, or the store is restored. A missed heartbeat
+  // counts as the worker's death, and uses up the attempt.
   Fence fence() const;
   bool valid() const;
   Instant valid_until() const;
@@ -73,56 +73,55 @@ class [[nodiscard]] Task {
   void async_lost(AsyncOptions options, Handler<void> done) const;
   void heartbeat(Timeout within) const;
   Guard guard() const;
-  // For guarded writes during the task. Its commit_and_release() is refused; use finish().
+  // A transaction guarded by this attempt. It refuses commit_and_release(); use finish() instead.
   GuardedTxn txn() const;
 
-  // Saves the task's progress for later attempts, in a format of your choice. Errors: not_held: the
-  // handle is lost or has ended. invalid_argument: more than kLargestCheckpoint. unavailable:
-  // nothing was written in time. unknown_outcome: the checkpoint may still be stored, but never in
-  // place of one that you have saved since. resource_exhausted: the store is full. Of two calls
-  // that overlap in time, either may win.
+  // Saves the task's progress for later attempts, in any format. If two calls overlap, either may
+  // win. Errors: not_held: the handle is lost or has ended. invalid_argument: `bytes` exceeds
+  // kLargestCheckpoint. unavailable: nothing was written in time. resource_exhausted: the store is
+  // full. unknown_outcome: the write may still be applied, but never over a newer checkpoint.
   Result<void> save_checkpoint(std::string bytes, Timeout timeout = kTimeout) const;
 
-  // Lets another process, such as a child, read and save the checkpoint for as long as this attempt
-  // lasts. The token is one line of text. Errors: as above; invalid_argument: that is no token.
+  // The token is a line of text that lets another process read and save the checkpoint during this
+  // attempt. Errors: those of save_checkpoint(); invalid_argument: the token is malformed.
   std::string token() const;
   static Result<std::optional<std::string>> read_checkpoint(Store& store, std::string_view token,
                                                             Timeout timeout = kTimeout);
   static Result<void> save_checkpoint(Store& store, std::string_view token, std::string bytes,
                                       Timeout timeout = kTimeout);
 
-  // The three ways to end the attempt. Each blocks until the store has answered, and repeats its
-  // request safely if an answer is lost. valid() turns false before anything is sent, and lost()
-  // does not fire unless the handle is lost first. Errors:
+  // finish(), fail() and put_back() end the attempt. They block until the store responds, and retry
+  // safely if a response is lost. valid() turns false before anything is sent. Ending the attempt
+  // does not trigger lost(). Errors:
   //
   //   not_held             the handle was lost or had ended; this call has written nothing
-  //   unknown_outcome      no answer in time; call again to learn the outcome, or drop the handle.
-  //                        Once the handle is lost, the queue may forget it, so limit your tries.
-  //                        If a condition of finish() fails meanwhile, the lost request could still
-  //                        succeed later. Only fail() or put_back() then settles the attempt.
+  //   unknown_outcome      no response in time. Call again for the outcome, or drop the handle.
+  //                        Limit your tries: once the handle is lost, you may never find out.
+  //                        If a repeated finish() fails a compare, the first request may still
+  //                        succeed later. Call fail() or put_back() to get a definite outcome.
   //   any other            nothing was written, and the handle is valid again unless it is lost
 
-  // Removes the task and its checkpoint from the queue. The same transaction carries out
-  // `writes.success`, which may have 120 operations, so those are committed at most once for a
-  // task. The result has their results, unless the first answer was lost. If one of
-  // `writes.compares` fails, the error is mismatch. `writes.failure` must be empty.
+  // Removes the task and its checkpoint from the queue. The same transaction runs `writes.success`
+  // (up to 120 operations), so your writes are committed at most once per task. Returns their
+  // results, or no results if the first response was lost. If one of `writes.compares` fails, the
+  // error is mismatch. `writes.failure` must be empty.
   //
   // While the store is full, finish() succeeds unless `writes` has a put. The queue then does not
   // remember the id for AddOptions::skip_done.
   Result<TxnResult> finish(Txn writes = {}, Timeout timeout = kTimeout);
-  // Uses the attempt. The task keeps its checkpoint, and is tried again after a pause. After the
-  // last attempt it is set aside with `reason`, of which the first 1,000 bytes are kept.
+  // Counts the attempt as failed. The task keeps its checkpoint, and is retried after a delay. With
+  // no retries left, it is marked as failed. The queue stores the first 1,000 bytes of `reason`.
   Result<void> fail(std::string reason, Timeout timeout = kTimeout);
-  // The same, and the last kLargestOutput bytes of `output` are kept as UTF-8 text, such as the end
-  // of a log. TaskQueue::details() has them until the task fails again or leaves the queue.
+  // Like fail(), but also stores the last kLargestOutput bytes of `output`, such as a log, as
+  // UTF-8. TaskQueue::details() returns that text until the task fails again or leaves the queue.
   Result<void> fail_with_output(std::string reason, std::string output, Timeout timeout = kTimeout);
-  // For an orderly stop: the task keeps its checkpoint and its attempt, and starts next. A task
-  // that is put back five times in a row, each within a second of its start, goes behind the
-  // waiting tasks instead.
+  // Returns the task to the front of the queue, for a graceful shutdown. The checkpoint is kept,
+  // and the attempt does not count. If a task is put back five times in a row, each time within a
+  // second of its start, it goes to the end of the queue instead.
   Result<void> put_back(Timeout timeout = kTimeout);
 
-  // The same with a handler; see session/handler.h. Without a deadline they try for kTimeout. The
-  // handle may be destroyed meanwhile.
+  // Asynchronous versions of the calls above; see session/handler.h. The default timeout is
+  // kTimeout. You may destroy the handle while a call is in progress.
   void async_save_checkpoint(std::string bytes, AsyncOptions options, Handler<void> done) const;
   void async_finish(Txn writes, AsyncOptions options, Handler<TxnResult> done);
   void async_fail(std::string reason, AsyncOptions options, Handler<void> done);

@@ -7,12 +7,12 @@
 //   4. ends the task in one transaction, which checks the claim and carries the user's writes
 //      (end_machine.cc).
 //
-// Only the lock's holder adds a claim, so the claims that it has counted can only become fewer, and
-// the limit holds. A dead worker's claim goes with its lease. More tasks are then started than
-// claimed, and step 2 makes those free again.
+// A claim is a key that marks a task as running. Only the lock's holder adds claims, so their
+// number cannot grow between steps 2 and 3, and the limit holds. When a worker dies, its claims
+// expire with its lease. Step 2 finds started tasks without a claim, and queues them again.
 //
-// With TaskWorkerOptions::group_starts, one take leads a group of the worker's takes. It alone does
-// steps 1 to 3, and its step 3 also starts the next waiting tasks, for the group's other members.
+// With TaskWorkerOptions::group_starts, one take() call, the group's leader, runs steps 1 to 3. Its
+// step 3 also starts tasks for the worker's other waiting calls, the group's members.
 
 #include "conclave/tasks/task_machine.h"
 
@@ -33,10 +33,10 @@ namespace {
 using session::WatchId;
 using Kind = SearchResult::Kind;
 
-// The lock's machine uses the watch ids below this one.
+// Watch ids below kFirstWatch are reserved for the lock's state machine.
 constexpr std::uint32_t kFirstWatch = 2;
 constexpr std::uint32_t kWatches = 4;
-// Both branches of step 3 end with these reads for each task.
+// Both branches of the start transaction (step 3) end with these reads for each task.
 enum ReadOfTask : std::uint8_t { kReadClaim, kReadPlace, kReadTask, kReadPayload, kReadCheckpoint };
 constexpr std::size_t kReadsOfStart = kReadCheckpoint + 1;
 constexpr Duration kPauseAfterRefusedGroup = std::chrono::minutes(1);
@@ -47,7 +47,7 @@ std::string slot_of(LeaseId lease, std::uint64_t nonce) {
   return hex(static_cast<std::uint64_t>(lease)) + "-" + hex(nonce);
 }
 
-// The lock's machine may ignore the session's expiry, because step 3 compares the lock's key.
+// Hides the session's expiry from the lock. This is safe because step 3 checks the lock's key.
 Moment for_lock(Moment moment) {
   moment.valid_until = Instant::max();
   return moment;
@@ -75,7 +75,7 @@ TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<A
   state_->lock_key = lock_.key();
 }
 
-// Step 1: take the lock. Its machine runs inside this one.
+// Step 1: take the queue's lock. This class drives the lock's state machine, `lock_`.
 void TaskMachine::start(Moment moment) {
   phase_ = Phase::waiting;
   if (const std::optional<StartOutcome>& outcome = state_->start) {
@@ -94,7 +94,8 @@ void TaskMachine::follow_lock(Moment moment) {
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (auto* request = std::get_if<session::SendTxn>(&action)) {
       lock_request_ = request->request;
-      // The lock's reads may come from a member that lags.
+      // A response with a lower revision than we have seen normally means that the store was
+      // restored. Skip that check for the lock's reads, because a lagging member may answer them.
       seen_revision_ = is_read_only(request->txn) ? 0 : hints_->revision;
       send(moment.now, std::move(request->txn));
     } else if (auto* ended = std::get_if<session::Ended>(&action)) {
@@ -106,7 +107,7 @@ void TaskMachine::follow_lock(Moment moment) {
     }
   }
   if (lock_.phase() != Phase::holding) return;
-  // The lock's machine has done its part. Its key stays until step 3, or until we leave.
+  // We hold the lock, so stop its state machine. Delete its key only in step 3 or in leave().
   lock_.release();
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (auto* removal = std::get_if<session::RemoveKey>(&action)) {
@@ -178,7 +179,7 @@ void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
   send(moment.now, std::move(found.txn));
 }
 
-// Each transaction that adds tasks puts a key in state/. Watching that avoids receiving payloads.
+// Watches state/ to learn of new tasks: every add writes there, and its events have no payloads.
 void TaskMachine::wait_for_change(Moment moment, std::int64_t revision, const SearchResult& found) {
   if (changed_revision_ > revision) return search(moment);
   look_at_ = next_look(moment.now);
@@ -214,12 +215,12 @@ void TaskMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
 
 // Step 3: start the task, and release the lock.
 //
-// Both branches delete the lock's key, and the first one requires it. So if the answer is lost, the
-// same transaction can be sent again: whichever arrives first decides, and the claim shows how.
+// The transaction requires the lock's key, and both branches delete that key. So it can succeed
+// only once, and is safe to resend. The claim key then shows whether an earlier try succeeded.
 void TaskMachine::start_task(Moment moment, SearchResult found) {
   if (!moment.session_valid())
     return leave({Errc::session_lost, "the session ran out while waiting"});
-  // conclaved recognizes a release by its first operation, and lets the next writes share a sync.
+  // Delete the lock's key first: conclaved then detects a lock release, and batches its disk syncs.
   Txn& txn = start_txn_ = {.compares = std::move(found.txn.compares),
                            .success = {Delete{lock_.key()}},
                            .failure = {Delete{lock_.key()}}};
@@ -234,14 +235,15 @@ void TaskMachine::start_task(Moment moment, SearchResult found) {
     add_to_start(moment, *member.state, std::move(task));
     state_->group.push_back(member);
   }
-  txn.success.insert(txn.success.end(), txn.failure.begin() + 1, txn.failure.end());  // the reads
+  // Copy the failure branch's reads to the success branch.
+  txn.success.insert(txn.success.end(), txn.failure.begin() + 1, txn.failure.end());
   stop_watches();
   step_ = Step::start;
   look_at_ = Instant::max();
   send(moment.now, txn);
 }
 
-// The operations are not nested, because etcd 3.4 does not check the rights of nested ones.
+// Avoids nested transactions, because etcd 3.4 does not check permissions inside them.
 void TaskMachine::add_to_start(Moment moment, AttemptState& state, Record task) {
   ++task.attempts;
   task.slot = state.slot;
@@ -286,7 +288,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   const KeyValue& checkpoint = key_at(answer, kReadCheckpoint);
   const bool is_ours =
       answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
-  // Only a restore brings back the task of a slot whose attempt has ended.
+  // An earlier attempt deleted this slot's keys. If they exist again, the store was restored.
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});
@@ -309,11 +311,8 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   actions_.emplace_back(session::Granted{state_->fence});
 }
 
-// The rest of this file handles lost answers, lost keys, a full store, a restore, and the waits
-// that end without a task.
-
-// The lock's holder may wait for a task for ever. So try_take() and `until_empty`, which return
-// when there is no task, also poll the queue while they wait for the lock.
+// An idle worker can hold the lock forever while it waits for a task. try_take() and `until_empty`
+// must still return if there is no task, so they poll the queue while they wait for the lock.
 Instant TaskMachine::next_look(Instant now) const {
   if (take_.only_if_free) return now + kLookOfTry;
   return take_.until_empty ? now + kLookUntilEmpty : Instant::max();
@@ -362,7 +361,7 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
     is_start_in_doubt_ = true;
   }
   if (is_transient || step_ == Step::hold) return retry(now, error);
-  // The store may allow fewer operations than a group needs.
+  // The group may have exceeded the store's limit on operations. Start tasks singly for a while.
   if (!is_full && !state_->group.empty()) {
     expect_refusal();
     hints_->no_groups_until = now + kPauseAfterRefusedGroup;
@@ -389,7 +388,7 @@ void TaskMachine::watch_claim(std::int64_t revision) {
 
 void TaskMachine::on_claim_gone(Moment moment) {
   stop_watches();
-  // Step 4 may have deleted the claim, and only the answer to step 4 can tell.
+  // Our own finish(), fail() or put_back() may have deleted the claim. Check again later.
   if (state_->is_ending) {
     retry_at_ = moment.now + machine::kRequestTimeout / 10;
     return;
@@ -417,7 +416,7 @@ void TaskMachine::lose(Error reason) {
   actions_.emplace_back(session::ClaimLost{std::move(reason)});
 }
 
-// Without step 4 the task stays in started/, where the next search treats it as a dead worker's.
+// Deletes the claim of an unfinished attempt. The next search then treats the worker as dead.
 void TaskMachine::release() {
   if (phase_ != Phase::holding) return;
   phase_ = Phase::ended;
@@ -452,7 +451,7 @@ void TaskMachine::settle_abandoned(const Result<TxnResult>& answer) {
   stop_lock();
 }
 
-// Passes on the last actions of the lock's machine, which remove its key and stop its watches.
+// Forwards the lock machine's final actions, which delete its key and stop its watches.
 void TaskMachine::stop_lock() {
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (!std::holds_alternative<session::Ended>(action)) actions_.push_back(std::move(action));
@@ -466,13 +465,14 @@ void TaskMachine::stop_watches() {
   }
 }
 
-// Before step 3, a claim in our slot can only be that of an earlier task.
+// Lists the claim keys that the session must not delete. Before step 3 our own claim key is left
+// out, because it could only be left over from an earlier task in this slot.
 void TaskMachine::list_keys(session::KeySet& keys) const {
   if (step_ == Step::start || step_ == Step::hold) keys.insert(claim_key_);
   for (const GroupMember& member : state_->group) keys.insert(keys_.claim(member.state->slot));
 }
 
-// A slot may be used again only if no record names it, and no late request can write its keys.
+// The slot can be reused only if no task refers to it, and no delayed request can write its keys.
 bool TaskMachine::ended_cleanly() const {
   const bool is_slot_free = step_ == Step::hold ? state_->has_ended.load() : step_ != Step::start;
   return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ &&

@@ -31,11 +31,11 @@ struct TakeConfig {
 // Takes a task (steps 1 to 3 in task_machine.cc), and then watches the task's claim key.
 //
 // Invariants, which timer() checks:
-// - The holder of a task has left the queue's lock.
-// - A start can be in doubt, and a group can exist, only from step 3 on.
+// - While the machine holds a task, it does not hold the queue's lock.
+// - Before step 3, `is_start_in_doubt_` is false and the group is empty.
 class TaskMachine final : public session::ClaimMachine {
  public:
-  // `lease` is that of the task, and `lock_lease` that of the queue's lock.
+  // The task's claim key is attached to `lease`, and the key in the queue's lock to `lock_lease`.
   TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<AttemptState> state,
               std::shared_ptr<Hints> hints, LeaseId lease, LeaseId lock_lease, std::uint64_t nonce);
 
@@ -87,7 +87,7 @@ class TaskMachine final : public session::ClaimMachine {
   Step step_ = Step::lock;
 
   session::TurnMachine lock_;
-  std::uint64_t lock_request_ = 0;  // lock_'s id of the latest request; 0: lock_ did not send it
+  std::uint64_t lock_request_ = 0;  // id of the pending request if lock_ sent it, otherwise 0
   Fence lock_fence_;
   std::optional<session::RemoveKey> lock_removal_;  // set while we hold the lock
 

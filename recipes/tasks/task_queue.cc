@@ -36,7 +36,7 @@ Result<TxnResult> commit(Store& store, const std::string& name, Txn txn) {
   return session::commit(store, std::move(txn));
 }
 
-// The first result is the task's record, and those of `more` follow.
+// Reads the task's record, followed by the reads in `more`. Fails with not_found if there is none.
 Result<TxnResult> read_task(Store& store, const std::string& name, const std::string& id,
                             std::vector<Op> more = {}) {
   more.emplace(more.begin(), Get{.key = Keys(name).task(id)});
@@ -68,7 +68,7 @@ std::vector<TaskInfo> infos_of(const Keys& keys, const std::vector<KeyValue>& re
   return infos;
 }
 
-// One nested transaction for each task, so that a task that has changed does not stop the others.
+// Uses one nested transaction per task, so that a conflict on one task does not fail the others.
 Txn change_each(const Keys& keys, const std::vector<KeyValue>& records, Change change) {
   Txn txn;
   for (const KeyValue& kv : records) txn.success.emplace_back(change(keys, kv));
@@ -88,7 +88,7 @@ Result<std::int64_t> retry_tasks(Store& store, const Keys& keys,
   return count_changed(session::commit(store, change_each(keys, records, tasks::retry_txn)));
 }
 
-// The same transaction counts the tasks as removed, so that they never look finished (batch.h).
+// Also updates the removal counter in batch.h. Otherwise removed tasks would count as finished.
 Result<std::int64_t> remove_tasks(Store& store, const Keys& keys,
                                   const std::vector<KeyValue>& records) {
   Txn txn = change_each(keys, records, tasks::remove_txn);
@@ -111,7 +111,7 @@ struct Changed {
   std::int64_t missed = 0;  // tasks that changed between the read and the write
 };
 
-// Makes a single pass, so it ends even if workers keep moving tasks below `prefix`.
+// Applies `change` to each task below `prefix`. It makes one pass, so it ends even on a busy queue.
 Result<Changed> change_all(Store& store, const std::string& name, const std::string& prefix,
                            decltype(&remove_tasks) change) {
   if (const Result<void> valid = tasks::check_name(name); !valid) return valid.error();
@@ -342,7 +342,7 @@ Result<std::int64_t> TaskQueue::remove_all(TaskState state) const {
 
 Result<std::int64_t> TaskQueue::clear() const {
   const Keys keys(name_);
-  // The running tasks come last, or else their workers would start one waiting task after another.
+  // Remove running tasks last. Otherwise their workers would keep starting the waiting tasks.
   const std::string prefixes[] = {keys.waiting(), keys.retry(), keys.task()};
   for (std::int64_t removed = 0;;) {
     std::int64_t missed = 0;
@@ -384,7 +384,7 @@ Result<void> TaskQueue::remove_queue() const {
       commit(*store_, name_,
              {.compares = {tasks::none_between(keys.task(), prefix_end(keys.task())),
                            tasks::none_between(keys.worker(), prefix_end(keys.worker()))},
-              // With `prev_kv`, the timer's lease is revoked too.
+              // `prev_kv` makes commit() also revoke the lease of the timer key.
               .success = {Delete{.key = keys.timer(), .prev_kv = true},
                           Delete{keys.root(), prefix_end(keys.root())}}});
   if (!answer) return answer.error();
@@ -409,7 +409,7 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
   Executor& executor = store_->executor();
   const Instant began = executor.now();
   const Instant deadline = options.deadline.value_or(Instant::max());
-  // Even a deadline that has passed allows one reading.
+  // Allow time for one status read, even if the deadline has already passed.
   const Instant last_answer_at = std::max(deadline, began + 2 * kStatusInterval);
   std::mutex mutex;
   std::condition_variable_any never;

@@ -21,47 +21,47 @@ class Worker;
 }
 
 struct TaskWorkerOptions {
-  // How many tasks may run at once, on all workers together. It is stored only if the queue has no
-  // limit yet. After that only TaskQueue::set_limit() changes the limit, so a worker that restarts
-  // does not undo an operator's change. TaskQueue::status() has the limit in force. 0: store none.
+  // How many tasks may run at once across all workers; 0 leaves the limit unset. The worker stores
+  // this value only if the queue has no limit yet, so a restart does not undo an operator's
+  // TaskQueue::set_limit(). TaskQueue::status() returns the current limit.
   std::int64_t initial_limit = 0;
-  // How often a task is tried again if it fails or its worker dies. The options of the worker that
-  // has made the attempt decide.
+  // How many times a task is retried after it fails or its worker dies. If workers have different
+  // values, the queue uses the value of the worker that ran the failed attempt.
   std::int64_t retries = 3;
   // The pause after the first failure. It doubles with each attempt, but not beyond an hour.
   std::chrono::milliseconds retry_pause{5000};
-  std::string label{};  // TaskQueue::list() shows it
-  // Lets one transaction start tasks for up to 13 takes that wait at the same time. If many threads
-  // share this worker and tasks are short, that is several times as fast. Caveat: tasks that start
-  // together have the same fence, so do not use a fence alone as a name. A later attempt at a task
-  // still has a higher fence than the earlier attempts at that task.
+  std::string label{};  // describes this worker in TaskQueue::list()
+  // Lets one transaction start tasks for up to 13 concurrent take() calls. This is several times as
+  // fast if many threads share this worker and tasks are short. Caveat: tasks that start together
+  // have the same fence, so do not use the fence as a unique id. Each new attempt at a task still
+  // gets a higher fence than the previous attempt.
   bool group_starts = false;
 };
 
 struct TakeOptions {
   std::stop_token stop{};
-  std::optional<Instant> deadline{};  // if it has passed, take() acts as try_take()
-  // Fail with not_found once no task waits, runs or pauses before a retry. Failed tasks do not
-  // count. The worker waits for the tasks of other workers, since it may have to take one over.
+  std::optional<Instant> deadline{};  // with a past deadline, take() acts like try_take()
+  // Fail with not_found once every task has finished or failed. While other workers still run
+  // tasks, take() keeps waiting, because it may have to take over one of their tasks.
   bool until_empty = false;
 };
 
 // Takes tasks from a queue (task_queue.h). Its algorithm is in the source file
 // recipes/tasks/task_machine.cc.
 //
-// Promises: no two valid handles have the same task, on the conditions of a Mutex, and no task
-// starts beyond the limit. A dead worker's task starts first, when that worker's session has
-// expired. Then come tasks that were put back, retries that are due, and new tasks in their order.
-// From a task's second death on, it pauses as after a failure. A new task wakes one idle worker.
+// Promises: a task has at most one valid handle, under the same assumptions as a Mutex. No task
+// starts beyond the limit. A new task wakes only one idle worker. Tasks start in this order: tasks
+// of dead workers (once their session expires), tasks that were put back, retries that are due, and
+// new tasks. If workers die on a task more than once, the task waits as after a failure.
 //
-// Use a lasting session (session.h), and the worker outlasts every outage. Keep one TaskWorker for
-// as long as you take tasks, because the queue counts these objects as its workers. From its first
-// take() on, each has a second lease with a TTL of 5 s. A worker that freezes while it waits for a
-// task delays the others by that time.
+// With a lasting session (session.h), the worker survives any outage. Reuse one TaskWorker for all
+// your take() calls, because the queue counts each object as a worker. The first take() creates a
+// second lease, with a TTL of 5 s, for the queue's lock. So a worker that freezes while it waits
+// for a task blocks the other workers for up to 5 s.
 //
-// Threads: any, and several at once; each take() gets a task of its own. Lifetime: the Session
-// should outlive the worker. Tasks may outlive it. The destructor ends waiting calls with
-// cancelled, and waits up to 2 s for the cluster.
+// Threads: several threads may call take() at once, and each gets a different task. Lifetime: the
+// Session should outlive the worker. A Task may outlive the worker. The destructor cancels waiting
+// calls, and waits up to 2 s for the cluster.
 //
 //   TaskWorker worker(session, "videos", {.initial_limit = 3});
 //   while (Result<Task> task = worker.take({.stop = stop, .until_empty = true})) {
@@ -71,7 +71,7 @@ struct TakeOptions {
 //   }
 class TaskWorker {
  public:
-  // Sends nothing. A name or an option that is invalid makes every take fail with invalid_argument.
+  // Sends no request. If the name or an option is invalid, take() fails with invalid_argument.
   TaskWorker(Session& session, std::string name, TaskWorkerOptions options = {});
   TaskWorker(const TaskWorker&) = delete;
   TaskWorker& operator=(const TaskWorker&) = delete;
@@ -79,10 +79,10 @@ class TaskWorker {
 
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
-  // Blocks until a task is free, the limit allows it and the queue is not paused. It also waits
-  // while the cluster is unreachable or the store is full. After an error no attempt is used.
+  // Blocks until a task is available, the limit allows it and the queue is not paused. It also
+  // waits while the cluster is unreachable or the store is full. A failed call uses no attempt.
   // Errors: cancelled; timed_out; unavailable: the deadline passed without an answer from the
-  // cluster; session_lost, unless the session is a lasting one; not_found: see `until_empty`;
+  // cluster; session_lost (not with a lasting session); not_found: see `until_empty`;
   // permission_denied.
   Result<Task> take(const TakeOptions& options = {});
   // Like take(), but fails with would_block if no task can start now. Blocks for 5 s at most.

@@ -12,7 +12,7 @@
 namespace conclave::tasks {
 namespace {
 
-// The pause after the store has failed to grant a lease, or has been full.
+// How long to wait before a retry if a lease could not be granted, or the store was full.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
 constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
@@ -30,7 +30,7 @@ struct Worker::Take {
   TakeConfig config;
   Taken done;
   Instant began_at;
-  // These five are set when the take gets a claim. Before that, it waits for a group or a lease.
+  // Worker::start() sets the next five fields, once this take() call can begin its search.
   std::shared_ptr<session::Claim> claim{};
   Core lock_session{};
   std::shared_ptr<const AttemptState> state{};
@@ -70,7 +70,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
                                             cancel(one);
                                           })] { executor.post(task); });
   if (config.deadline != Instant::max()) {
-    // This timer matters only while the take has no claim, which has a timer of its own.
+    // Enforces the deadline until the take has a claim. After that, the claim's own timer does.
     take->deadline_timer =
         executor.run_at(config.deadline, with_take([this](const auto&) { advance(); }));
   }
@@ -79,28 +79,28 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
 
 void Worker::on_session_lost(const Error&) {
   const auto alive = shared_from_this();
-  // The tasks' session removes our keys from the lock's queue, so the lock's lease ends with it.
+  // Without the main session, nothing would delete our lock keys, so revoke the lock's lease too.
   if (lock_session_ && (lock_session_->is_lost() || session_->is_lost())) close_lock_session();
   advance();
 }
 
-// The takes belong to the tasks' session, but their lock keys are on the lock session's lease.
+// Reports the lock keys that are in use, so that the lock's session does not delete them as stale.
 void Worker::list_keys(session::KeySet& keys) const {
   for (const auto& take : takes_) {
     if (take->claim) keys.insert(take->state->lock_key);
   }
 }
 
-// Starts or ends the takes that have no claim.
+// Starts the waiting take() calls, or fails them if they have timed out or lost their session.
 void Worker::advance() {
   const Instant now = store_.executor().now();
   const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
   std::vector<std::shared_ptr<Take>> takes = takes_;
-  // Whether a take already leads a group in the lock's queue, indexed by `until_empty`.
+  // Whether a group has a leader yet. Calls with `until_empty` form a separate group.
   std::array<bool, 2> has_leader{};
   if (has_groups) {
     for (const auto& take : takes) has_leader[take->config.until_empty] |= take->leads_group();
-    // A take that times out loses its position in the lock's queue, so the latest deadline leads.
+    // Let the call with the latest deadline lead, since a timeout gives up its place in the lock.
     std::ranges::stable_sort(takes, std::greater(),
                              [](auto& take) { return take->config.deadline; });
   }
@@ -114,7 +114,7 @@ void Worker::advance() {
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, now - take->began_at));
     } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
-      // Wait. While an attempt is being given back, the queue may wrongly look empty.
+      // Wait. While an attempt is being returned to the queue, the queue may wrongly look empty.
     } else if (!lock_session_) {
       open_lock_session();
     } else if (has_leader[take->config.until_empty] && !take->config.only_if_free) {
@@ -130,7 +130,7 @@ void Worker::advance() {
   while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
 }
 
-// A take that waits for a group sends no request, so the other takes' requests reveal an outage.
+// A call that waits for a group start sends no requests, so it learns of an outage from `hints_`.
 Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
@@ -138,7 +138,7 @@ Error Worker::timeout_of(const Take& take) const {
                                 store_.executor().now() - take.began_at);
 }
 
-// Gives a task of a group to the first waiting take. If no take waits, the task is given back.
+// Hands a task from a group start to a waiting take() call, or else returns it to the queue.
 void Worker::pass_on(const Core& session, const GroupMember& member) {
   if (!member.state->start) return clean_up(session, member.state);
   const auto waiting = std::ranges::find_if(
@@ -154,7 +154,7 @@ void Worker::pass_on(const Core& session, const GroupMember& member) {
   start(stand_in, &member);
 }
 
-// A frozen worker keeps the lock for as long as this lease lives, so it is shorter than a task's.
+// The queue's lock has its own short lease, so that a frozen worker blocks the others only briefly.
 void Worker::open_lock_session() {
   const session::SessionConfig config{.ttl = config_.lock_ttl,
                                       .margin = session::default_margin(config_.lock_ttl),
@@ -173,7 +173,7 @@ void Worker::open_lock_session() {
 void Worker::register_worker() {
   const Keys keys(config_.name);
   const LeaseId lease = lock_session_->lease();
-  // Without the suffix, the key would end in its lease id, and look like a key of etcd's lock.
+  // Add a suffix, because a key that ends in its lease id would be mistaken for an etcd lock key.
   Txn txn{.success = {Put{.key = keys.worker(hex(static_cast<std::uint64_t>(lease)) + "-worker"),
                           .value = config_.owner.encode(),
                           .lease = lease}}};
@@ -193,9 +193,9 @@ void Worker::register_worker() {
              }));
 }
 
-// A restore of etcd can bring back a key that we have removed, and go unnoticed. That key would
-// block the queue for as long as our lease lives. `suspects` are the keys that no take owned at
-// the previous check.
+// An undetected restore of etcd can bring back a lock key that we deleted, which blocks the queue.
+// So check regularly for lock keys that no take() call owns, and revoke the lease if a key is found
+// twice in a row. `suspects` has the create revisions that the previous check found.
 void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects) {
   const auto is_current = [this, lease] {
     return lock_session_ && lock_session_->lease() == lease;
@@ -248,7 +248,7 @@ void Worker::on_setback(const Error& error) {
                                           }));
 }
 
-// The takes that are in the lock's queue under the closed lease begin again.
+// Revokes the lock's lease. Calls that were waiting for the lock start over with a new lease.
 void Worker::close_lock_session() {
   const Core closed = std::exchange(lock_session_, nullptr);
   if (!closed) return;
@@ -270,7 +270,7 @@ void Worker::close_session(const Core& session, const Error& reason) {
 
 void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member) {
   const auto state = member ? member->state : std::make_shared<AttemptState>(Keys(config_.name));
-  // A member's machine gets a lock key that never exists, since the leader's may be in use again.
+  // A group member needs no lock. Give it lease 0, so that it cannot touch another call's lock key.
   const LeaseId lock_lease = member ? 0 : lock_session_->lease();
   const auto claim = std::make_shared<session::Claim>(
       take->session,
@@ -293,12 +293,12 @@ void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member)
 
 void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<AttemptState>& state,
                       const Result<void>& granted) {
-  // Hand out the group's tasks before clearing the claim, or their takes would queue for the lock.
+  // Hand out the group's tasks before clearing `claim`, or the members would queue for the lock.
   for (const GroupMember& member : std::exchange(state->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (lock_session_) lock_session_->note_release();
   if (granted) {
-    // This wait never succeeds. It fails when the claim ends, and then cleans up.
+    // Run clean_up() when the claim ends. This wait never succeeds, so `fail` is called then.
     claim->add_wait({.attempt = [] { return false; },
                      .fail = [self = shared_from_this(), session = take->session,
                               state](const Error&) { self->clean_up(session, state); }});
@@ -307,23 +307,25 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
     return;
   }
   Error error = granted.error();
-  // The claim may have begun long after the take, so use the outage that all takes have seen.
+  // This call may have waited for a group during an outage, without sending requests. So report the
+  // outage that the worker's other calls have seen.
   if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
     error = timeout_of(*take);
   }
   const bool has_lost_lock_lease = state->recovery == Recovery::reopen_lock_session;
-  // `cancelled` comes from the user or from close_lock_session(). Only the latter is retried.
+  // close_lock_session() cancels claims, and those calls must be retried. If the user has cancelled
+  // the call, `is_cancelled` prevents the retry below.
   const bool takes_again = state->recovery == Recovery::take_again || has_lost_lock_lease ||
                            error.code == Errc::cancelled;
   if (take->config.only_if_free && error.code == Errc::timed_out) {
     error = {Errc::would_block, "another worker has kept the lock of " + config_.name};
   }
   if (machine::is_store_full(error)) on_setback(error);
-  // The user may take again at once, so the give-back has to be under way by then.
+  // Start returning an unused task to the queue first, since the user may call take() right away.
   clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
   if (config_.options.group_starts && error.code == Errc::not_found) {
-    // Takes that were already waiting before this search also end, since the queue was empty.
+    // The queue is empty, so also end the `until_empty` calls that began before this search.
     for (const std::shared_ptr<Take>& other : std::vector(takes_)) {
       if (!other->claim && other->config.until_empty && other->began_at <= take->queued_at)
         finish(other, error);

@@ -12,22 +12,22 @@
 
 namespace conclave::tasks {
 
-// Runs a TaskMachine for each take; TaskWorker passes its calls on to this class. It keeps the
-// session of the queue's lock, and gives back the attempts that this process has lost in an outage.
-// No call blocks. Threads: the executor's tasks, unless a method says otherwise. Lifetime: shared.
+// Implements TaskWorker, by running a TaskMachine for each take() call. It also owns the session of
+// the queue's lock, and corrects a task's attempt count after an outage. No call blocks. Call
+// methods only on the executor, unless noted otherwise. Keep the object in a shared_ptr.
 class Worker final : public session::SessionMember, public std::enable_shared_from_this<Worker> {
  public:
   using Core = std::shared_ptr<session::SessionCore>;
   using Taken = Handler<std::shared_ptr<Attempt>>;
 
-  // From any thread.
+  // Any thread may call the constructor and config().
   Worker(Store& store, WorkerConfig config);
   const WorkerConfig& config() const { return config_; }
 
-  // Takes a task under `session`. Errors: those of TaskWorker::take() on a plain session. A later
-  // call may bring another session, once this one is no longer valid.
+  // Takes a task under `session`. Fails like TaskWorker::take(), including with session_lost. Later
+  // calls may pass a different session only after this session has become invalid.
   void take(const Core& session, TakeConfig config, const std::stop_token& stop, Taken done);
-  // Cancels all takes, and gives up the lock's lease. Calls `done` when no request is left.
+  // Cancels all take() calls and revokes the lock's lease. Calls `done` when no request is pending.
   void close(std::function<void()> done);
 
  private:
