@@ -9,8 +9,8 @@
 
 namespace conclave {
 
-// Returns the options with which the `conclave` command would connect in this environment. The
-// library reads variables and the settings file only in this call.
+// Builds ClientOptions from environment variables and a settings file, as the `conclave` command
+// does. No other library call reads these settings. The variables set the following options:
 //
 //   CONCLAVE_ENDPOINTS                               endpoints, separated by commas
 //   CONCLAVE_CACERT, CONCLAVE_CERT, CONCLAVE_KEY     tls
@@ -20,23 +20,22 @@ namespace conclave {
 //   CONCLAVE_NAMESPACE                               key_namespace
 //   CONCLAVE_AUTO_SYNC_INTERVAL                      auto_sync_interval, such as 1m; 0s is off
 //
-// An empty variable counts as unset. If the environment sets no endpoints, the unset variables come
-// from the settings file: /etc/conclave/connection.conf, or the file that CONCLAVE_SETTINGS_FILE
-// names. A user or a certificate from the environment is never combined with the file's password or
-// key.
+// An empty variable counts as unset. If CONCLAVE_ENDPOINTS is unset, the call takes all unset
+// variables from /etc/conclave/connection.conf, or from the file that CONCLAVE_SETTINGS_FILE names.
+// But it never combines the environment's user or certificate with the file's password or key.
 //
-// If the environment sets endpoints, the file is ignored, so that its credentials are not sent to
-// another cluster. The file's namespace is silently ignored too, so also set CONCLAVE_NAMESPACE.
+// If CONCLAVE_ENDPOINTS is set, the call ignores the file, so that the file's credentials never go
+// to another cluster. If you rely on the file's namespace, you must then set CONCLAVE_NAMESPACE.
 //
-// The defaults of ClientOptions apply if the default file does not exist, or if
-// CONCLAVE_SETTINGS_FILE is "" or /dev/null. Unlike the command, this call fails if the named file
-// does not exist, or if the process may not search the file's directory.
+// No file is read if the default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or
+// /dev/null. Unset options then keep their defaults. Unlike the command, this call fails if
+// CONCLAVE_SETTINGS_FILE names a missing file, or if access to the file's directory is denied.
 //
-// The file has shell variables, NAME=VALUE. The manual's page on installing has the format.
+// The settings file has NAME=VALUE lines in shell syntax; see docs/install.md.
 //
-// This call ignores CONCLAVE_PASSWORD_COPY. So if `conclave` got its password through a pipe and
-// runs your program, and your program runs as another user, the password file cannot be read. Give
-// such a program a password file of its own.
+// If `conclave` reads its password from a pipe and runs your program, it passes the password on in
+// a private file. Your program cannot read that file if it runs as another user, so give it a
+// password file of its own. This call does not use the copy in CONCLAVE_PASSWORD_COPY.
 //
 // If you pass `variable`, the call uses that function to look up variables, instead of the
 // process's environment. Otherwise no other thread may call setenv() during the call.

@@ -13,15 +13,14 @@ namespace conclave {
 
 // An error code, grouped by what the caller should do about it.
 //
-// The names are part of the interface: code may switch on them. The text that comes with an Error
-// is for people and may change.
+// The codes are stable, so programs may switch on them. Error::message may change between releases.
 enum class Errc {
   // Nothing was acquired and nothing was changed. You may try again.
   would_block = 1,
   timed_out,
   cancelled,
-  // No server was reachable, or the cluster had no Raft leader that could be reached. The request
-  // was certainly not carried out.
+  // The client could not reach any server, or could not reach the Raft leader. The request was
+  // certainly not carried out.
   unavailable,
   // The request was sent but got no response, so it may have been carried out. Read the current
   // state before you write again.
@@ -30,40 +29,40 @@ enum class Errc {
   not_held,
   session_lost,
   // The store has rejected the request.
-  mismatch,            // a compare did not hold
+  mismatch,            // a comparison in a transaction failed
   not_found,           // no such key, lease or member
   compacted,           // the requested revision was compacted away
   permission_denied,   // the user lacks the right, or is not authenticated
   resource_exhausted,  // a quota or a limit of the store is reached
-  refused,             // any other refusal, with the store's own text
+  refused,             // any other refusal; the message is the store's own
   // The request itself is wrong; the same request can never succeed.
   invalid_argument,
   // Errors on this machine: files, sockets, child processes.
   io,
-  corrupt,  // stored bytes are not what was written
+  corrupt,  // stored data is damaged
 };
 
 std::string_view name_of(Errc code);
 
-// The cause of an error, where its code is too coarse to act on. Test this instead of the message.
-// Later releases may add reasons, so give a switch a default.
+// Gives the cause of an error in more detail than Errc. Check the reason instead of parsing the
+// message. Later releases may add reasons, so give every switch a default case.
 enum class ErrorReason : std::uint8_t {
   none,
-  // Causes in the state of the store or in the request.
+  // The store rejected the request, or was replaced.
   store_full,           // the quota is reached (NOSPACE): puts and new leases are refused
-  store_replaced,       // the store was wiped or restored, or another cluster has taken its place
+  store_replaced,       // the store was wiped, restored, or replaced by a different cluster
   future_revision,      // the store has not reached the revision that was asked for
-  lease_exists,         // the id of a new lease is taken
+  lease_exists,         // the id requested for a new lease is already in use
   too_many_operations,  // a transaction exceeds the store's limit
   // Authentication.
-  missing_right,       // the store knows the user, whose roles do not allow the request
+  missing_right,       // the user is logged in, but no role of the user allows the request
   login_required,      // authentication is on, and the client has no user
   login_refused,       // the user is unknown, or the password is wrong
   token_invalid,       // the store does not know the token, or it has expired
-  token_outdated,      // an account has changed since the token was issued
-  authentication_off,  // a login was tried, but the store needs none
+  token_outdated,      // a user or a role has changed since the token was issued
+  authentication_off,  // the client tried to log in, but authentication is off
   root_role_missing,   // authentication cannot be enabled until the user root has the role root
-  // Changes of the cluster's members.
+  // Why the cluster refused to change its members or its Raft leader.
   cluster_unhealthy,  // a member is unreachable, or has only just connected
   quorum_at_risk,     // too few started members would remain
   learner_behind,     // the learner has not caught up with the Raft leader
@@ -72,14 +71,14 @@ enum class ErrorReason : std::uint8_t {
   disk_full,       // the file system or the user's disk quota has no space left
   would_deadlock,  // a blocking call was made on the client's own thread
   loop_blocked,    // a callback or a handler has blocked the client's event loop
-  // Why a session was lost. Other possible reasons: store_replaced, login_refused, loop_blocked.
-  renewal_overdue,  // the store has acknowledged no renewal in time
+  // Why a session was lost. It can also be lost with store_replaced, login_refused or loop_blocked.
+  renewal_overdue,  // the store did not confirm a lease renewal in time
   lease_gone,       // the store says that the lease was revoked or has expired
   session_closed,   // the program has closed the session, or has destroyed its client
 };
 
-// An error code, and a message for people that says what failed, on which name or path, and what to
-// do. If you wrap an Error in another, copy its `reason`.
+// Describes a failure. The message is for people: it says what failed, on which name or path, and
+// what to do. If you wrap an Error in a new Error, copy its `reason`.
 struct Error {
   Errc code;
   std::string message;
@@ -90,7 +89,7 @@ struct Error {
     return a.code == b.code && a.message == b.message;
   }
 
-  // With the specializations below, these let `auto [code, message] = error;` compile.
+  // get() and the std specializations below make `auto [code, message] = error;` compile.
   template <std::size_t Index>
   auto& get() & {
     return std::get<Index>(std::tie(code, message));
@@ -105,8 +104,8 @@ struct Error {
   }
 };
 
-// Writes the code and the message, as in "timed_out: the lock is still held". This is a template,
-// so that an operator that a program has defined for itself takes precedence.
+// Writes the code and the message, as in "timed_out: the lock is still held". The operator is a
+// template so that a program's own operator<< for Error wins overload resolution.
 template <class Traits>
 std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
                                              const Error& error) {

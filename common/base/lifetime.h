@@ -1,7 +1,7 @@
 #pragma once
 
-// Marks a member function whose result points into its object, or a parameter that the result
-// points into. clang then warns if the result outlives a temporary. Other compilers ignore it.
+// Tells clang that a function's result points into `*this`, or into the marked parameter. clang
+// then warns if that object is a temporary and the result outlives it. Other compilers ignore this.
 #if __has_cpp_attribute(clang::lifetimebound)
 #define CONCLAVE_LIFETIME_BOUND [[clang::lifetimebound]]
 #else

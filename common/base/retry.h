@@ -6,23 +6,23 @@
 
 namespace conclave {
 
-// Whether a call that has failed is worth another attempt.
+// Says whether you should retry a failed call.
 enum class RetryAdvice : std::uint8_t {
   // Nothing was written. Repeat the call, but pause first if it failed immediately.
   try_again,
-  // The call may have taken effect, or may still do so. Repeat it only if that does no harm, as
-  // with a read, a wait or a conditional write. Otherwise read first.
+  // The call may have taken effect, or may take effect later. You can safely repeat a read, a wait
+  // or a conditional write. Before you repeat any other call, read the current state.
   may_have_written,
   // You cancelled the call, or the cause of the error must be fixed first. The call may still have
   // written something; see its own documentation.
   do_not_retry,
 };
 
-// Classifies an error. `timed_out` counts as may_have_written, because its meaning depends on the
-// call. A put or a transaction that timed out was never sent. But a hand-over, a pause or a
-// withdrawal continues after its caller has stopped waiting.
+// Returns whether to retry the call that failed with `error`. `timed_out` gives may_have_written,
+// because some calls continue in the background after a timeout: an election's hand-over or pause,
+// and Registration::withdraw(). A put or a transaction that timed out was never sent, though.
 //
-// TaskQueue::add() writes in batches. The advice applies only to the tasks that it did not add.
+// TaskQueue::add() can fail after adding some tasks. The advice applies only to the other tasks.
 inline RetryAdvice retry_advice(const Error& error) {
   switch (error.code) {
     case Errc::unavailable:

@@ -9,14 +9,14 @@
 
 namespace conclave {
 
-// A timeout, made from a std::chrono::duration of any unit without overflowing. A negative duration
-// counts as zero. A very long one, such as hours::max(), means no limit.
+// A timeout. Any std::chrono::duration converts to a Timeout without overflow. A negative duration
+// counts as zero. A very long duration, such as hours::max(), means no limit.
 //
 //   Result<Lock> lock = mutex.try_acquire_for(std::chrono::milliseconds::max());
 //   if (lock) return lock->release(std::chrono::seconds(1));
 class Timeout {
  public:
-  // Means no limit. Adding a few times this length to a clock's time does not overflow.
+  // Stands for "no limit". It is small enough to be added to a time point without overflow.
   static constexpr Duration kLongest = std::chrono::hours(24 * 365 * 50);
 
   constexpr Timeout() = default;
@@ -47,7 +47,7 @@ class Timeout {
     *this = Timeout(length);
   }
 
-  // The time that is left until `deadline`, by the deadline's own clock.
+  // Returns the time left until `deadline`, measured with the clock of that time point.
   template <class Clock, class Length>
   static Timeout until(const std::chrono::time_point<Clock, Length>& deadline) {
     return Unbounded(deadline.time_since_epoch()) - Unbounded(Clock::now().time_since_epoch());

@@ -19,26 +19,26 @@ namespace conclave {
 
 struct KeyCacheOptions {
   std::string key{};
-  // Follow all keys that begin with `key`, which may then be empty.
+  // If true, the cache holds all keys that begin with `key`, and `key` may be empty.
   bool prefix = false;
   // How long open() waits for the initial read of all keys.
   Timeout open_timeout = std::chrono::seconds(30);
 };
 
 struct KeyCacheStatus {
-  // True if the cache is following the changes, and the cluster has answered within the last 10 s.
-  // The cache polls every 5 s, so it takes several seconds to notice an outage.
+  // True if the cache is watching for changes, and the cluster has answered within the last 10 s.
+  // The cache polls the cluster every 5 s, so it takes several seconds to notice an outage.
   bool current = false;
   // The time since the cluster last answered.
   std::chrono::milliseconds age{};
-  // The error, if the cluster is unreachable or refuses requests. The cache keeps retrying.
+  // Set while the cluster is unreachable or refuses the cache's requests. The cache keeps retrying.
   std::optional<Error> problem{};
-  // How often the cache has had to read all keys again, as after a compaction or a restore.
+  // How many times the cache has reloaded all keys, for example after a compaction or a restore.
   std::uint64_t reloads = 0;
 };
 
-// An in-memory copy of one key, or of all keys with a prefix, that follows the store's changes. It
-// needs only read permission, and no session.
+// Keeps an up-to-date copy of one key, or of all keys with a prefix, in memory. The cache needs
+// only read permission, and no session. You read it through immutable snapshots, called views.
 //
 // Guarantees: each view has the keys as they were at one revision, so it never shows half of a
 // transaction. While the cluster is unreachable, the cache keeps its last view, and status()
@@ -48,9 +48,9 @@ struct KeyCacheStatus {
 // Caveats: the cache always lags a little, even behind your own writes. To act on a value safely,
 // compare its mod_revision in a transaction.
 //
-// The cache does not notice a wipe or a restore at once if the store has the same cluster id, the
-// same number of keys and a higher revision. A background check, which compares about 1 kB per
-// second, finds the difference later. Until then, views can mix old and new keys.
+// A wiped or restored store can look unchanged to the cache: it may have the same cluster id, the
+// same number of keys and a higher revision. Views can then mix old and new keys, until a
+// background check finds the difference. That check compares about 1 kB of data per second.
 //
 // Threads: any thread may call the methods. Lifetime: the Client (or Store) should outlive the
 // cache. You may only destroy or assign to a moved-from cache.
@@ -83,10 +83,10 @@ class KeyCache {
   KeyView view() const;
   KeyCacheStatus status() const;
 
-  // Blocks until the keys have changed since `seen`, and returns the newest view. A slow caller
-  // skips the views in between. After the cache has read all keys again, the new view may have no
-  // changes. Errors: cancelled: `stop` was requested, or the Client was destroyed; timed_out:
-  // `deadline` has passed.
+  // Blocks until the keys have changed since the view `seen`, and returns the newest view. A slow
+  // caller skips the views in between. A reload of all keys can also end the wait, even if no key
+  // has changed. Fails with timed_out at `deadline`, and with cancelled if `stop` is triggered or
+  // the Client is destroyed.
   Result<KeyView> next(const KeyView& seen, const std::stop_token& stop = {},
                        std::optional<Instant> deadline = {}) const;
   // Asynchronous form of next(); see session/handler.h. Destroying the cache cancels the wait.

@@ -24,8 +24,8 @@ struct KeyChange {
   std::optional<KeyValue> after{};   // nullopt: the key was deleted
 };
 
-// The keys of a KeyCache (key_cache.h) at one revision of the store. Later changes of the store do
-// not affect a view. Views share their unchanged keys, so it is cheap to copy and to keep them.
+// An immutable snapshot of the keys in a KeyCache (key_cache.h), at one revision of the store.
+// Views share the memory of unchanged keys, so it is cheap to copy a view or to keep many views.
 //
 // Threads: any number of threads may read a view. Lifetime: a view may outlive its cache and the
 // Client. The pointers that it returns are valid for as long as the view or a copy of it exists.
@@ -33,14 +33,14 @@ class KeyView {
  public:
   // A view without keys, at revision 0.
   KeyView() = default;
-  // `kvs` must be sorted by key, and have no key twice, like the result of a read.
+  // `kvs` must be sorted by key and free of duplicates, as the result of a range read is.
   KeyView(std::int64_t revision, const std::vector<KeyValue>& kvs);
 
   // After the store was restored, a later view can have a lower revision than an earlier view.
   std::int64_t revision() const { return revision_; }
   std::size_t size() const { return size_; }
-  // Returns nullptr if the view does not have the key. Takes logarithmic time. The result of
-  // `cache.view().find(key)` dangles at the end of its statement, so write `cache.get(key)`.
+  // Returns nullptr if the view does not have the key. Takes logarithmic time. Do not keep the
+  // result of `cache.view().find(key)`, which points into a temporary view. Use `cache.get(key)`.
   const KeyValue* find(std::string_view key) const CONCLAVE_LIFETIME_BOUND;
   // Returns the keys that begin with `prefix`, sorted by key.
   std::vector<const KeyValue*> list(std::string_view prefix = {}) const CONCLAVE_LIFETIME_BOUND;

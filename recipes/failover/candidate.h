@@ -15,97 +15,98 @@ namespace conclave {
 
 struct CandidateOptions {
   SessionOptions session{};
-  // The candidate with the highest priority leads next. With `preempt`, this candidate also asks a
-  // leader with a lower priority to resign, unless an operator has chosen that leader.
+  // The candidate with the highest priority becomes the next leader. If `preempt` is true, this
+  // candidate asks a lower-priority leader to resign, unless an operator has chosen that leader.
   std::int64_t priority = 0;
   bool preempt = false;
   // Only a healthy candidate campaigns; see Candidate::set_healthy().
   bool healthy = true;
 
-  // Each callback may be empty. None may throw.
+  // All callbacks are optional. A callback must not throw.
 
-  // Promotes the service. The followers are told about the new leader only after this has returned.
-  // `over` fires when the term must end. `term` may be used until on_demote has returned. After an
-  // error, on_demote is called and the next candidate becomes leader. If term.heartbeat() is
-  // overdue, the next leader does not wait for on_demote, as if an operator had deleted the key.
+  // Called when this candidate wins, to promote your service. The followers learn of the new leader
+  // only after the callback has returned. If it returns an error, on_demote is called and the next
+  // candidate becomes leader. The token `over` fires when this candidate must stop leading.
   //
-  // A candidate's value never changes, because hooks and hand-overs identify the candidate by it.
-  // To share changing state, call term.publish() in this callback, and Candidate::publish() later.
+  // You may use `term` until on_demote has returned. If you use term.heartbeat() and miss its
+  // deadline, the next leader starts without waiting for on_demote.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
-  // Demotes the service after on_leader. A failed call is retried. Until a call succeeds, this
-  // process does not campaign. A failure also cancels a pending hand-over.
+  // Called when this candidate's term ends, to demote your service. A failed call is retried, and
+  // the candidate does not campaign until a call succeeds. A failure cancels a pending hand-over.
   std::function<Result<void>()> on_demote{};
-  // Called when another candidate leads or proclaims a new value. If several changes happen in
-  // quick succession, all but the latest can be skipped.
+  // Called when another candidate becomes leader, or when that leader changes its value. After
+  // several changes in quick succession, the callback may run only for the latest change.
   std::function<void(const Leader&)> on_follower{};
-  // Reports errors that the candidate retries: an unreachable or full store, or denied permission.
+  // Receives errors that the candidate retries by itself: an outage, a full store, a missing right.
   std::function<void(const Error&)> on_trouble{};
 
-  // The options below are for a service that has data; see docs/failover-rules.md.
+  // The options below are for replicated services, such as databases; see docs/failover-rules.md.
 
-  // Use this instead of on_follower if following can fail or take long. Return when the service is
-  // in sync with the leader. After an error the callback is retried, and this candidate ranks
-  // behind those that are in sync. `over` fires when the leader's term has ended.
+  // Makes your service replicate from the leader. Use it instead of on_follower if that can fail or
+  // take long, and return once the service is in sync. A failed call is retried. Meanwhile,
+  // elections prefer candidates that are in sync. `over` fires when the leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
-  // Returns the service's position, such as a replication offset, which replaces `priority`. It is
-  // called once a second, when a term ends, and after each on_leader, on_demote and follow. A call
-  // can overlap one of those callbacks, but its result is then not used to choose a leader.
+  // Returns how much data your service has, such as a replication offset. This *position* is used
+  // instead of `priority`. It is read once a second, when a term ends, and after each on_leader,
+  // on_demote and follow. Elections ignore a position that was read while one of those three ran.
   std::function<Result<std::int64_t>()> read_position{};
-  // The candidate does not lead while it is out of sync, or lags more than this behind the last
-  // leader's position. This needs a read_position that only grows. If the cluster remembers no
-  // leader, the candidate first waits for one TTL, in case the store was wiped.
+  // If set, the candidate leads only if it is in sync, and its position is at most this far behind
+  // the last leader's. read_position must never decrease. If the store has no record of a leader,
+  // as after a wipe, the candidate first waits one TTL for candidates with more data.
   std::optional<std::int64_t> max_lag{};
-  // The candidate follows the leader, and never becomes leader itself.
+  // If true, the candidate only follows the leader, and never becomes leader itself.
   bool never_lead = false;
-  // Set this if the service stays promoted when this process dies, as a database server does.
-  // on_demote is then also called without on_leader, to finish the demotion of a process that died.
-  // If the dead process ran on this host, its lease is revoked after that demotion.
+  // Set this if your service stays promoted when this process dies, as a database server does.
+  // After a crash, the restarted candidate calls on_demote to finish the demotion, although it
+  // never called on_leader. If the crashed process ran on this host, the candidate revokes that
+  // process's lease after the demotion.
   //
-  // This option also allows Election::pause(). While failover is paused, leads() and term.valid()
-  // are false, but `over` does not fire and close() does not demote. On Election::resume(),
-  // on_leader is called again, without on_demote in between.
+  // This option also enables Election::pause(). During a pause the service stays promoted: `over`
+  // does not fire, and close() does not demote. But leads() and term.valid() return false. After
+  // Election::resume(), on_leader is called again, without on_demote in between.
   bool service_outlives_process = false;
-  // Set this to N if the service acknowledges a write only when N candidates have it, the leader
-  // included. A candidate then leads only if it is known to have every acknowledged write. N is 0
-  // or from 2 to 50, and the same for all candidates. read_position must never decrease. Setting
-  // `copies` also has the effects of an unlimited max_lag.
+  // Set this to N if your service acknowledges a write only when N candidates have it, the leader
+  // included. A candidate then leads only if it is known to have every acknowledged write. N must
+  // be 0 (off) or from 2 to 50, and the same for all candidates. This option implies `max_lag`,
+  // with no limit unless you set one. As with `max_lag`, read_position must never decrease.
   std::int64_t copies = 0;
-  // With `copies`, this is called when a term has ended. It must stop the service from receiving
-  // and acknowledging the former leader's writes, until `follow` or on_leader is called. A failed
-  // call is retried. Without this callback, a leader that is frozen or was not demoted can still
-  // get writes acknowledged, which the next leader then lacks.
+  // Called when a term has ended, if `copies` is set. The callback must disconnect your service
+  // from the former leader, until `follow` or on_leader is called. A failed call is retried. If the
+  // service stayed connected, it could acknowledge more writes of a former leader that is still
+  // running, and the next leader would lack those writes.
   std::function<Result<void>(std::stop_token over)> detach{};
-  // To turn on failsafe mode, set the "HOST:PORT" on which this candidate listens for UDP from the
-  // other candidates. If all candidates set it, the leader keeps leading while no candidate can
-  // reach the cluster. term.valid() then relies on the other candidates' promises not to lead. If
-  // the lease has expired when the cluster is back, term.lost() fires but `over` does not, and
-  // on_leader is called with a new term, without on_demote in between. See docs/failsafe.md.
+  // The "HOST:PORT" on which this candidate receives UDP messages from the other candidates. If all
+  // candidates set it, failsafe mode is on (docs/failsafe.md). While no candidate can reach the
+  // cluster, the followers then promise not to lead, so the leader stays and term.valid() is true.
+  //
+  // If the leader's lease expires during the outage, term.lost() fires once the cluster is back.
+  // on_leader is then called with a new term. `over` does not fire, and on_demote is not called.
   std::string failsafe_address{};
 };
 
-// Keeps this process campaigning in an election, through lost sessions, outages and hand-overs.
-// Callbacks tell the process when it becomes leader and when another candidate does.
+// Campaigns in an election, and campaigns again after each lost session, outage or hand-over.
+// Callbacks tell you when this process becomes leader, and when another candidate does.
 //
 // Caveats:
-// - If the cluster is unreachable, `over` fires and on_demote is called before the session's
-//   validity ends. The margin is a fifth of the TTL.
-// - The library cannot interrupt a callback, or run one in a frozen process. If an operator deletes
-//   the leader's key, on_demote runs late. So only the fence reliably excludes a former leader
-//   (session/holding.h).
-// - After losing its session, a candidate waits half the TTL (at most 5 s), so that the leader of a
-//   wiped store can stop first.
+// - If the leader cannot reach the cluster, `over` fires and on_demote is called a fifth of the TTL
+//   before the session could expire.
+// - The demotion can come too late: a callback may hang, the process may freeze, or an operator may
+//   delete the leader's key. So protect your writes with the fence (session/holding.h).
+// - After losing its session, a candidate waits half the TTL (at most 5 s) before it campaigns. If
+//   the store was wiped, this gives the former leader time to stop.
 //
-// A candidate with callbacks stores its terms and its position without a lease, for
-// Election::history() and for the choice of the next leader.
+// A candidate with callbacks records its terms and its position in keys that outlive its session.
+// Election::history() reads those keys, and so do the candidates when they choose the next leader.
 //
 // Permissions: read and write on "<name>/" and "+elect/<name>/".
 //
-// Threads: the callbacks run one at a time on a thread of the Candidate, and may block and call the
-// library. Only read_position has a thread of its own. These threads block all signals, except that
-// a callback runs with the mask of the thread that called start(). Any thread may call the methods.
+// Threads: any thread may call the methods. The callbacks may block and call the library. They run
+// one at a time on a background thread; only read_position runs on a second thread. A callback runs
+// with the signal mask of the thread that called start(). Between callbacks, both background
+// threads block all signals.
 //
-// Lifetime: the Client should outlive the Candidate. If the Client is destroyed first, a current
-// term ends with on_demote, and the candidate does not campaign again.
+// Lifetime: the Client should outlive the Candidate. If the Client is destroyed first, a leading
+// candidate calls on_demote, and the candidate does not campaign again.
 //
 //   CandidateOptions options{.priority = 10};
 //   options.on_leader = [&](const Leadership& term, std::stop_token) {
@@ -116,8 +117,9 @@ struct CandidateOptions {
 //   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
 class Candidate {
  public:
-  // Returns at once, even while the cluster is unreachable, but resolving `failsafe_address` may
-  // block. Fails with invalid_argument, or with Errc::io if it cannot listen on `failsafe_address`.
+  // Starts campaigning in the background. `value` identifies the candidate and never changes, so
+  // use publish() to share other data. The call blocks only to resolve `failsafe_address`. It fails
+  // with invalid_argument, or with Errc::io if it cannot listen on that address.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 
@@ -126,20 +128,20 @@ class Candidate {
   // Calls close() and ignores its result.
   ~Candidate();
 
-  // An unhealthy leader steps down, and an unhealthy follower leaves the queue until it recovers. A
-  // follower that has recovered is told again which leader to follow.
+  // Reports your service's health. An unhealthy candidate stops leading and campaigning. When it is
+  // healthy again, it campaigns, and on_follower or `follow` is called for the current leader.
   void set_healthy(bool healthy);
-  // Changes the priority. With `preempt`, this candidate takes over once its new priority has been
-  // above the leader's for 2 s. To stop flapping, this can happen at most twice in a row.
+  // Changes the priority. With `preempt`, this candidate takes over once its priority has been
+  // above the leader's for 2 s. To prevent flapping, only two such takeovers can happen in a row.
   void set_priority(std::int64_t priority);
 
-  // Returns true from the time that on_leader succeeds until the term must end.
+  // Returns true if on_leader has succeeded, and this candidate may still act as the leader.
   bool leads() const;
 
-  // Calls Leadership::publish() for the current term, or fails with not_held if there is none. Any
-  // thread or callback may call this. A term begins without a state, so publish one in on_leader.
+  // Calls Leadership::publish() for this candidate's term, or fails with not_held outside a term.
+  // Any thread or callback may call this. A term starts with no state, so publish in on_leader.
   Result<void> publish(std::string state) const;
-  // Asynchronous form of publish(), like Leadership::async_publish(). Do not call it after a move.
+  // Asynchronous form of publish(). Do not call it on a moved-from Candidate.
   void async_publish(std::string state, AsyncOptions options, Handler<void> done) const;
 
   // Demotes the service if it leads, leaves the queue and closes the session. Blocks until the

@@ -11,15 +11,15 @@
 
 namespace conclave {
 
-// The types in which a rollout reports its state. Times are milliseconds since 1970, by the clock
-// of the machine that recorded them, and 0 means unset. Later releases may add enumerators.
+// These types describe a rollout's state. Times are Unix times in milliseconds, taken from the
+// clock of the machine that recorded them; 0 means unset. Later releases may add enumerators.
 
 // The reasons why a host does not get a permit.
 enum class RolloutReason : std::uint8_t {
   // These refusals are final: waiting does not help.
   no_plan,
-  not_standing,   // The request accepts only plans without a version, but this plan has one.
-  other_machine,  // Another machine holds the permit of this id.
+  not_standing,   // The request set `standing_only`, but the plan has a version.
+  other_machine,  // Another machine with the same host id holds the permit.
   done,           // The host has already installed this version.
   skipped,
   failed,  // The host has failed, and no operator has asked for a retry.
@@ -30,9 +30,9 @@ enum class RolloutReason : std::uint8_t {
   held,
   window_closed,
   canaries_first,
-  wave_at_work,  // The wave is full, and some of its hosts are still upgrading.
+  wave_at_work,  // All hosts of the current wave have started, and some are still upgrading.
   soaking,
-  waves_over,  // The last wave is full, and the plan's waves do not cover the whole fleet.
+  waves_over,  // The last wave is used up, because the waves do not cover the whole fleet.
   full,
   zone_full,
   queued,
@@ -41,8 +41,8 @@ enum class RolloutReason : std::uint8_t {
   // These refusals are final too.
   not_listed,     // The host is not in the plan's list of hosts.
   no_drain_host,  // The request lacks the address needed to find the host's service instances.
-  // These refusals are temporary. The host is a member of the cluster or a candidate in an
-  // election, and that group cannot afford to lose it now.
+  // These refusals are temporary. The host belongs to a group (the cluster's members, or an
+  // election's candidates) that needs the host to stay up for now.
   group_busy,   // For example, another machine of the group holds a permit.
   group_short,  // Another machine of the group is unhealthy.
 };
@@ -51,11 +51,11 @@ std::string_view name_of(RolloutReason reason);
 namespace rollout {
 
 enum class RefusalKind : std::uint8_t {
-  settled,  // Final, and evident from the stored state, so the host need not report it.
+  settled,  // Final. The stored state already shows the reason, so the host does not record it.
   misfit,   // Final: the request does not fit the plan.
   halt,     // Temporary: the rollout, or this host, is blocked for now.
   turn,     // Temporary: other hosts go first.
-  group,    // Temporary: the cluster or an election cannot afford to lose this machine.
+  group,    // Temporary: the cluster or an election needs this machine to stay up.
 };
 
 constexpr RefusalKind kind_of(RolloutReason reason) {
@@ -99,7 +99,7 @@ constexpr RefusalKind kind_of(RolloutReason reason) {
 struct RolloutRefusal {
   RolloutReason reason = RolloutReason::no_plan;
   std::string text{};
-  std::int64_t until_ms = 0;  // When the maintenance window opens or RolloutPlan::soak ends.
+  std::int64_t until_ms = 0;  // When the window opens or the soak ends, if the host waits for that.
 
   bool is_final() const {
     const rollout::RefusalKind kind = rollout::kind_of(reason);
@@ -130,41 +130,41 @@ struct RolloutHost {
   std::string address{};  // The address that the host gave in its request.
   // True if the host is in the plan's host list, but has not requested a permit for this version.
   bool never_asked = false;
-  // True if no service instance is registered at the address (`drain_host`) of this waiting or
-  // upgrading host, although the plan keeps a minimum of instances up. The address may be mistyped,
-  // in which case the upgrade can take down instances that should have stayed up.
+  // True if the plan sets `keep_up`, but no instance is registered at this host's `drain_host`. The
+  // address may be mistyped, and `keep_up` would then overlook that the upgrade takes instances
+  // down. Set only for hosts that are waiting or upgrading.
   bool uncovered = false;
-  // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. Once
-  // `soak` has passed, the host has the plan's `deadline` for the check, or else 15 minutes.
+  // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. The time
+  // allowed is RolloutPlan::deadline (15 minutes if unset), counted from the end of the soak.
   bool recheck_overdue = false;
   // The last activity that `conclave rollout run` reported for this host, if any; `note` has the
   // details. With a permit, it is "draining", "working", "rebooting", "checking" or "returning".
   // Without a permit, it is "postponed" or the name of a RolloutReason.
   std::string activity{};
   std::int64_t activity_since_ms = 0;
-  // When the host first postponed its upgrade since its last success.
+  // When the host began to postpone its upgrade. A successful upgrade resets this time.
   std::int64_t postponed_since_ms = 0;
-  // True if `activity` is a reason for waiting that still applies. False if the reason applied to
-  // the host's last request, but may no longer apply.
+  // If `activity` names a RolloutReason, true means that the host would still be refused for that
+  // reason. False means only that its last request was refused for that reason.
   bool is_reason_current = false;
-  // Set only if the host should run regularly (`conclave rollout run --every`), but has not run for
-  // two intervals. The value is the time of its last run.
+  // If the host should run regularly (`conclave rollout run --every`) but has not run for two
+  // intervals, this is the time of its last run. Otherwise it is 0.
   std::int64_t silent_since_ms = 0;
 };
 std::string_view name_of(RolloutHost::State state);
 
-// A service that cannot afford to lose an instance, even though no host is upgrading.
+// A service of `keep_up` that has no instance to spare, even though no host is upgrading.
 struct RolloutShortage {
   std::string service{};
   // Describes each instance that receives no traffic: "web/web-3 is down", "web/web-4 is gone".
   std::vector<std::string> causes{};
-  std::int64_t unregistered = 0;  // How many more instances must register before one may go down.
+  std::int64_t unregistered = 0;  // How many more instances must register before a host can start.
   bool blocks = false;            // True if only this shortage keeps the rollout from continuing.
 };
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
-    under_way,    // A plan that lacks a version or a fleet size never finishes by itself.
+    under_way,    // Not finished. A plan without a version or a fleet size stays in this state.
     succeeded,    // The whole fleet is done or skipped, and no known host still has to upgrade.
     some_failed,  // The whole fleet has finished, but some hosts have failed.
     stopped,
@@ -184,14 +184,14 @@ struct RolloutState {
   std::int64_t skipped = 0;
   std::int64_t running = 0;  // Includes overdue hosts, and hosts that install an earlier version.
   std::int64_t waiting = 0;
-  // All reasons why a host that has not started yet would be refused now.
+  // All reasons why a request for a new permit would be refused now.
   std::vector<RolloutRefusal> obstacles{};
-  // The estimated end, or 0 if unknown. It assumes that the remaining hosts keep requesting
-  // permits, and take as long as the earlier hosts did.
+  // When the rollout will probably end, or 0 if unknown. The estimate assumes that the remaining
+  // hosts keep requesting permits, and take as long as the earlier hosts did.
   std::int64_t estimated_end_ms = 0;
   // All hosts that the store knows, sorted by state. Waiting hosts are sorted by how long they have
-  // waited. A host outside the plan's host list appears only if it is excluded by `hold`, is
-  // requesting or holding a permit, or still has to pass its second health check.
+  // waited. A host that is not in the plan's host list appears only while it is on hold, requests
+  // or holds a permit, or still has to pass its second health check.
   std::vector<RolloutHost> hosts{};
   std::string local_zone{};  // The time zone of the machine that set the plan's schedule.
   // How many instances are up for each service in `plan.keep_up`, in the same order. Empty unless
@@ -207,7 +207,7 @@ struct RolloutState {
   };
   // The warnings that hosts reported with their successful upgrades, sorted by host.
   std::vector<Warning> warnings{};
-  // Describes other hosts that might get a permit on request, as in "hosts in other zones".
+  // Describes in words which hosts besides `admissible` might start, as in "hosts in other zones".
   std::string also_admissible{};
   // How many instances are up, for each service in `plan.keep_up` that the user can read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
