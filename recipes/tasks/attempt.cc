@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/text/utf8.h"
+#include "conclave/tasks/save_machine.h"
 #include "conclave/tasks/task.h"
 
 namespace conclave::tasks {
@@ -11,32 +12,6 @@ namespace {
 // A transaction may have 128 operations. The queue reserves 8, and the user gets the rest.
 constexpr std::size_t kMostWrites = 120;
 constexpr std::size_t kLongestReason = 1000;
-
-// Stores a checkpoint if the claim key still exists. A delayed write never replaces a newer one.
-class SaveMachine final : public machine::TxnLoop<void> {
- public:
-  SaveMachine(const Guard& claim, Put put, std::shared_ptr<session::WriteOrder> order,
-              Instant deadline)
-      : TxnLoop(deadline),
-        key_(put.key),
-        txn_{.compares = {claim.compare()}},
-        order_(std::move(order)) {
-    txn_.success.emplace_back(std::move(put));
-  }
-
- private:
-  Txn next(machine::Clocks) override { return sent_ = order_->ordered(txn_, key_); }
-  void on_answer(machine::Clocks, const TxnResult& answer) override {
-    if (order_->needs_repeat(sent_, answer)) return;
-    if (answer.succeeded) return end({});
-    fail({Errc::not_held, "the task is not held any more"});
-  }
-
-  std::string key_;
-  Txn txn_;
-  Txn sent_;
-  std::shared_ptr<session::WriteOrder> order_;
-};
 
 Error not_held(const AttemptState& state) {
   return {Errc::not_held, "the task " + state.record.id + " is not held any more"};

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 #include <utility>
-#include <variant>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
@@ -268,33 +267,6 @@ Result<void> check_name(std::string_view name) {
 
 Compare none_between(std::string key, std::string range_end) {
   return {.key = std::move(key), .range_end = std::move(range_end)};
-}
-
-Get read_prefix(const std::string& prefix) {
-  return {.key = prefix, .range_end = prefix_end(prefix)};
-}
-
-Get count_prefix(const std::string& prefix) {
-  return {.key = prefix, .range_end = prefix_end(prefix), .count_only = true};
-}
-
-const GetResult& read_at(const TxnResult& answer, std::size_t index) {
-  static const GetResult none;
-  if (index >= answer.results.size()) return none;
-  const auto* read = std::get_if<GetResult>(&answer.results[index]);
-  return read != nullptr ? *read : none;
-}
-
-const KeyValue& key_at(const TxnResult& answer, std::size_t index) {
-  static const KeyValue none;
-  const GetResult& read = read_at(answer, index);
-  return read.kvs.empty() ? none : read.kvs.front();
-}
-
-const KeyValue& key_in(const GetResult& read, const std::string& key) {
-  static const KeyValue none;
-  const auto found = std::ranges::lower_bound(read.kvs, key, {}, &KeyValue::key);
-  return found != read.kvs.end() && found->key == key ? *found : none;
 }
 
 std::int64_t number_in(const KeyValue& kv) {

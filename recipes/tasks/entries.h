@@ -10,7 +10,7 @@
 
 #include "conclave/base/result.h"
 #include "conclave/session/fields.h"
-#include "conclave/store/types.h"
+#include "conclave/store/reads.h"
 #include "conclave/tasks/task_queue.h"
 
 // Builds a task queue's keys (see KEYS.md) and the operations that move a task. No I/O is done.
@@ -120,13 +120,6 @@ TaskInfo info_of(const Record& record);
 Result<void> check_name(std::string_view name);
 
 Compare none_between(std::string key, std::string range_end);
-Get read_prefix(const std::string& prefix);
-Get count_prefix(const std::string& prefix);
-// Returns the result of the Get at `index`, or an empty result if there is no such Get.
-const GetResult& read_at(const TxnResult& answer, std::size_t index);
-// Return the first key of the Get at `index`, or look up `key`. A missing key has version 0.
-const KeyValue& key_at(const TxnResult& answer, std::size_t index);
-const KeyValue& key_in(const GetResult& read, const std::string& key);
 // Parses the number at the start of the key's value. Returns 0 if there is no number.
 std::int64_t number_in(const KeyValue& kv);
 void append(std::vector<Op>& ops, std::vector<Op> more);

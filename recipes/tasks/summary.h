@@ -99,7 +99,7 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
     record.running = *std::move(running);
   }
   if (status->failed > 0) {
-    Get sample = tasks::read_prefix(tasks::Keys(name).failed());
+    Get sample = read_prefix(tasks::Keys(name).failed());
     sample.limit = TaskQueueRecord::kSampleSize;
     if (status->failed > sample.limit && status->failed <= TaskQueueRecord::kSortedMax) {
       sample.sort_target = SortTarget::mod_revision;

@@ -186,7 +186,7 @@ Result<std::optional<std::string>> Task::read_checkpoint(Store& store, std::stri
       timeout.length());
   if (!answer) return answer.error();
   if (!answer->succeeded) return Error{Errc::not_held, "the task is not held any more"};
-  const KeyValue& checkpoint = tasks::key_at(*answer, 0);
+  const KeyValue& checkpoint = key_at(*answer, 0);
   return checkpoint.version != 0 ? std::optional(checkpoint.value) : std::nullopt;
 }
 

@@ -41,7 +41,7 @@ Result<TxnResult> read_task(Store& store, const std::string& name, const std::st
                             std::vector<Op> more = {}) {
   more.emplace(more.begin(), Get{.key = Keys(name).task(id)});
   Result<TxnResult> answer = commit(store, name, {.success = std::move(more)});
-  if (!answer || tasks::key_at(*answer, 0).version != 0) return answer;
+  if (!answer || key_at(*answer, 0).version != 0) return answer;
   return Error{Errc::not_found, "the queue " + name + " has no task " + id};
 }
 
@@ -50,7 +50,7 @@ std::string id_in(const KeyValue& kv, const std::string& prefix) {
 }
 
 Get read_page(const Keys& keys, TaskState state, std::int64_t limit, const std::string& after_key) {
-  Get get = tasks::read_prefix(keys.prefix_of(state));
+  Get get = read_prefix(keys.prefix_of(state));
   get.key = std::max(get.key, after_key + '\0');
   get.limit = limit;
   return get;
@@ -62,8 +62,8 @@ std::vector<TaskInfo> infos_of(const Keys& keys, const std::vector<KeyValue>& re
   for (const KeyValue& kv : records) {
     const Record record = Record::of(kv);
     TaskInfo& info = infos.emplace_back(tasks::info_of(record));
-    info.is_abandoned = info.state == TaskState::running &&
-                        tasks::key_in(claims, keys.claim(record.slot)).version == 0;
+    info.is_abandoned =
+        info.state == TaskState::running && key_in(claims, keys.claim(record.slot)).version == 0;
   }
   return infos;
 }
@@ -201,7 +201,7 @@ void TaskQueue::async_add(std::vector<NewTask> tasks, AddOptions options,
 
 Result<std::vector<std::string>> TaskQueue::names(Store& store) {
   std::vector<std::string> names;
-  Get get = tasks::read_prefix(std::string(roots::kTasks));
+  Get get = read_prefix(std::string(roots::kTasks));
   get.limit = 1;
   get.keys_only = true;
   for (;;) {
@@ -229,10 +229,10 @@ Result<std::vector<TaskInfo>> TaskQueue::list(TaskState state, std::int64_t limi
   if (limit < 1) return Error{Errc::invalid_argument, "the limit of a list must be at least 1"};
   const Keys keys(name_);
   Txn txn{.success = {read_page(keys, state, limit, keys.root() + after)}};
-  if (state == TaskState::running) txn.success.emplace_back(tasks::read_prefix(keys.claim()));
+  if (state == TaskState::running) txn.success.emplace_back(read_prefix(keys.claim()));
   const Result<TxnResult> answer = commit(*store_, name_, std::move(txn));
   if (!answer) return answer.error();
-  return infos_of(keys, tasks::read_at(*answer, 0).kvs, tasks::read_at(*answer, 1));
+  return infos_of(keys, read_at(*answer, 0).kvs, read_at(*answer, 1));
 }
 
 Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
@@ -252,26 +252,24 @@ Result<std::vector<TaskInfo>> TaskQueue::list_all(TaskState state) const {
 
 Result<TaskInfo> TaskQueue::find(const std::string& id) const {
   const Keys keys(name_);
-  const Result<TxnResult> answer =
-      read_task(*store_, name_, id, {tasks::read_prefix(keys.claim())});
+  const Result<TxnResult> answer = read_task(*store_, name_, id, {read_prefix(keys.claim())});
   if (!answer) return answer.error();
-  return infos_of(keys, tasks::read_at(*answer, 0).kvs, tasks::read_at(*answer, 1)).front();
+  return infos_of(keys, read_at(*answer, 0).kvs, read_at(*answer, 1)).front();
 }
 
 Result<TaskDetails> TaskQueue::details(const std::string& id) const {
   enum Read : std::uint8_t { kRecord, kClaims, kPayload, kCheckpoint, kOutput };
   const Keys keys(name_);
-  const Result<TxnResult> answer =
-      read_task(*store_, name_, id,
-                {tasks::read_prefix(keys.claim()), Get{keys.payload(id)}, Get{keys.checkpoint(id)},
-                 Get{keys.output(id)}});
+  const Result<TxnResult> answer = read_task(*store_, name_, id,
+                                             {read_prefix(keys.claim()), Get{keys.payload(id)},
+                                              Get{keys.checkpoint(id)}, Get{keys.output(id)}});
   if (!answer) return answer.error();
-  const KeyValue& record = tasks::key_at(*answer, kRecord);
-  TaskDetails details{.info = infos_of(keys, {record}, tasks::read_at(*answer, kClaims)).front(),
-                      .payload = tasks::key_at(*answer, kPayload).value};
-  if (const KeyValue& saved = tasks::key_at(*answer, kCheckpoint); saved.version != 0)
+  const KeyValue& record = key_at(*answer, kRecord);
+  TaskDetails details{.info = infos_of(keys, {record}, read_at(*answer, kClaims)).front(),
+                      .payload = key_at(*answer, kPayload).value};
+  if (const KeyValue& saved = key_at(*answer, kCheckpoint); saved.version != 0)
     details.checkpoint = saved.value;
-  if (Record::of(record).has_output) details.output = tasks::key_at(*answer, kOutput).value;
+  if (Record::of(record).has_output) details.output = key_at(*answer, kOutput).value;
   return details;
 }
 
@@ -295,21 +293,21 @@ Result<bool> TaskQueue::is_done(const std::string& id) const {
   const Result<TxnResult> answer =
       commit(*store_, name_, {.success = {Get{keys.done(0, id)}, Get{keys.done(1, id)}}});
   if (!answer) return answer.error();
-  return tasks::key_at(*answer, 0).version != 0 || tasks::key_at(*answer, 1).version != 0;
+  return key_at(*answer, 0).version != 0 || key_at(*answer, 1).version != 0;
 }
 
 Result<std::string> TaskQueue::payload(const std::string& id) const {
   const Result<TxnResult> answer =
       read_task(*store_, name_, id, {Get{.key = Keys(name_).payload(id)}});
   if (!answer) return answer.error();
-  return tasks::key_at(*answer, 1).value;
+  return key_at(*answer, 1).value;
 }
 
 Result<void> TaskQueue::retry(const std::string& id) const {
   for (;;) {
     Result<TxnResult> answer = read_task(*store_, name_, id);
     if (!answer) return answer.error();
-    const KeyValue& task = tasks::key_at(*answer, 0);
+    const KeyValue& task = key_at(*answer, 0);
     const TaskState state = Record::of(task).state();
     if (state == TaskState::waiting || state == TaskState::running) {
       const char* what = state == TaskState::waiting ? " is waiting" : " is running";
@@ -330,7 +328,7 @@ Result<void> TaskQueue::remove(const std::string& id) const {
     const Result<TxnResult> answer = read_task(*store_, name_, id);
     if (!answer) return answer.error();
     const Result<std::int64_t> removed =
-        remove_tasks(*store_, Keys(name_), tasks::read_at(*answer, 0).kvs);
+        remove_tasks(*store_, Keys(name_), read_at(*answer, 0).kvs);
     if (!removed) return removed.error();
     if (*removed == 1) return {};
   }
@@ -367,7 +365,7 @@ Result<void> TaskQueue::remove_stale_output() const {
     if (!records) return records.error();
     Txn deletes;
     for (std::size_t i = 0; i < page.size(); ++i) {
-      if (Record::of(tasks::key_at(*records, i)).has_output) continue;
+      if (Record::of(key_at(*records, i)).has_output) continue;
       deletes.success.emplace_back(Txn{.compares = {modified_at(page[i].key, page[i].mod_revision)},
                                        .success = {Delete{page[i].key}}});
     }

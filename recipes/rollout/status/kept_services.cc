@@ -14,16 +14,13 @@
 #include "conclave/rollout/stored/drains.h"
 #include "conclave/session/optional_right.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::rollout {
 namespace {
 
 constexpr std::int64_t kHistoryRevisionsMax = 100'000;
 constexpr std::size_t kCausesShownMax = 5;
-
-Get all_keys_below(const std::string& prefix) {
-  return {.key = prefix, .range_end = prefix_end(prefix)};
-}
 
 std::string why_no_requests(const Instance& instance,
                             const std::optional<InstanceOverride>& decided) {
@@ -63,7 +60,7 @@ Result<KeptServices> read_kept_services(Store& store,
 Result<std::optional<std::set<std::string>>> read_machines(Store& store) {
   const session::ScopedOptionalRight optional;
   std::set<std::string> machines;
-  const Result<GetResult> keys = session::read(store, all_keys_below(registry::registry_prefix()));
+  const Result<GetResult> keys = session::read(store, read_prefix(registry::registry_prefix()));
   if (!keys && keys.error().code == Errc::permission_denied)
     return std::optional<std::set<std::string>>();
   if (!keys) return keys.error();
@@ -120,7 +117,7 @@ std::vector<std::string> find_lost_instances(Store& store, const std::string& se
                                              std::int64_t wanted) {
   std::vector<std::string> lost;
   if (wanted <= 0) return lost;
-  Get keys = all_keys_below(registry::service_prefix(service));
+  Get keys = read_prefix(registry::service_prefix(service));
   const Result<GetResult> now = session::read(store, keys);
   if (!now) return lost;
   std::map<std::string, std::string> known = machines_by_id(*now);

@@ -345,7 +345,7 @@ void TasksChecker::check_keys() {
 
 // The simulation's operator does not count its removals, so those pass for finished tasks.
 void TasksChecker::check_batch() {
-  const GetResult counts = *simulation_.server.store().get(tasks::read_prefix(keys_.batch()));
+  const GetResult counts = *simulation_.server.store().get(read_prefix(keys_.batch()));
   const KeyValue* tail = find(keys_.tail());
   const KeyValue* start = find(keys_.batch() + "start");
   if (start != nullptr && start->mod_revision == ledger_.stale_start) return;

@@ -93,7 +93,7 @@ class QueueSimulation : public Simulation {
       set(keys.paused(), 1);
       return world.after(world.between(1ms, 3s), [this] { set(checker_.keys().paused(), 0); });
     }
-    const std::vector<KeyValue> all = server.store().get(tasks::read_prefix(keys.task()))->kvs;
+    const std::vector<KeyValue> all = server.store().get(read_prefix(keys.task()))->kvs;
     if (all.empty()) return;
     const KeyValue& task = any_of(all);
     const TaskState state = tasks::Record::of(task).state();

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <variant>
+
+#include "conclave/base/bytes.h"
+#include "conclave/store/types.h"
+
+namespace conclave {
+
+inline Get read_prefix(const std::string& prefix) {
+  return {.key = prefix, .range_end = prefix_end(prefix)};
+}
+
+inline Get count_prefix(const std::string& prefix) {
+  return {.key = prefix, .range_end = prefix_end(prefix), .count_only = true};
+}
+
+// Returns the result of the Get at `index`, or an empty result if there is no such Get.
+inline const GetResult& read_at(const TxnResult& answer, std::size_t index) {
+  static const GetResult none;
+  if (index >= answer.results.size()) return none;
+  const auto* read = std::get_if<GetResult>(&answer.results[index]);
+  return read != nullptr ? *read : none;
+}
+
+// Returns the first key of the Get at `index`. If there is no key, the result has version 0.
+inline const KeyValue& key_at(const TxnResult& answer, std::size_t index) {
+  static const KeyValue none;
+  const GetResult& read = read_at(answer, index);
+  return read.kvs.empty() ? none : read.kvs.front();
+}
+
+// Looks `key` up in a result that is sorted by key. If it is missing, the result has version 0.
+inline const KeyValue& key_in(const GetResult& read, const std::string& key) {
+  static const KeyValue none;
+  const auto found = std::ranges::lower_bound(read.kvs, key, {}, &KeyValue::key);
+  return found != read.kvs.end() && found->key == key ? *found : none;
+}
+
+}  // namespace conclave
