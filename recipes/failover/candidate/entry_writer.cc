@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::election {
 
@@ -95,9 +96,7 @@ Result<void> EntryWriter::on_txn(Instant now, const Result<TxnResult>& answer) {
   is_answered_ = true;
   if (!answer->succeeded) {
     // The revision check failed: a write whose response was lost succeeded, or the key was deleted.
-    const auto* read =
-        answer->results.empty() ? nullptr : std::get_if<GetResult>(&answer->results[0]);
-    entry_revision_ = read == nullptr || read->kvs.empty() ? 0 : read->kvs.front().mod_revision;
+    entry_revision_ = key_at(*answer, 0).mod_revision;
     stored_entry_.clear();
     return {};
   }
