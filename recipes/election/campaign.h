@@ -8,8 +8,8 @@
 
 namespace conclave::election {
 
-// Lets a Leadership hand its role over to another candidate. The failover library implements this
-// interface for Election::stand(), so that programs which only call campaign() need not link it.
+// The interface that a leader uses to hand over to another candidate. It is abstract so that only
+// programs that call Election::stand() have to link the failover code, which implements it.
 class Campaign {
  public:
   Campaign() = default;
@@ -19,7 +19,7 @@ class Campaign {
 
   // Ends the leader's term. Returns true if the leadership was handed over to a chosen successor.
   virtual Result<bool> end(Duration timeout) = 0;
-  // Requests a hand-over to `successor`, and blocks until the token from asked() is stopped.
+  // Requests a hand-over to `successor`, and blocks until the hand-over has begun or has failed.
   virtual Result<void> ask_for(const std::string& own_key, const std::string& successor) = 0;
   // Returns a token that is stopped when the leader is asked to hand over.
   virtual std::stop_token asked() const = 0;

@@ -15,9 +15,9 @@
 #include "conclave/session/queue.h"
 
 // CONCLAVE_FAILOVER marks Election's failover methods. If Conclave was built without failover, the
-// compiler warns at each call that it will not link. The pragma stops -Werror from making this an
-// error, because a call in unused code may still link. The pragma is never popped, because it has
-// to apply to the calls in the file that includes this header.
+// compiler warns that each call to them will not link. The pragma keeps this a warning under
+// -Werror, because the program still links if the linker drops the calling code as unused. We never
+// pop the pragma, because it must apply to the calls in the file that includes this header.
 #if !__has_include("conclave/failover/candidate.h") && __has_cpp_attribute(gnu::warning)
 #pragma GCC diagnostic warning "-Wattribute-warning"
 #define CONCLAVE_FAILOVER \
@@ -44,23 +44,23 @@ struct HandOver {
 };
 
 struct HandOverOptions {
-  // Hands over even if the successor's data is out of sync or behind, which `max_lag` or `copies`
-  // (failover/candidate.h) would forbid. The data that the successor lacks is lost. Afterwards, lag
-  // is measured from the successor's replication position.
+  // Hands over even if the successor's data is out of sync or behind. This overrides the options
+  // `max_lag` and `copies` (failover/candidate.h). Any data that the successor lacks is lost.
+  // Afterwards, replication lag is measured from the successor's position.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // Optional. Called on the waiting thread to warn that data may be lost: the successor is out of
-  // sync or behind, and the leader has set no `max_lag` to prevent the hand-over.
+  // Optional. Called on the waiting thread with a warning about the successor, for example that it
+  // is out of sync or behind and may lack data. (If the leader sets `max_lag`, that is an error.)
   std::function<void(const std::string&)> on_warning{};
-  // The host that `rollout run --drain-host` has drained for an upgrade. step_down() does nothing
-  // if that host's candidate is marked as drained and the leader is already on another host.
+  // For upgrades: the host that `rollout run --drain-host` is taking out of service. If the rollout
+  // has marked this host as drained and another host already leads, step_down() does nothing.
   std::string drained_host{};
 };
 
 struct PauseOptions {
-  // Makes resume() proceed even if the paused leader's process is down and cannot demote its
-  // service, or if the next leader would lack data that another candidate has.
+  // Makes resume() proceed in two unsafe cases: the paused leader's process is down and cannot
+  // demote its service, or the next leader would lack data that another candidate has.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -72,8 +72,8 @@ struct PauseChange {
 };
 
 struct GoAloneOptions {
-  // Proceeds even if another candidate runs without the leader's `copies` setting. The risk is that
-  // this candidate is later promoted without the writes that only the leader has.
+  // Lets the leader commit without replicas even if another candidate lacks the leader's `copies`
+  // setting. That candidate could later be promoted, and the unreplicated writes would be lost.
   bool force = false;
   std::stop_token stop{};
   std::optional<Instant> deadline{};
@@ -81,7 +81,7 @@ struct GoAloneOptions {
 
 struct GoneAlone {
   Leader leader{};
-  bool is_alone = false;  // false if enough replicas have already caught up again
+  bool is_alone = false;  // false if replicas have caught up, so the leader no longer runs alone
 };
 
 // One term in an election's history. Times are milliseconds since 1970 on the clock of the
@@ -95,23 +95,23 @@ struct TermRecord {
   // Why the term ended; empty while it is running. It is "hand-over", "preempted", "quit",
   // "unhealthy", "promotion-failed", "cut-off", or one of these:
   // - "lost": the leader's key disappeared, for example after a crash.
-  // - "withdrawn": the term ended before the promotion began.
-  // - "re-elected": a leader in failsafe mode also won the next term.
+  // - "withdrawn": the term ended before the leader began to promote its service.
+  // - "re-elected": the same leader continued in a new term after an outage (docs/failsafe.md).
   // - "unknown": the leader does not record its terms.
   std::string reason{};
-  bool promoted = false;                   // the promotion succeeded
-  bool demoted = false;                    // the demotion is known to have finished
+  bool promoted = false;                   // true if the leader's service was promoted
+  bool demoted = false;                    // true if the service is known to have been demoted
   std::optional<std::int64_t> position{};  // the leader's last known replication position
 };
 
 // One candidate of an election. `max_lag` and `copies` are options that keep a replica with
 // outdated data from becoming the leader; see CandidateOptions in failover/candidate.h.
 struct CandidateStatus {
-  // `info` and `age` are set only if `takes_part` is true. `age` is how long the leader has led, or
-  // how long any other candidate has campaigned. If the candidate is not campaigning, its queue
-  // position is 0, its key is empty, and its value is cut to 200 bytes.
+  // The candidate's entry in the queue. Its `age` is how long the leader has led, or how long any
+  // other candidate has campaigned. `info` and `age` are set only if `takes_part` is true. A
+  // candidate that is not campaigning has queue position 0, no key, and a value cut to 200 bytes.
   Contender contender{};
-  bool takes_part = false;  // the candidate supports priorities and hand-overs; etcdctl does not
+  bool takes_part = false;  // true if the client supports priorities and hand-overs, unlike etcdctl
   // nullopt if the candidate has no priority, its priority is unknown, or its promotion has failed.
   std::optional<std::int64_t> priority{};
   bool preempts = false;
@@ -124,16 +124,16 @@ struct CandidateStatus {
   std::optional<std::int64_t> lag{};
   std::optional<std::int64_t> max_lag{};
   bool in_sync = true;
-  bool follow_runs = false;   // the candidate's follow hook has started, and not yet succeeded
-  bool follow_fails = false;  // the last run of the candidate's follow hook has failed
+  bool follow_runs = false;   // the hook that starts replication is running or being retried
+  bool follow_fails = false;  // the hook that starts replication failed on its last run
   bool never_leads = false;
   bool is_last_leader = false;  // this is the candidate that was promoted most recently
-  // The candidate is ready to lead, but waits for a better candidate, which `hindrance` names.
+  // True if this candidate could lead, but defers to a better candidate, which `hindrance` names.
   bool waits_for_better = false;
   // The candidate is healthy, but may not lead because its data may lag by more than `max_lag`.
   bool held_by_max_lag = false;
-  // The cause in `hindrance` as one machine-readable word, such as "unhealthy". The words are
-  // listed in recipes/failover/KEYS.md. This field is set even if `remembered` is false.
+  // Why the candidate is not campaigning, as one word for programs, such as "unhealthy". The words
+  // are listed in recipes/failover/KEYS.md. This field is set even if `remembered` is false.
   std::string reason{};
 
   // What the candidate's hooks report (hooks/README.md). Set only while the candidate is running.
@@ -141,16 +141,17 @@ struct CandidateStatus {
   std::string check_error{};  // why the health check fails
   std::string hook_error{};   // the error of the last hook that tried to change the service's role
   bool cannot_reach_leader = false;
-  std::string waiting{};       // for display: why the first candidate is not leading yet
-  std::int64_t copies = 0;     // see CandidateOptions::copies (failover/candidate.h)
-  bool has_lost_data = false;  // `position` has decreased; set only if paused or with `copies`
+  std::string waiting{};    // for display: why the first candidate is not leading yet
+  std::int64_t copies = 0;  // see CandidateOptions::copies (failover/candidate.h)
+  // True if `position` has decreased. Reported only if the election is paused or `copies` is set.
+  bool has_lost_data = false;
   // True if the candidate is not running or cannot read its replication position. `position`,
   // `priority` and `lag` then hold the last known values.
   bool is_position_stale = false;
   // How much replicated data the service has received but not yet applied. It is reported as 0
   // unless the service is slow to apply the data.
   std::int64_t replay_lag = 0;
-  // Text for display that says how `max_lag` or the failsafe TTL differs from the leader's setting.
+  // For display: which settings (`max_lag`, or the TTL in failsafe mode) differ from the leader's.
   std::string differences{};
 };
 
@@ -186,12 +187,12 @@ struct ElectionStatus {
   std::optional<std::int64_t> max_lag{};  // the smallest `max_lag` of the running candidates
   std::optional<PauseStatus> pause{};
   std::int64_t copies = 0;  // the smallest `copies` of the running candidates, ignoring 0
-  // True if the `copies` option is set, and promoting any other candidate would need `force`.
+  // True if `copies` is set and no other candidate could safely take over if the leader failed.
   bool lacks_successor = false;
   std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
-  bool is_alone = false;  // the leader commits without replicas, because of go_alone()
-  // The value of the current or last leader, if it may have acknowledged writes that are not on
-  // enough replicas yet. Set only with `copies`. No replica is promoted without those writes.
+  bool is_alone = false;  // true while go_alone() lets the leader commit without replicas
+  // With `copies`, this is the value of the current or last leader if it may have acknowledged
+  // writes that too few replicas have. A replica that lacks those writes is not promoted.
   std::optional<std::string> unreplicated_on{};
   // How many replicas can acknowledge the leader's writes, if its hooks report that.
   std::optional<std::int64_t> acknowledgers{};

@@ -18,7 +18,6 @@ namespace conclave {
 struct LeaderCacheOptions {
   // If false, the cache tracks only who leads, and needs no permission to read the leader's state.
   bool with_state = true;
-  // How long open() waits for the cluster.
   Timeout open_timeout = std::chrono::seconds(30);
 };
 
@@ -35,16 +34,16 @@ struct LeaderView {
   std::optional<Error> problem{};
 };
 
-// Keeps an election's leader, and the state that the leader has published, in memory. The cache
-// needs no session or thread. To see every leader in order, use an Observer (election.h) instead.
+// Caches an election's current leader and the state that it has published. You need not provide a
+// session or a thread. To see every leader in order, use an Observer (election.h) instead.
 //
-// Promises: a view's `state` was always published by the view's `leader` in that term. While the
-// cluster is unreachable, the cache keeps the last view, with `current` false. Afterwards the cache
-// catches up, even if the store has been compacted, wiped or restored.
+// Promises: a view never pairs a `leader` with a `state` from another term. While the cluster is
+// unreachable, the cache keeps the last view, with `current` false. Afterwards the cache catches
+// up, even if the store has been compacted, wiped or restored.
 //
 // Caveats. The view always lags a little, so the leader may already have been replaced. A Candidate
-// appears as `leader` before its on_leader callback has returned, so wait for its `state` if you
-// need it to be ready. When a term ends, `state` can be cleared a moment before `leader` is.
+// appears as `leader` while its on_leader callback is still running. To know that it is ready, wait
+// until it publishes a `state`. When a term ends, `state` may be cleared just before `leader` is.
 //
 // Permissions: read access to "<name>/", and with `with_state` also to "+elect/<name>/state".
 //

@@ -29,7 +29,7 @@ class LeaderCacheMachine {
   std::vector<Action> take_actions();
   Instant timer() const;
 
-  // view() is updated by take_actions(). It becomes stale at stale_at() unless the store responds.
+  // take_actions() updates view(). stale_at() is when the view goes stale if the store is silent.
   LeaderView view() const;
   Instant stale_at() const;
 
@@ -45,8 +45,8 @@ class LeaderCacheMachine {
 
   std::string name_;
   std::string key_namespace_;
-  // ranges_[0] is the election's queue, and ranges_[1] is the leader's state (only `with_state`).
-  // The index is also the range's watch id, and the lowest bit of the range's request ids.
+  // ranges_[0] is the election's queue. With `with_state`, ranges_[1] is the leader's state key. To
+  // route responses, we use the index as the watch id and as the lowest bit of each request id.
   std::vector<Range> ranges_;
 };
 

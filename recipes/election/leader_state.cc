@@ -36,8 +36,8 @@ Result<void> outcome_of(const Result<TxnResult>& done, const Store& store, const
 
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state) {
   const std::string key = state_key_of(guard.key());
-  // The counter is the first field, so comparing two values compares their counters. We prefix it
-  // with our lease id to ignore the counter of a process that held this term before a pause.
+  // The counter is the value's first field, so the store can compare counters by comparing values.
+  // The counter starts with our lease id, so that we compare it only with our own earlier writes.
   const std::string writer = session::hex16(static_cast<std::uint64_t>(lease)) + "-";
   session::Fields fields;
   fields.set("counter", writer + session::hex16(counter));
@@ -60,9 +60,9 @@ Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::s
   txn.compares = {guard.compare(),
                   {.key = guard.key(), .target = Compare::Target::lease, .number = lease}};
   txn.success.emplace_back(std::move(newest));
-  // Work around etcd 3.4, which does not check permissions in a nested transaction. It would accept
-  // a forbidden put, and then refuse all later writes on our lease. So we add a top-level delete of
-  // an unused key, which makes etcd check the permission and refuse this request.
+  // etcd 3.4 does not check permissions in a nested transaction. It would accept a forbidden put,
+  // and then refuse all later writes on our lease. To make etcd check our permission first, we add
+  // a delete of an unused key to the outer transaction.
   txn.failure.emplace_back(Delete{.key = key + "+"});
   return txn;
 }

@@ -24,16 +24,15 @@ inline std::string state_key(std::string_view name) {
   return std::string(roots::kElections) + session::encode_part(name) + "/state";
 }
 
-// Like state_key(), but takes the election's name from a candidate's key.
 inline std::string state_key_of(std::string_view queue_key) {
   return state_key(queue_key.substr(0, queue_key.rfind('/')));
 }
 
-// Returns the transaction that publishes `state` for the leader that `guard` identifies. It writes
-// nothing if that leader's term has ended or a higher `counter` is stored, so a delay is harmless.
+// Returns the transaction that publishes `state` for the leader that `guard` identifies. If it
+// arrives late, after the term has ended or a higher `counter` was written, it changes nothing.
 Txn state_write(const Guard& guard, LeaseId lease, std::uint64_t counter, std::string state);
 
-// Extracts the state from the key's value, `stored`. Returns nullopt if it is from another term.
+// Parses the state key's value, `stored`. Returns nullopt unless `leader` wrote it in this term.
 std::optional<std::string> state_of(const Leader& leader, std::string_view stored);
 
 // See Leadership::publish() and Leadership::async_publish().

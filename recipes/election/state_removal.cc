@@ -13,9 +13,9 @@
 namespace conclave::election {
 namespace {
 
-// Deletes the state that a leader has published. It first reads until the leader's key is gone,
-// because from then on the leader cannot rewrite the state. It deletes the state only if it is
-// unchanged since that read, so that a delayed request cannot delete the next leader's state.
+// Deletes the state that a leader has published. It first polls until the leader's key is gone,
+// because from then on the leader cannot rewrite the state. It deletes the state only if the state
+// is unchanged since the last poll, so that a late request cannot delete the next leader's state.
 class StateRemoval {
  public:
   struct Finished {};
@@ -54,7 +54,7 @@ class StateRemoval {
     const bool is_retryable = machine::is_transient(error.code) || machine::is_store_full(error) ||
                               error.reason == ErrorReason::login_refused;
     if (is_retryable) return try_later(now);
-    // Suppress the error, because a user without this permission has probably published no state.
+    // Do not report "permission denied": this user probably could not publish a state either.
     if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }
@@ -90,7 +90,7 @@ class StateRemover final : public machine::Driver<StateRemover>, public session:
     }
     const auto remover = std::make_shared<StateRemover>(turn, state_key, name);
     companion = remover;
-    // Start the removal when the term ends. `turn` then cancels its waits, which calls `fail`.
+    // Register a wait that never succeeds. When the term ends, its `fail` starts the removal.
     turn->add_wait({.attempt = [] { return false; },
                     .fail = machine::if_alive(
                         *remover, [self = remover.get()](const Error&) { self->start(); })});

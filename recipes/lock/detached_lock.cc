@@ -28,8 +28,8 @@ LeaseId detached_lease_of(const Guard& held) {
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// Moves a held lock's keys to a new lease. On success we must not release `turn`, because that
-// would delete the keys. The session keeps `turn` to clean up if a delayed request recreates a key.
+// Moves a held lock's keys to a new lease. `turn` represents the held lock, so releasing it after a
+// successful move would delete the keys. The session keeps `turn` to clean up after late requests.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),
@@ -49,7 +49,6 @@ Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Du
   return !released && released.error().code == Errc::session_lost ? released.error() : error;
 }
 
-// If `wait` is null, this function fails instead of waiting when the lock is taken.
 Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
                                       const DetachOptions& options, const AcquireOptions* wait) {
   if (options.ttl < std::chrono::seconds(1) || options.ttl > kLongestDetachedTtl) {
@@ -58,7 +57,7 @@ Result<DetachedLock> acquire_detached(Session& session, const std::string& name,
   std::vector<std::string> names = options.also;
   names.insert(names.begin(), name);
   session::TurnConfig config = session::lock_config(names, options.label, options.shared);
-  config.needs_new_key = true;  // a reused key name would give a lease id that is already used
+  config.needs_new_key = true;  // the new lease id is derived from the key, and must be unused
   const auto turn = wait == nullptr
                         ? session::try_turn(session.source(), std::move(config))
                         : session::wait_for_turn(session.source(), std::move(config), *wait);
@@ -91,7 +90,7 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
   if (read->kvs.empty() || read->kvs.front().create_revision != held.fence().revision) {
     return std::string();
   }
-  // Release nothing if `name` is not among the token's locks, because it is probably mistyped.
+  // If `name` is not among the token's locks, it is probably a typo, so report no lock to release.
   const HolderInfo info = HolderInfo::decode(read->kvs.front().value).value_or(HolderInfo());
   if (std::ranges::find(info.names, name) == info.names.end()) return std::string();
   return key.substr(0, key.rfind('/'));

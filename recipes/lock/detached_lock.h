@@ -43,13 +43,14 @@ struct DetachOptions {
 //   return DetachedLock::release(client, "deploy", load());
 struct [[nodiscard]] DetachedLock {
   std::string token;  // identifies this acquisition; begins with the fencing token and a "-"
-  Guard guard;        // makes a transaction conditional on holding the lock `name`
+  Guard guard;        // makes a transaction succeed only while this lock is held
   // The lock is held until this time on this host's clock, unless it is released or removed sooner.
   Instant valid_until;
 
-  // Blocks until the lock is held and detached. Fails like Mutex::acquire() and try_acquire(), or
-  // with invalid_argument for a TTL out of range. unknown_outcome means that the cluster stopped
-  // responding while detaching. The session then removes the lock, or it expires after `ttl`.
+  // Blocks until the lock is held and has moved to its own lease. Fails like Mutex::acquire() and
+  // try_acquire(), or with invalid_argument if the TTL is out of range. If the cluster stops
+  // responding during the move, the error is unknown_outcome. The caller's session then removes the
+  // lock, or the lock expires after `ttl`.
   static Result<DetachedLock> acquire(Session& session, const std::string& name,
                                       const DetachOptions& options,
                                       const AcquireOptions& wait = {});
@@ -59,7 +60,7 @@ struct [[nodiscard]] DetachedLock {
   // A token can cover several locks. The calls below act on all of them, and `name` may be any one.
   // They retry until `timeout`; after unavailable or unknown_outcome, call again. Other errors:
   //   invalid_argument   the token is malformed
-  //   refused            the lock is not detached
+  //   refused            renew() or release() was called for a lock that is not detached
   //   not_held           the token no longer holds the lock, and nothing was changed
 
   // Restarts the TTL, and returns the new `valid_until`. This works even if the store is full.

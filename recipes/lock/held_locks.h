@@ -7,9 +7,9 @@
 
 namespace conclave::locks {
 
-// Returns the lock that a mutex's fence(), valid() and lost() report on, or null if none is held.
-// This is the calling thread's newest lock in `held`. A thread without a lock gets the oldest lock
-// in `held`. Otherwise it could miss that a lock was lost, once another thread has taken the mutex.
+// Chooses the lock that a mutex's fence(), valid() and lost() report on; null if `held` is empty. A
+// thread that holds locks gets its newest lock. Any other thread gets the oldest lock in `held`, so
+// that it still sees a lost lock as lost after another thread has acquired the mutex.
 template <class Map>
 const typename Map::mapped_type* lock_in_question(const Map& held) {
   const auto [first, end] = held.equal_range(std::this_thread::get_id());

@@ -85,7 +85,7 @@ class ContenderScan {
     return named != 0 && may_be_lease(named);
   }
 
-  // An ordinary key such as "users/1234" also ends in hex digits, so check that the lease exists.
+  // Checks that a lease with this id exists, because a data key like "users/1234" also ends in hex.
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
       const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
@@ -97,7 +97,7 @@ class ContenderScan {
           {.deadline = deadline});
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
-    // If listing the leases has failed, guess by size: lease ids from a server have over 40 bits.
+    // If we could not list the leases, guess: an id that a server chose is longer than 40 bits.
     return leases_ ? leases_->contains(id) : (static_cast<std::uint64_t>(id) >> 40) != 0;
   }
 
@@ -125,8 +125,8 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   return listed;
 }
 
-// Changes a queue's kind from lock to election if it has failover keys under "c/" and "m/" (see
-// failover/KEYS.md). If reading those keys fails, the queue is still listed as a lock.
+// An election's queue can contain a lock's key, and then looks like a lock. This function marks a
+// queue as an election if it also has failover records (failover/KEYS.md). Read errors are ignored.
 void recognize_elections(Store& store, LockList& list) {
   if (std::ranges::count(list.queues, QueueKind::lock, &ListedQueue::kind) == 0) return;
   const auto root_of = [](const ListedQueue& one) {

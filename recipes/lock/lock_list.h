@@ -11,7 +11,7 @@
 namespace conclave {
 
 // Whether a queue of keys is a lock or an election. This library puts the kind in each key's name.
-// A key from etcdctl or etcd's Go client counts as a lock key only if its value is empty.
+// For keys from etcdctl or Go, an empty value means a lock, and any other value an election.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
   election,  // the queue has no lock key, or the election is running with failover hooks
@@ -21,7 +21,7 @@ enum class QueueKind : std::uint8_t {
 struct ListedQueue {
   std::string name;
   QueueKind kind = QueueKind::lock;
-  QueueState queue;  // the holders and waiters, of which there is at least one; no other keys
+  QueueState queue;  // lists only the holders and waiters, and is never empty
 };
 
 struct LockList {
@@ -32,8 +32,8 @@ struct LockList {
 // Lists all held locks and elections whose names begin with `prefix`, as of a single revision.
 //
 // Caveats. The call scans all keys that begin with `prefix`, and needs permission to read them. It
-// recognizes only keys created by this library, etcdctl or Go's concurrency package (whose keys end
-// in a lease id). Use Mutex::list() to see holders and waiters that use other key names.
+// recognizes only this library's keys and keys that end in their lease id, as etcdctl and Go's
+// concurrency package create them. Use Mutex::list() to see holders and waiters with other keys.
 //
 // Blocks for at most 5 s per request, and fails if a read fails. `store` may be a Client.
 Result<LockList> list_locks(Store& store, const std::string& prefix = {});

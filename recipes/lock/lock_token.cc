@@ -29,7 +29,7 @@ Instant surely_alive_until(Instant sent_at, Duration ttl) {
   return sent_at + ttl - session::default_margin(ttl);
 }
 
-// Carries out a TokenRequest, and retries until its deadline. See machine/operation.h.
+// A state machine (machine/operation.h) that carries out a TokenRequest, retrying until a deadline.
 //
 // The machine first reads the key of each lock that the token covers. It checks the keys' create
 // revisions against the token, so that an old token cannot affect a later holder. Then:
@@ -38,8 +38,8 @@ Instant surely_alive_until(Instant sent_at, Duration ttl) {
 // - renew renews that lease, and release revokes it. Both work even if the store is full.
 // - downgrade writes "mode=shared" into the keys.
 //
-// A write succeeds only if the keys are unchanged since that read, so a delayed write is harmless.
-// If the keys have changed, we read them again to see whether our earlier attempt has succeeded.
+// A write succeeds only if the keys are unchanged since we read them, so a late write is harmless.
+// If the keys have changed, we read them again, because our own earlier attempt may have succeeded.
 class TokenMachine {
  public:
   using Value = Instant;

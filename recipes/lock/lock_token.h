@@ -12,7 +12,7 @@
 namespace conclave::locks {
 
 // Returns the token that identifies one acquisition of a lock: "<fence>-<lease-hex>-<nonce-hex>".
-// The lease and the nonce come from the key's name. A token needs no quoting in a shell or a URL.
+// The lease id and the nonce come from the key's name. A token needs no shell or URL quoting.
 std::string token_of(const Guard& held);
 
 // Returns the key and fence that `token` identifies in the lock `name`, or invalid_argument.

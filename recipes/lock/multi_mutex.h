@@ -52,12 +52,12 @@ struct MultiMutexOptions {
   bool shared = false;  // takes each lock as a reader; see shared_mutex.h
 };
 
-// Takes up to 32 locks at once: either all of them or none. One transaction joins the queues of all
-// the locks. So two MultiMutexes cannot deadlock, even if they list the locks in different orders.
+// Takes up to 32 locks at once: either all of them or none. It joins all the locks' queues in one
+// transaction, so two MultiMutexes cannot deadlock, even if they list the locks in opposite order.
 //
 // Caveats. While a MultiMutex waits for one lock, it keeps its place in the other locks' queues, so
 // later callers wait behind it. It can deadlock with a process that holds one lock and then asks
-// for another. Otherwise it behaves like a Mutex (mutex.h), and uses the same queues.
+// for another. In other respects it behaves like a Mutex (mutex.h), and uses the same queues.
 //
 // Any thread may call the methods. The Session should outlive the MultiMutex.
 //
@@ -73,7 +73,7 @@ class MultiMutex {
 
   const std::vector<std::string>& names() const CONCLAVE_LIFETIME_BOUND { return names_; }
 
-  // These work like the methods of Mutex. WaitStatus::name is the lock that the caller waits for.
+  // These work like Mutex's methods. While waiting, WaitStatus::name says which lock is still busy.
   Result<MultiLock> acquire(std::stop_token stop = {});
   Result<MultiLock> acquire(const AcquireOptions& options);
   Result<MultiLock> try_acquire();

@@ -45,8 +45,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   // in the queue get the lock too. There is no upgrade, since two upgrading readers would deadlock.
   // Blocks for at most `timeout`. No other thread may use this object during the call.
   //
-  // shared() becomes true even if the call fails. not_held means that the lock is lost. Retry after
-  // unavailable, unknown_outcome or resource_exhausted, since other readers may still be blocked.
+  // shared() becomes true even if the call fails. not_held means that the lock is lost. After
+  // unavailable, unknown_outcome or resource_exhausted, retry, or other readers may stay blocked.
   Result<void> downgrade(Timeout timeout = std::chrono::seconds(5));
 
   // Releases the lock. It blocks and fails as Lock::release() does.

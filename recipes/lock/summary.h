@@ -13,7 +13,7 @@ namespace conclave {
 
 struct LockRecord {
   QueueState queue{};  // has at least one holder or waiter
-  // When the lease of each detached lock (detached_lock.h) expires. Unknown times are left out.
+  // Maps the lease of each detached lock (detached_lock.h) to its expiry time, if that is known.
   std::map<LeaseId, std::int64_t> expires_ms{};
 
   std::int64_t expiry_of(const Contender& contender) const {

@@ -34,7 +34,6 @@ class AsyncFollower {
   AsyncFollower(const AsyncFollower&) = delete;
   AsyncFollower& operator=(const AsyncFollower&) = delete;
 
-  // Each of these runs the PrefixFollower method of the same name on the executor.
   void start();
   void pause();
   void resume();
@@ -51,7 +50,7 @@ class AsyncFollower {
 //   BlockingFollower follower(store, FollowOptions::of_prefix("config/"));
 //   while (const std::optional<FollowUpdate> update = follower.next(stop)) apply(*update);
 //
-// Use it from one thread at a time, and never the executor's thread. The Store must outlive it.
+// Use it from one thread at a time, never from the executor's thread. The Store must outlive it.
 class BlockingFollower {
  public:
   BlockingFollower(Store& store, FollowOptions options);
@@ -67,7 +66,7 @@ class BlockingFollower {
 
   const Executor& executor_;
   Inbox<FollowUpdate> inbox_;
-  std::atomic<std::size_t> waiting_ = 0;  // counts inbox_'s updates; may briefly be too high
+  std::atomic<std::size_t> waiting_ = 0;  // counts the updates in inbox_; may be briefly too high
   std::atomic<bool> paused_ = false;
   AsyncFollower follower_;  // declared last, because it calls push() until it is destroyed
 };

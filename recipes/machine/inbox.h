@@ -20,7 +20,6 @@ class Inbox {
     values_.push_back(std::move(value));
     changed_.notify_all();
   }
-  // Waits for a value. Returns nullopt if the deadline passes or a stop is requested first.
   std::optional<T> pop(const Executor& executor, const std::stop_token& stop,
                        std::optional<Instant> deadline) {
     std::unique_lock lock(mutex_);

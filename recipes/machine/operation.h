@@ -23,7 +23,7 @@ namespace conclave::machine {
 //   Value                         the type of its result
 //   Fact                          a variant of the events that it reports, which includes Ended
 //   start(clocks)
-//   give_up(clocks, cancelled)    ends the operation after a stop request or at the deadline
+//   give_up(clocks, cancelled)    asks the operation to end, on a stop request or at the deadline
 
 struct Clocks {
   Instant now;
@@ -57,7 +57,6 @@ class OperationDriver final : public Driver<OperationDriver<Operation>> {
   using Fact = typename Operation::Fact;
   using Value = typename Operation::Value;
 
-  // `on_end` receives the result, and `on_fact` receives every other event.
   OperationDriver(Store& store, std::shared_ptr<Operation> operation,
                   std::function<void(Result<Value>)> on_end, std::function<void(Fact)> on_fact = {})
       : Base(store),
@@ -119,7 +118,6 @@ class OperationWait {
     });
   }
 
-  // Waits for the result. Returns nullopt if the deadline passes or a stop is requested first.
   std::optional<Result<Value>> until(const std::stop_token& stop, std::optional<Instant> deadline,
                                      const OnFact& on_fact) {
     while (std::optional<Fact> fact = inbox_->pop(executor_, stop, deadline)) {
@@ -151,8 +149,8 @@ class OperationWait {
  private:
   Executor& executor_;
   std::shared_ptr<Inbox<Fact>> inbox_ = std::make_shared<Inbox<Fact>>();
-  // The task that starts the operation and a caller that gives up race to set this flag. If the
-  // caller wins, the operation never starts.
+  // Both the task that starts the operation and a caller that times out set this flag. If the
+  // caller sets it first, the operation never starts.
   std::shared_ptr<std::atomic_flag> is_start_decided_ = std::make_shared<std::atomic_flag>();
   std::shared_ptr<OperationDriver<Operation>> driver_;
 };

@@ -9,8 +9,8 @@
 namespace conclave::machine {
 
 // A blocking call would deadlock on the executor's thread, for example in a completion handler.
-// These functions let the call detect that. A custom Executor might not recognize its own thread,
-// so code that accepts a handler also marks that thread with mark_own_thread().
+// is_own_thread() lets the call detect this. A custom Executor may be unable to tell which thread
+// it runs on, so asynchronous calls also record the executor's thread with mark_own_thread().
 
 inline thread_local const Executor* executor_of_this_thread = nullptr;
 
@@ -22,7 +22,7 @@ inline bool is_own_thread(const Executor& executor) {
   return executor.runs_on_this_thread() || executor_of_this_thread == &executor;
 }
 
-// The error that release() or close() returns on the executor's thread, where it must not block.
+// release() and close() return this error on the executor's thread, where they cannot wait.
 inline Error background_error(const std::string& what) {
   return {Errc::unknown_outcome, what + " goes on in the background", ErrorReason::would_deadlock};
 }

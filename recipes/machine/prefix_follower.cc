@@ -1,6 +1,3 @@
-// The caller misses no change, because each watch starts right after the last revision reported to
-// the caller. If the store no longer has that revision, we report a new snapshot (Loaded) first.
-
 #include "conclave/machine/prefix_follower.h"
 
 #include <algorithm>
@@ -13,8 +10,8 @@ namespace conclave::machine {
 namespace {
 
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
-// Counting keys makes the store scan the range, so large ranges are counted less often. With 30,000
-// keys, only every third periodic read (probe) counts them, unless a probe fails or finds a change.
+// A periodic read (probe) counts the keys, which makes the store scan the range. To limit the cost,
+// only every n-th probe counts a range of n * kKeysPerProbe keys, unless a probe finds a problem.
 constexpr std::int64_t kKeysPerProbe = 10'000;
 
 }  // namespace
@@ -124,8 +121,8 @@ void PrefixFollower::on_watch(Instant now, const WatchNotice& notice) {
   if (notice.kind != WatchNotice::Kind::failed) note_answer(now);
   switch (notice.kind) {
     case WatchNotice::Kind::created:
-      // Give the new watch time to catch up, by forgetting that a probe found unexpected keys. We
-      // wait for `created`, or else a watch that is always refused would never trigger a reload.
+      // Forget that a probe found unexpected keys, so that the new watch has time to catch up. Do
+      // this only once the watch is accepted, or a refused watch would never cause a reload.
       mismatch_revision_ = 0;
       return;
     case WatchNotice::Kind::progress:

@@ -25,22 +25,22 @@ struct FollowOptions {
 
   std::string key{};
   std::string range_end{};
-  // If nonzero, the watch resumes after this revision. If 0, the current keys are read first.
+  // The revision at which to read the range; the watch starts after it. 0 means the latest.
   std::int64_t after = 0;
   // The number of keys per read, or 0 for a single read. All pages are read at the same revision.
   std::int64_t page_size = 0;
-  std::uint64_t cluster_id = 0;    // the cluster that `after` refers to, or 0 if unknown
+  std::uint64_t cluster_id = 0;    // the cluster that revision `after` came from, or 0 if unknown
   Detail detail = Detail::values;  // what to read initially; watch events always include values
   // Retry about once a second if the store refuses a request, instead of stopping. Retries slow
   // down while the store keeps rejecting the login or denying permission.
   bool retries_refusals = false;
-  // If a periodic read finds changes that the watch has not delivered, restart the watch instead of
-  // rereading the range. The caller then sees every change, but may get the latest state later.
+  // If periodic reads find changes that the watch has not delivered, restart the watch instead of
+  // rereading the range. This avoids skipping changes, but the caller's cache may lag for longer.
   bool waits_for_watch = false;
   // How often a read (a probe) checks that the store is reachable and has not been wiped. 0 turns
-  // probes off. A caller that holds a lease can use 0, since a wipe also deletes its lease.
+  // probes off. A caller that holds a lease can use 0, because losing the lease reveals a wipe.
   Duration probe_interval = std::chrono::seconds(5);
-  // Limits how fast probes reread keys and values, on average, to verify the caller's cache.
+  // Probes reread part of the range to verify the caller's cache. This limits their average rate.
   std::int64_t sampled_bytes_per_s = 1000;
 };
 
@@ -48,7 +48,7 @@ struct FollowOptions {
 struct Loaded {
   std::int64_t revision = 0;
   std::vector<KeyValue> kvs;  // sorted by key
-  // True if the snapshot is at revision FollowOptions::after. After assume(), `kvs` is then empty.
+  // True if this is the snapshot at FollowOptions::after. `kvs` is empty if assume() was called.
   bool resumed = false;
   // True if the caller may have missed changes, because the store was compacted, wiped or restored.
   bool gap = false;
@@ -85,7 +85,7 @@ class PrefixFollower {
  public:
   explicit PrefixFollower(FollowOptions options);
 
-  // If the caller has cached the keys at revision FollowOptions::after, pass them before start().
+  // Call this before start() if you have already cached the keys at revision FollowOptions::after.
   // start() then only counts the keys at that revision, and rereads them if the count differs.
   void assume(std::span<const KeyValue> kvs);
   void start(Instant now);
@@ -109,7 +109,6 @@ class PrefixFollower {
 
   std::vector<FollowAction> take_actions() { return std::exchange(actions_, {}); }
   Instant timer() const;
-  // When the store last responded, or Instant::min() if it never has.
   Instant answered_at() const { return answered_at_; }
   // The latest error. It is cleared when the store responds; until then, the cache may be stale.
   const std::optional<Error>& problem() const { return problem_; }

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kSampleBytes = 4096;
 
-// The hashes are multiplied, so that a sum of checksums changes when two keys swap their values.
+// Callers sum these checksums. Multiplying the hashes makes the sum change if two keys swap values.
 std::uint64_t checksum_of(std::string_view key, std::string_view value, std::int64_t revision) {
   const std::hash<std::string_view> hash;
   return (hash(key) | 1U) * (hash(value) + static_cast<std::uint64_t>(revision));

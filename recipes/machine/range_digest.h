@@ -28,8 +28,8 @@ struct Probe {
   bool matches(const GetResult& answer) const;
 };
 
-// Keeps a checksum of each key in a range, to detect that the store was wiped or restored. The
-// cluster id, revision and key count cannot always show that, because all three may be unchanged.
+// Keeps a checksum of each key in a range, to detect that the store was wiped or restored. Cheaper
+// checks can miss this, because the new store may have the same cluster id, revision and key count.
 class RangeDigest {
  public:
   RangeDigest(std::string key, std::string range_end, Detail detail);

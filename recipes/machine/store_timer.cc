@@ -12,13 +12,13 @@ namespace conclave::machine {
 namespace {
 
 constexpr std::string_view kTimerLengthField = "length_ms=";
-// Marks a timer that is the only key on its lease, so the lease can be revoked with the timer.
+// This field marks a timer that does not share its lease, so we may revoke the lease afterwards.
 constexpr std::string_view kOwnLeaseField = "own_lease=1\n";
 // If revoking a lease takes longer than this, the lease is left to expire by itself.
 constexpr Duration kTimerRevokeTimeout = std::chrono::seconds(1);
 // The longest TTL that etcd grants.
 constexpr std::chrono::seconds kLongestTimer(9'000'000'000);
-// A placeholder until the timer's lease is granted. Real lease ids are never negative.
+// A placeholder until the timer's lease is granted. We and the server choose only positive ids.
 constexpr LeaseId kLeaseNotGranted = std::numeric_limits<LeaseId>::min();
 
 std::chrono::milliseconds length_of_timer(std::string_view value) {
@@ -62,8 +62,8 @@ void revoke_and_answer(Store& store, std::vector<LeaseId> leases, Instant deadli
        done](const Result<void>&) { revoke_and_answer(store, leases, deadline, answer, done); });
 }
 
-// Grants one lease per recursive call for the timers in `txn`, adding it to `granted`. When every
-// timer has a lease, sends `txn`.
+// Grants one lease for each distinct TTL of the timers in `txn`, and then sends `txn`. The function
+// calls itself after each grant. `granted` lists the leases that it has granted so far.
 void send_with_leases(Store& store, Txn txn, Instant deadline, std::vector<LeaseId> granted,
                       Store::Done<TxnResult> done) {
   std::optional<std::chrono::seconds> ttl;

@@ -55,13 +55,13 @@ class TxnLoop {
   Instant timer() const { return std::min(retry_at_, deadline_); }
   std::vector<Action> take_actions() { return std::exchange(actions_, {}); }
 
-  // Whether a write got no response, so that it may have been applied or may still be applied.
+  // True if a write got no response. The store may have applied that write, or may apply it later.
   bool is_in_doubt() const { return is_in_doubt_; }
 
  protected:
   explicit TxnLoop(Instant deadline) : deadline_(deadline) {}
 
-  // Returns the next transaction to send. The loop keeps calling this until end() is called.
+  // Returns the transaction to send next. It is called for each request and retry, until end().
   virtual Txn next(Clocks clocks) = 0;
   virtual void on_answer(Clocks clocks, const TxnResult& answer) = 0;
   // Returns whether to retry after a "store full" error. The write may have been applied anyway.

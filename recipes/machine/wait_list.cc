@@ -42,7 +42,7 @@ void WaitList::wake() {
   }));
 }
 
-// attempt() calls user code. The iterator stays valid, since the user's API calls only post tasks.
+// attempt() runs user handlers. They cannot modify entries_, since library calls only post tasks.
 void WaitList::attempt_all() {
   woken_ = false;
   for (auto entry = entries_.begin(); entry != entries_.end();) {
