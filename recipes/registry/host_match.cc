@@ -26,8 +26,8 @@ Result<std::string> checked_host(const std::string& host) {
                "\"" + host + "\" is no host: it takes an IP address or a name, without a port"};
 }
 
-// An ordinary instance may also have the id "leader", so two more checks are needed. Keys written
-// by hand have no lease, and keys written by `conclave register` name the registering process.
+// An ordinary instance may also have the id "leader". So rule out keys written by hand, which have
+// no lease, and keys written by `conclave register`, which have a `process` field.
 bool is_election_entry(const EntryName& name, const KeyValue& kv) {
   return name.id == "leader" && kv.lease != 0 && announcer_of(kv) == Announcer{};
 }

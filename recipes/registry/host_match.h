@@ -7,7 +7,6 @@
 #include "conclave/registry/entries.h"
 #include "conclave/store/types.h"
 
-// Functions that decide, from an entry's address, whether a registry entry belongs to a given host.
 namespace conclave::registry {
 
 // Normalizes a host for comparison: lower case, and a single spelling for each IP address.

@@ -75,8 +75,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
   return names;
 }
 
-// Returns the override's value with the latest drain of `host` undone. Undoing a drain restores the
-// previous value. If that value is a rollout's drain of the same host, it is undone too.
+// Undoes the latest drain of `host`, and returns the value that the override had before that drain.
+// If rollouts had drained the same host just before, their drains are undone too.
 std::string cleared(KeyValue kv, const std::string& host) {
   for (;;) {
     kv.value = registry::without_host_decision(kv, host);
@@ -133,8 +133,8 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
                                            : kv.value;
   });
   if (!own || !own->empty()) return own;
-  // A rollout drains all addresses of a machine, but records only one of them as the host. So look
-  // for the rollout that has drained an instance at `host`. If there are several, ignore them all.
+  // A rollout drains all addresses of a machine, but records only one address as the host. So find
+  // the rollout that has drained the instances at `host`. If several rollouts match, use none.
   std::set<std::pair<std::string, std::string>> drains;  // host and owner
   std::string next_key;
   const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {

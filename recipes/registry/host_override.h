@@ -36,11 +36,11 @@ std::string machine_of(const Instance& instance);
 Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& host,
                                               const InstanceOverride& decided);
 // Undoes decide_host(), and returns the affected instances, including any that are not registered
-// now. Each instance gets back its previous override, if it had any. If an operator has changed an
-// instance's status after decide_host(), that status is kept.
+// now. Each instance gets back its previous override, if it had any. If an operator has set a
+// single instance's status after decide_host(), that status is kept.
 //
-// If decide_host() was not called for `host`, this undoes a rollout's drain instead. `host` may be
-// any address at which the drained machine has an instance. The result then also lists the
+// If `host` has no override from decide_host(), this call undoes a rollout's drain instead. `host`
+// may be any address at which the drained machine has an instance. The result then also lists the
 // machine's drained election candidates, with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 

@@ -60,8 +60,8 @@ inline summary::Summary summarize(ServiceRecord service) {
     out.problem("no_instance",
                 all == 0 ? "has no instance" : "has no instance that gets requests" + why,
                 service.vacant_since_ms);
-    // List the causes, because a new cause re-raises a silenced alert. An instance counts only if
-    // it is down and no operator has set its status. "" keeps the list from being empty.
+    // List the causes of the problem, so that a new cause raises a silenced alert again. Always add
+    // "", because the console would treat an empty list as not filled in.
     out.add_origin("");
     if (all == 0) out.add_origin("the absence of all instances");
     for (const InstancePointer& one : instances) {

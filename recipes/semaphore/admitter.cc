@@ -10,8 +10,8 @@
 
 namespace conclave::semaphore {
 
-// The requested limit must match the stored limit only once. After that we adopt the stored limit,
-// so that a waiter does not fail when an operator changes the limit.
+// Once the requested limit has matched the stored limit, we adopt every later stored limit. So a
+// waiter does not fail when an operator changes the limit.
 Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& stored) {
   if (*config_.limit_has_matched && stored) config_.demand.limit = stored->limit;
   Result<StoredLimit> limit = limit_for(config_.demand, stored);
@@ -32,13 +32,13 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = demand.transient && limit.mod_revision == 0;
-  // A transient semaphore must leave no keys behind, but a run's record has no lease. So the record
-  // is not created here, but only when the holder saves a checkpoint.
+  // A run's record has no lease, so it could outlive the holder. A transient semaphore should leave
+  // no keys behind, so it creates the record only when the holder saves a checkpoint.
   terms.has_run =
       carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
   terms.taken_up = previous != nullptr;
-  terms.taken_over_from.reset();  // clear what an earlier, failed takeover attempt has left
+  terms.taken_over_from.reset();  // a failed call of take_over() may have set this field
   terms.own = new_holder(seen, now_ms, now_ms);
   if (carries_limit) terms.own.transient_limit = limit.encode();
   std::vector<Op> others = batch_.admissions(seen, limit, now_ms);
@@ -81,7 +81,7 @@ Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64
     // Keep the missed deadline, so that it is still counted against the failure budget.
     if (may_count) own.deadline_ms = previous.deadline_ms;
   } else if (run.counted) {
-    run = Run{.mod_revision = run.mod_revision};  // so that a new failure is counted too
+    run = Run{.mod_revision = run.mod_revision};  // clear `counted`, so the next failure counts
   }
   // If the deadline is unchanged, keep the previous holder's timer key, and do not add a new one.
   if (own.deadline_ms == previous.deadline_ms) {

@@ -15,7 +15,6 @@ class Admitter {
   Admitter(PermitConfig& config, const PermitRequests& requests, Batch& batch)
       : config_(config), requests_(requests), batch_(batch) {}
 
-  // Returns the limit that applies to this waiter, or the error from limit_for().
   Result<StoredLimit> limit_in_force(const std::optional<StoredLimit>& stored);
   Request admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms);
   // Takes over a durable permit (one without a lease) from an earlier process with the same id.

@@ -17,7 +17,7 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   int& restricted = config_.cache->batches_of_own_waiters;
   const bool only_own_waiters = restricted > 0;
   if (only_own_waiters) --restricted;
-  // If the store has no limit key, each waiter writes the limit that it expects to its field
+  // If the store has no limit key, waiters state the limit that they expect in the field
   // `transient_limit`. We admit only waiters that expect the same limit as we do.
   const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
   std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;

@@ -34,7 +34,7 @@ class CacheKeeper final : public session::SessionMember {
   // One watch notification costs about as much as reading this many holder keys.
   static constexpr std::int64_t kHoldersPerNotice = 16;
 
-  // Watches for released permits. Missing a release is safe: the table only overestimates usage.
+  // Removes released permits from the cached table. A missed release only overestimates the usage.
   void follow_releases() {
     const Watch releases{
         .key = holders_prefix_, .range_end = prefix_end(holders_prefix_), .no_put = true};
@@ -46,7 +46,7 @@ class CacheKeeper final : public session::SessionMember {
 
   void on_notice(const WatchNotice& notice) {
     std::shared_ptr<HolderTable>& table = cache_->holders;
-    // A compaction may be a sign of a restore, which can bring back holders that the table lacks.
+    // A restore from backup can look like a compaction, and can add holders that the table lacks.
     if (notice.kind == WatchNotice::Kind::compacted) table.reset();
     if (!table || ++notices_since_use_ > 2 + table->size() / kHoldersPerNotice) {
       return session_.watches().unsubscribe(subscription_);

@@ -30,8 +30,8 @@ class FailureCounter {
     if (limit.limit.failure_budget == 0) return std::nullopt;
     Picture picture = seen;
     if (seen.level == Level::zone) {
-      // A zone's first waiter counts the zone's overdue holders itself, because the queue that all
-      // zones share may have no waiter to do it.
+      // If a holder in our zone has missed its deadline, record the failure ourselves. Normally the
+      // first waiter in the global queue does this, but that queue may be empty.
       const auto overdue = [&](const Holder& holder) { return holder.is_overdue(now_ms); };
       if (std::ranges::any_of(seen.holders, overdue) && requests_.start_reading_runs_in_zone()) {
         return requests_.look(Level::zone);

@@ -49,7 +49,7 @@ void HolderTable::note_deletion(const Event& event) {
 Usage HolderTable::usage(const std::string& zone_prefix,
                          const std::set<std::string>& released) const {
   Usage usage{.revision = revision_, .free_slots = {}};
-  // Even if each holder occupies one of these slots, kLargestBatch of them remain free.
+  // Track kLargestBatch more slots than there are holders, so that we find that many free slots.
   std::vector<int> holders_of_slot(entries_.size() + kLargestBatch);
   const auto count = [&](const std::string& key, const Entry& entry, int sign) {
     usage.weight += sign * entry.weight;

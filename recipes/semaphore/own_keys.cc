@@ -13,8 +13,8 @@ void OwnKeys::note_admitted(std::int64_t create_revision) {
 void OwnKeys::note_error(Request::Kind request, const Error& error) {
   if (request == Request::Kind::read || request == Request::Kind::other_write) return;
   if (error.code == Errc::unavailable || error.code == Errc::permission_denied) return;
-  // The write may have been applied despite the error: etcd applies a write that exceeds its quota.
-  // After a transient error, the write may also still be in flight and be applied later.
+  // A failed write may still have created its key: etcd applies a write even when it reports that
+  // the quota is exceeded. After a transient error, the write may also be applied later.
   unanswered_.insert(request);
   if (machine::is_transient(error.code)) may_arrive_late_ = true;
 }

@@ -16,22 +16,22 @@
 
 namespace conclave::semaphore {
 
-// After an outage, waiters pause this long, so that holders can write back any lost permits.
+// After an outage, waiters pause this long, so that holders can rewrite permits the store has lost.
 inline constexpr std::chrono::seconds kReinstatementGrace{5};
 
-// Monitors a permit that has no lease, and writes it back if the store loses it. Semaphores and
-// rollouts each have a subclass for their key layout. machine/operation.h runs this state machine.
-// The result is not_held if the permit was revoked, and cancelled or unavailable after give_up(). A
-// permanent store error also ends the operation, except with Goal::keep.
+// A state machine that monitors a permit without a lease, and writes the permit back if the store
+// loses it. Semaphores and rollouts each have a subclass. Run it with machine/operation.h. It fails
+// with not_held if the permit was revoked. After give_up(), it fails with cancelled or unavailable.
+// A permanent store error also makes it fail, unless the goal is Goal::keep.
 //
-// The keeper polls every second, because a watch may not notice a wipe or a restore. Each permit
-// has a second key, the receipt, which only the holder deletes. If the permit's key is gone but the
-// receipt still exists, the permit was revoked.
+// The keeper polls every second, because a watch may not notice that the store was wiped or
+// restored. Each permit has a second key, the receipt, which only the holder deletes. If the
+// permit's key is gone but the receipt still exists, somebody else has revoked the permit.
 //
 // If both keys are gone, either the holder has finished or the store has lost data. To tell which,
-// the keeper reads a counter that grows with each permit for this id and is never deleted. If the
-// counter is missing or lower than our permit's value, the store has lost data. The keeper then
-// writes the permit back, even if that exceeds the limit, because the host is still working.
+// the keeper reads a third key, which records the latest permit granted to this holder's id. If
+// that key is missing or names an older permit, the store has lost data. The keeper then writes the
+// permit back, even if that exceeds the limit, because the holder is still working.
 class PermitKeeper {
  public:
   enum class Goal : std::uint8_t {
@@ -42,10 +42,10 @@ class PermitKeeper {
 
   struct Reinstated {};  // the store had lost the permit, and the keeper has written it back
   struct Polling {};     // the keeper is about to read the store
-  // The permit has changed, and the host must save this new state to its disk.
+  // The permit has changed, and the caller must save this new state to its disk.
   struct Save {
     std::string record;
-    std::int64_t create_revision = 0;  // the create revision of the permit's key; not in `record`
+    std::int64_t create_revision = 0;  // `record` does not include the key's create revision
     std::optional<std::string> checkpoint{};
   };
   using Value = void;
@@ -68,7 +68,8 @@ class PermitKeeper {
   // Returns a token that fires when the permit is found to be revoked. It fires even if the thread
   // that handles this object's events is blocked on disk I/O.
   std::stop_token lost() const { return lost_.get_token(); }
-  // Whether the keeper has tried to write back the permit, or the result. Call only after Ended.
+  // Whether the keeper tried to write the permit back, or to store the job's result. Call these
+  // functions only after the keeper has reported Ended.
   bool has_reinstated() const { return has_reinstated_; }
   bool has_sent_result() const { return has_sent_result_; }
 
@@ -87,12 +88,13 @@ class PermitKeeper {
   explicit PermitKeeper(Goal goal) : goal_(goal) {}
 
   virtual Txn read_request() const = 0;
-  // Parses and saves the response to read_request(), for on_held(), reinstate() and conclude().
+  // Parses the response to read_request(). The subclass keeps the result for the functions below.
   virtual Result<Evidence> take_snapshot(machine::Clocks clocks, const TxnResult& answer) = 0;
   // on_held() and reinstate() must call send(), wait() or end(), or the keeper would stall.
   virtual void on_held(machine::Clocks clocks) = 0;
   virtual void reinstate(machine::Clocks clocks) = 0;
-  // Called when the permit is gone. If the job is over, it calls send() or end() and returns true.
+  // Called when the permit is gone. If the job is over, it must call send() or end(), and return
+  // true. Otherwise it must return false.
   virtual bool conclude(machine::Clocks clocks) = 0;
   virtual void on_updated(std::int64_t /*revision*/) {}
   virtual std::string why_revoked() const = 0;
@@ -107,7 +109,7 @@ class PermitKeeper {
   Goal goal() const { return goal_; }
   // True if a write of the job's result has failed in a way that leaves its outcome unknown.
   bool is_result_in_doubt() const { return result_in_doubt_; }
-  // True if writing the permit back failed with permission_denied. The write is retried once.
+  // True if an attempt to write the permit back has failed with permission_denied.
   bool was_denied() const { return was_denied_; }
 
   machine::TimerWatch timers_{};

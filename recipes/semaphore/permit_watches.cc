@@ -32,7 +32,8 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
     // Extend the range to our own queue key. Another waiter may admit us, and delete our key,
     // without deleting the key ahead of us.
     ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
-    // A watch of the whole queue fires for every admission, so use it only near the queue's head.
+    // The session's watch of the whole queue fires for every admission. Use it only if we are near
+    // the front of the queue.
     const std::int64_t batch = config_.cache->batch_size;
     if (batch > 1 && seen.older_count <= kMostBatchesAhead * batch) shares_queue_watch = true;
   }
@@ -48,7 +49,7 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
 
 // Subscribes to the session's shared watches of the whole queue and of the session's holder keys.
 void PermitWatches::follow_queue(const Reading& seen) {
-  constexpr std::size_t kCountingDigits = 8;  // a session's nonces differ only in the last digits
+  constexpr std::size_t kCountingDigits = 8;  // a session's nonces differ only in the last 8 digits
   const std::string queue = seen.older.substr(0, seen.older.rfind('/') + 1);
   actions_.emplace_back(session::Follow{
       {.key = queue, .range_end = prefix_end(queue), .no_put = true}, seen.revision, seen.older});

@@ -34,21 +34,19 @@ class PermitWatches {
   void watch_ahead(const Reading& seen, const Obstacle& obstacle);
   void watch_all(Instant now, const Reading& seen, const Obstacle& obstacle, bool may_be_at_gate);
   void watch_holder(std::int64_t after) { watch(kOwnKey, {.key = requests_.holder_key()}, after); }
-  // Records how many waiters were admitted together with us. watch_ahead() uses this estimate.
   void note_batch(std::int64_t size);
   void stop_following();
   void stop_all();
 
   // Returns true if the notice means that the state read at `read_revision` may be out of date.
   bool on_notice(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
-  // etcd delivers events up to 100 ms late to a watch that starts at a past revision. If `notice`
-  // shows that our watch did so, this switches to the session's shared watch and returns true. The
-  // caller should then read the store again, unless an event arrives within kLateWatchGrace.
+  // If a watch starts at a past revision, etcd delivers its events up to 100 ms late. Returns true
+  // if `notice` shows that our watch has this problem, and switches to the session's shared watch.
+  // The caller should then read the store again, unless an event arrives within kLateWatchGrace.
   bool give_up_if_late(session::WatchId id, const WatchNotice& notice, std::int64_t read_revision);
-  // Both functions inspect a notice from the session's shared watches. own_admission_in() returns
-  // our holder key if another waiter has just created it, or else nullptr. announces_admission()
-  // returns true if our queue key was deleted, which usually means that the holder key will follow.
+  // Returns our holder key if `notice` shows that another waiter has admitted us, or else nullptr.
   const KeyValue* own_admission_in(session::WatchId id, const WatchNotice& notice) const;
+  // Returns true if `notice` shows that our queue key was deleted, usually by our admission.
   bool announces_admission(session::WatchId id, const WatchNotice& notice) const;
   bool has_event_after(std::int64_t revision) const { return event_revision_ > revision; }
 
@@ -68,7 +66,7 @@ class PermitWatches {
   Instant fast_path_end_ = Instant::max();
   bool following_ = false;           // we are subscribed to one of the session's shared watches
   bool follows_admissions_ = false;  // we are also subscribed to the watch of new holder keys
-  std::map<session::WatchId, std::pair<std::string, std::string>> watched_keys_{};  // key ranges
+  std::map<session::WatchId, std::pair<std::string, std::string>> watched_keys_{};
   std::int64_t event_revision_ = 0;
 };
 

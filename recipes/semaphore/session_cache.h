@@ -14,14 +14,15 @@ struct SessionCache {
   // The cached holders. This is null if there are few holders, because reading them is then cheap.
   std::shared_ptr<HolderTable> holders{};
 
-  // QuickEntry uses these two fields to join a busy queue with fewer requests.
   std::int64_t revision = 0;  // the highest store revision that a contender has seen
-  int queue_is_busy_for = 0;  // the queue counts as busy until this many waiters find nobody ahead
+  // Above 0 if waiters have recently found others in the queue. QuickEntry then skips some reads.
+  int queue_is_busy_for = 0;
 
-  // The approximate size of recent batches. PermitWatches uses it to choose a watch.
+  // Roughly how many waiters were recently admitted per transaction. See PermitWatches.
   std::int64_t batch_size = 1;
 
-  // If the store refuses a batch, this many later batches include only this session's waiters.
+  // A batch admits several waiters in one transaction. The store may refuse a batch that uses other
+  // sessions' leases. We then limit this many further batches to our own session's waiters.
   int batches_of_own_waiters = 0;
 };
 

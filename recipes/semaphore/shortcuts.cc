@@ -34,8 +34,8 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
                     same_id->key};
   }
   requests_.draw_ticket(seen.revision, *limit);
-  // Recording a failure or taking a durable permit writes keys without a lease. Join the queue
-  // first, so that those writes can depend on our queue key and fail if they arrive after we left.
+  // Join the queue before recording failures or taking a durable permit. No lease would clean up
+  // these writes if they arrived after we gave up. So they require that our queue key exists.
   const bool counts = seen.first && limit->limit.failure_budget > 0;
   if (counts && !uncounted_failures(seen, now_ms).empty()) return std::nullopt;
   const bool room = has_room_after_waiters(seen, *limit);
@@ -50,7 +50,8 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
 std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen) {
   if (seen.ahead.empty()) return wait_behind(now, seen);
   const Result<StoredLimit> limit = admitter_.limit_in_force(seen.limit);
-  // On a limit mismatch, acquire() keeps waiting, because the limit may change again meanwhile.
+  // If the stored limit differs from ours, only try_acquire() fails. acquire() keeps waiting,
+  // because an operator may change the limit before we reach the front of the queue.
   if (!limit) return config_.only_if_free ? Step(limit.error()) : wait_behind(now, seen);
   const bool room = has_room_after_waiters(seen, *limit);
   if (!room && config_.only_if_free) return no_room(*limit);
@@ -64,9 +65,9 @@ std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen
                   .recheck_at = (is_confirmed ? now : stall_->since) + overtake_delay(seen)};
 }
 
-// Tracks how long the oldest waiter has left a free permit unused. The clock restarts whenever
-// another waiter gets a permit, because that makes the oldest waiter's transaction fail. Without
-// the restart, a slow waiter could be overtaken forever.
+// Tracks how long the oldest waiter has left a free permit unused. Each admission of another waiter
+// makes the oldest waiter's transaction fail, so it must retry. We then restart the clock to give
+// it time, unless it has already been idle for the whole overtake_delay().
 void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit) {
   const auto& [ticket, waiter] = *seen.ahead.rbegin();
   const Demand oldest{.weight = waiter.weight, .zone = waiter.zone};
@@ -119,7 +120,7 @@ Request QuickEntry::first_request() const {
 }
 
 Request QuickEntry::entry(const Reading& seen) const {
-  // A retry must use enter(), which also reads whether an earlier attempt has created our key.
+  // Use enter() for a retry, because it also checks whether an earlier attempt created our key.
   const bool expects_others = seen.level == Level::outside && !seen.first && !config_.only_if_free;
   return expects_others && requests_.is_admissible() ? requests_.enter_briefly()
                                                      : requests_.enter();
@@ -155,7 +156,7 @@ bool HolderCache::needs_full_read(const Reading& seen) {
   }
   // A read at Level::zone returns only the holders of one zone, so it must not be cached.
   if (!seen.table || seen.level == Level::zone) return false;
-  // With a failure budget the cache is useless: each admission must read all runs to find failures.
+  // With a failure budget, do not cache: each admission must read all holders to find failures.
   const bool is_useful = seen.limit && seen.limit->limit.failure_budget == 0 &&
                          seen.holder_count >= config_.fewest_cached_holders &&
                          seen.table->size() <= 2 * seen.holder_count;
@@ -194,8 +195,8 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   // The events may be stale, and a delayed request may have added an older waiter.
   for (const std::string& key : released) request.txn.compares.push_back(absent(key));
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
-  // We chose the other waiters to admit from an old read. Fail if a new waiter has since been
-  // inserted between them, because we would overtake that waiter.
+  // This transaction also admits waiters behind us, which we chose from an old read. Make it fail
+  // if a new key has appeared among theirs, because we would skip that new waiter.
   if (request.admits_others) {
     const auto others = static_cast<std::size_t>(config_.terms->own.batch - 1);
     request.txn.compares.push_back({.key = seen->behind.at(others - 1).key,

@@ -16,8 +16,8 @@ class QueueBypass {
   QueueBypass(const PermitConfig& config, PermitRequests& requests, Admitter& admitter)
       : config_(config), requests_(requests), admitter_(admitter) {}
 
-  // Handles the first read. Takes a permit at once if one is free and nobody is waiting. If a
-  // holder has the same id, takes over its permit if that is durable, and otherwise waits for it.
+  // Handles the first read. If a permit is free and nobody is waiting, we take it at once. If a
+  // holder has our id, we wait for it, or take over its permit if that permit has no lease.
   std::optional<Step> on_arrival(const Reading& seen, Request::Kind last_request,
                                  std::int64_t now_ms);
   // Decides what to do while other waiters are ahead. If the oldest waiter leaves a free permit
@@ -33,7 +33,6 @@ class QueueBypass {
   bool has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const;
 
  private:
-  // Records that the oldest waiter has left a free permit unused, while nobody else was admitted.
   struct Stall {
     std::string ticket;
     Instant since;
@@ -51,7 +50,7 @@ class QueueBypass {
   std::optional<Stall> stall_{};
   std::int64_t older_count_ = 0;  // the number of waiters ahead of us at the latest read
   Instant older_count_since_{};
-  bool is_near_ = false;  // few enough waiters are ahead that reading them all is worth the cost
+  bool is_near_ = false;  // we are near the front of the queue; see survey_if_near()
 };
 
 // Joins the queue with fewer requests if the session has recently found other waiters in it. A
@@ -74,7 +73,6 @@ class QuickEntry {
   const PermitRequests& requests_;
 };
 
-// Decides when the session caches the holders, and when a contender must read them all again.
 class HolderCache {
  public:
   HolderCache(const PermitConfig& config, const QueueBypass& bypass)
@@ -89,8 +87,8 @@ class HolderCache {
   const QueueBypass& bypass_;
 };
 
-// Saves the first waiter one round trip after a release. It applies the watch's events to the state
-// that the waiter last read, and tries to take the permit without reading the store again.
+// Lets the first waiter take a released permit without reading the store again, which saves a round
+// trip. It computes the current state by applying the watch's events to the waiter's last read.
 class ReleaseShortcut {
  public:
   ReleaseShortcut(const PermitConfig& config, const PermitRequests& requests, Admitter& admitter)

@@ -24,7 +24,7 @@ struct Request {
   Level level = Level::outside;  // the queue that the transaction reads
   Txn txn{};
   bool admits_others = false;
-  bool is_brief = false;   // the transaction reads only the limit, or only the waiter ahead
+  bool is_brief = false;   // the transaction reads just one key: the limit or the waiter ahead
   bool is_survey = false;  // the transaction also reads all holders and all waiters ahead
   // If set, the transaction reads only the holders that were written after `known_revision`. This
   // table supplies the other holders.
@@ -40,8 +40,8 @@ struct Obstacle {
   enum class Kind : std::uint8_t { older_waiter, holder_of_same_id, limit };
   Kind kind = Kind::limit;
   std::string why{};  // for the error message of try_acquire(), such as "is full"
-  // The key to watch. With Kind::limit it is the holders' prefix, or empty if the semaphore is
-  // frozen or the contender will not wait.
+  // The key to watch. With Kind::limit, this is the prefix of the holder keys. It is empty if there
+  // is nothing to watch, for example because the semaphore is frozen.
   std::string key{};
   Instant recheck_at = Instant::max();  // when to read the store again even if no key has changed
 };

@@ -29,8 +29,8 @@ inline summary::Summary summarize(SemaphoreState state, std::int64_t now_ms) {
       .gauges = {overdue, state.frozen ? 1 : 0, waiting}};
   if (state.frozen) {
     out.problem("frozen", "is frozen: " + state.frozen_reason);
-    // Parse the reason to see whether failures caused the freeze. (The failure budget may have
-    // changed since, so we cannot use it.) Any text after "; " was added by an operator.
+    // Only the reason's text tells us whether failures caused the freeze, because the failure
+    // budget may have changed since. Ignore any text after "; ", which an operator has added.
     const std::string cause = state.frozen_reason.substr(0, state.frozen_reason.find("; "));
     const bool by_failures = state.failures > 0 && (cause.ends_with(" has failed") ||
                                                     cause.find(" have failed") != cause.npos);

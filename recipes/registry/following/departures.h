@@ -17,7 +17,7 @@ class Departures {
   // `kv` is the key as it was before the deletion.
   void add(const KeyValue& kv) {
     const Identity identity = identity_of(kv);
-    // Ignore keys that this library did not write, because a user may recreate them on purpose.
+    // Ignore keys written by hand or by other tools, because a user may recreate them on purpose.
     if (identity.first == 0) return;
     const auto [last, is_new] = last_revisions_.try_emplace(identity);
     last->second = std::max(last->second, kv.mod_revision);

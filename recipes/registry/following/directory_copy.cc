@@ -16,7 +16,8 @@ namespace {
 constexpr std::string_view kForm = "conclave directory 1\n";
 constexpr std::size_t kChecksumBytes = 4;
 constexpr std::int64_t kDeletedRevision = -1;
-// A cache file below this size is rewritten on each change. Larger files get a journal instead.
+// A cache file below this size is rewritten on each change. For a larger file, we append the
+// changes to a separate journal file.
 constexpr std::size_t kJournalledBytesMin = 32 << 10;
 
 void append_text(std::string& out, std::string_view text) {

@@ -5,15 +5,15 @@
 namespace conclave::registry {
 namespace {
 
-// If the store has not responded for kOutage, healthy instances may lose their leases when it
-// recovers. So instances that vanish within kGracePeriod after the recovery stay listed.
+// After an outage longer than kOutage, healthy instances may lose their leases. So we keep listing
+// any instance that vanishes within kGracePeriod after the store has recovered.
 constexpr Duration kOutage = std::chrono::seconds(8);
 constexpr Duration kGracePeriod = std::chrono::seconds(10);
 constexpr std::int64_t kPageSize = 1000;
 // Limits the background reads that verify the cache, as there may be thousands of watchers.
 constexpr std::int64_t kSampledBytesPerSecond = 100;
-// After publishing a view, wait this long per unit of DirectoryState::view_cost(). Large views are
-// thus rebuilt less often, which limits the CPU time spent on them.
+// Multiplied by DirectoryState::view_cost(), this gives the minimum pause between two views.
+// Large views are thus rebuilt less often, which limits the CPU time spent on them.
 constexpr Duration kPausePerCost = std::chrono::microseconds(1);
 // How often a gateway polls the store. A watch on a dead server just goes silent, so without
 // polling the gateway could miss that an instance is draining.
@@ -64,9 +64,8 @@ void DirectoryMachine::on_cluster(Instant now, std::uint64_t cluster_id) {
   take_updates(now);
 }
 
-// Returns true if the store may have lost data, so that instances absent from `loaded` may still be
-// alive. A reload after a plain compaction returns false, unless a key has gone back to an older
-// value, which reveals a restore.
+// Returns true if instances that are absent from `loaded` may still be alive. This is the case if
+// the store may have been wiped or restored, or if it was unreachable while we were starting.
 bool DirectoryMachine::distrusts(Instant now, const machine::Loaded& loaded) const {
   if (live_) return !loaded.is_only_compacted || !state_.may_precede(loaded.revision, loaded.kvs);
   if (!begun_with_copy_) return false;
@@ -85,8 +84,8 @@ void DirectoryMachine::take_updates(Instant now) {
   if (needs_other_services() && now >= reads_others_at_) read_other_services(now);
 }
 
-// A gateway that still routes to a vanished instance must read the other services too, because one
-// of their instances may now be using the same address.
+// A gateway that watches one service may still route to an instance that has vanished. It must then
+// read the other services too, because one of their instances may now be using the same address.
 bool DirectoryMachine::needs_other_services() const {
   return config_.is_for_gateway && state_.shows_missing(config_.service);
 }

@@ -1,6 +1,3 @@
-// Each change to an entry also updates the counts and indexes incrementally. In tests, refresh()
-// checks that the counts still match the entries.
-
 #include "conclave/registry/following/directory_state.h"
 
 #include <algorithm>
@@ -51,7 +48,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key)) gone.push_back(key);
   }
-  // Sorting erases an instance before its override. update() must still see the override then.
+  // Sort the keys, so that each instance is erased while update() can still see its override.
   std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
@@ -162,7 +159,7 @@ void DirectoryState::take_address(Instant now, const Entry& entry, bool is_new) 
   }
   if (!is_new) return;
   Address& address = addresses_.at(instance.address);
-  // load() goes by key order, not by revision, so `arrival` may be older than `address.last`.
+  // load() handles keys in alphabetical order, so `arrival` may be older than `address.last`.
   Arrival arrival{instance.service, entry.written, now};
   if (arrival.revision >= address.last.revision) std::swap(arrival, address.last);
   if (arrival.service != address.last.service &&
@@ -187,8 +184,8 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
   const bool is_instance = name.kind == EntryName::Kind::instance;
   const bool got = before.gets_requests();
   const bool gets = entry.gets_requests();
-  // If a restore has reset the key to a status that gets no requests, the instance may still be up.
-  // But believe "draining": that status lasts only seconds, so a backup is unlikely to contain it.
+  // A restore may bring back an old status such as "starting" for an instance that is now up. We do
+  // trust "draining", because it lasts only seconds and so is unlikely to come from a backup.
   const bool is_outdated = is_instance && origin.is_rolled_back && !gets && entry.announced &&
                            entry.announced->status != InstanceStatus::draining;
   const bool stays =
@@ -305,10 +302,10 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 }
 
 bool DirectoryState::was_large(const Service& service) const {
-  // Require two missing instances, so that a service scaled down to one instance does not count.
+  // A single missing instance is not enough, because the service may have been scaled down to one.
   if (service.most_available >= rule_.min && service.missing.count() > 1) return true;
-  // Instances that an override has disabled count towards the size too. But require that several
-  // instances were up at once, so that a single primary with disabled predecessors is not "large".
+  // Instances that an override has disabled also count towards the size. But they may be former
+  // primaries of a service that runs one instance at a time. So several must have been up at once.
   const auto absent = std::ranges::count_if(
       service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
   return service.most_available > 1 && service.missing.count() + absent >= rule_.min;

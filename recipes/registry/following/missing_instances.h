@@ -20,21 +20,22 @@ class MissingInstances {
     std::int64_t revision = 0;
     Instant since;
     std::int64_t written = 0;   // the mod revision of the instance's key
-    std::int64_t expected = 0;  // set by add(): the service's size at that time, plus `left_`
+    std::int64_t expected = 0;  // add() sets this to the service's current size plus `left_`
   };
 
   // Records that an instance has vanished. It must not be recorded already. `available` is the
   // number of instances that were receiving requests just before, including this instance.
   void add(Missing missing, std::int64_t available);
   void remove(const std::string& id);
-  // Lowers expected(), because an instance has stopped serving in an orderly way, such as a drain.
+  // Call this when an instance leaves normally, for example by draining. It lowers expected().
   void one_has_left();
 
-  // Marks a missing instance as one that clients still see, although its key is gone.
+  // Keeps showing this missing instance to clients, although its key is gone.
   void keep(const std::string& id) { not_kept_.erase(id); }
-  // Calls keep() for all missing instances, and returns the ids of those not kept before.
+  // Calls keep() for all missing instances, and returns the ids that were not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
-  // If `is_set`, is_kept() is true for all missing instances. Returns the ids that this affects.
+  // In last-resort mode, clients see every missing instance. This turns the mode on or off. Returns
+  // the ids whose is_kept() changes.
   std::set<std::string> set_last_resort(bool is_set) {
     return std::exchange(is_last_resort_, is_set) != is_set ? not_kept_ : std::set<std::string>();
   }
@@ -45,8 +46,8 @@ class MissingInstances {
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.
   std::int64_t count() const { return std::ssize(by_id_); }
-  // Returns how many instances the service should have. This is the largest size that add() has
-  // recorded for a missing instance, minus the instances that have left normally since then.
+  // Returns how many instances the service should have: its size before the missing instances
+  // vanished, minus the instances that have left normally since then.
   std::int64_t expected() const;
 
  private:

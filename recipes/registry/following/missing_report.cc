@@ -84,7 +84,7 @@ Result<void> MissingKey::write(const BridgeReport& report, const std::stop_token
     if (!opened) return opened.error();
     session_ = std::move(*opened);
   }
-  // Without "bridge-", the key would be PREFIX/LEASE, and be mistaken for the key of an etcd lock.
+  // Add "bridge-", because a key that ends in a bare lease id looks like the key of an etcd lock.
   const LeaseId lease = session_->lease();
   const std::string key =
       std::string(roots::kMissing) + "bridge-" + hex(static_cast<std::uint64_t>(lease));

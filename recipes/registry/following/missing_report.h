@@ -30,7 +30,6 @@ namespace conclave::registry {
 using MissingAddresses = std::map<std::string, std::string>;
 using MissingByService = std::map<std::string, MissingAddresses>;
 
-// The problems that a bridge reports to operators.
 struct BridgeReport {
   MissingByService missing{};
   // The gateways that can no longer be updated, as pairs of a service's name and a message for the
@@ -40,7 +39,6 @@ struct BridgeReport {
   friend bool operator==(const BridgeReport&, const BridgeReport&) = default;
 };
 
-// Tracks the instances that have vanished from the store but still get requests. It does no I/O.
 class MissingTracker {
  public:
   // Only the given `services` are tracked. An empty set means all services.

@@ -12,11 +12,9 @@
 #include "conclave/base/result.h"
 #include "conclave/registry/directory.h"
 
-// Lets a program that uses a Directory tell its operator that the store is unreachable.
 namespace conclave {
 
-// Returns true if the Directory has had no response from the store yet, or none for longer than its
-// usual polling interval allows.
+// Returns true if the store has never responded to the Directory, or not in the last 8 s.
 bool is_unreachable(const DirectoryStatus& status);
 // Like is_unreachable(), but with a shorter timeout. DNS, xDS and HTTP servers use this function,
 // so that their clients can fail over to another server quickly.

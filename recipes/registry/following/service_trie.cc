@@ -16,7 +16,6 @@ constexpr int kTrieDepth = 3;
 
 struct ServiceTrieNode {
   std::array<ServiceTrie, kTrieFanOut> children{};
-  // Only a leaf has services.
   std::map<std::string, std::shared_ptr<const ServiceView>, std::less<>> services{};
 };
 
