@@ -125,7 +125,7 @@ class Waits final : public boost::asio::execution_context::service {
   std::size_t prune_at_ = 0;
 };
 
-// Keeps Asio's handler, which may be move-only, until the wait has ended.
+// Stores Asio's completion handler, which may be move-only, until the wait has ended.
 template <class Outcome, class AsioHandler>
 class Operation final : public Abandonable {
   using AsioExecutor = boost::asio::associated_executor_t<AsioHandler>;
@@ -216,7 +216,7 @@ auto initiate(Options options, Begin begin, Token&& token) {
                                                            std::move(begin));
 }
 
-// Deduces an async_ method's options type, so this header need not include Mutex, Client etc.
+// Deduces the options type of an async_ method. That avoids including mutex.h, client.h etc.
 template <class Class, class Options, class Done>
 std::decay_t<Options> options_of(void (Class::*)(Options, Done));
 template <class Class, class Options, class Done>
@@ -301,7 +301,7 @@ auto async_commit(Transaction txn, Token&& token) {
   return conclave::async_commit(std::move(txn), {}, std::forward<Token>(token));
 }
 
-// Commits the txn() of a lock or a leadership and releases it, like commit_and_release().
+// Commits `txn` and releases its lock or leadership, like GuardedTxn::commit_and_release().
 template <class Token>
 auto async_commit_and_release(GuardedTxn txn, AsyncOptions options, Token&& token) {
   return asio_detail::initiate<Result<TxnResult>>(

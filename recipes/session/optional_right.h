@@ -2,8 +2,8 @@
 
 namespace conclave::session {
 
-// Marks this thread's calls through store_calls.h as optional while this object exists. If such a
-// call lacks a permission, it still fails, but the client emits no ClientEvent::Kind::refused.
+// Use this around read() or commit() if you expect that the user may lack a permission. A denied
+// call on this thread still fails, but the client does not emit ClientEvent::Kind::refused.
 class ScopedOptionalRight {
  public:
   explicit ScopedOptionalRight(bool is_optional = true);

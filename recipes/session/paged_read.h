@@ -28,7 +28,6 @@ inline Result<void> read_in_pages(Store& store, Get get, Pages pages,
   }
 }
 
-// Reads the keys below `prefix` in pages of `page_keys` keys, all at one revision.
 inline Result<void> read_in_pages(Store& store, const std::string& prefix, std::int64_t page_keys,
                                   const std::function<Result<bool>(GetResult& page)>& take) {
   return read_in_pages(store, {.key = prefix, .range_end = prefix_end(prefix), .limit = page_keys},

@@ -147,16 +147,16 @@ void SessionSource::count_wait(InPause in_pause, Duration waited) const {
   if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
 }
 
-// Retries after session_lost, and also after not_held, because a waiter may see its key deleted
-// before the session notices the lost lease. The cause may be a wipe or a restore of the store, so
-// the retry first waits for requeue_delay() to let former holders stop.
+// Returns true if the failed acquisition should be retried. not_held counts as a lost session,
+// because a waiter may see its key deleted before the session notices the lost lease. The store may
+// have been wiped or restored, so the retry waits for requeue_delay() to let former holders stop.
 bool SessionSource::prepare_retry(const Core& session, const Error& error) {
   if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
   if (error.reason == ErrorReason::session_closed) return false;
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   {
     const std::lock_guard lock(mutex_);
-    // If the session was already replaced, on_opened() has set the delay, so only retry.
+    // If a new session has opened meanwhile, on_opened() has already started the pause.
     if (session != latest_) return true;
     usable_at_ = usable_at;
   }
@@ -207,7 +207,7 @@ void SessionSource::open_after(Duration pause) {
 }
 
 void SessionSource::on_opened(const Result<void>& opened) {
-  // Start the delay only now, because former holders could not notice their loss during an outage.
+  // Count the pause from now, because former holders cannot notice their loss during an outage.
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   std::unique_lock lock(mutex_);
   // No cleanup is needed here, because stop_reopening() has posted a task that closes `opening_`.

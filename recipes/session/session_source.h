@@ -20,7 +20,7 @@
 namespace conclave::session {
 
 // After a session is lost, new acquisitions pause for requeue_delay(), so that former holders have
-// time to stop. This enum says what a caller that asks for a session does during the pause.
+// time to stop. This enum selects what a request for a session does during that pause.
 enum class InPause : std::uint8_t {
   wait,
   fail,    // fail with would_block, as try_acquire() does
@@ -40,8 +40,8 @@ inline InPause in_pause_for(bool only_if_free) {
 // Provides the session for each acquisition of a lock, a permit or a leadership.
 //
 // Normally, every acquisition gets the same session. With SessionOptions::lasting, this class opens
-// a new session whenever the current session is lost. It waits for requeue_delay(), and then
-// retries the interrupted acquisitions on the new session.
+// a new session whenever the current session is lost. New and interrupted acquisitions then wait
+// for requeue_delay(), and run on the new session.
 //
 // Any thread may call the public methods. Ownership is shared. With SessionOptions::lasting, this
 // object stays alive and reopens sessions until stop_reopening() or the client's destruction.
@@ -94,7 +94,6 @@ class SessionSource final : public SessionMember,
   }
 
  private:
-  // The state that one async_acquire() call keeps while it retries on new sessions.
   template <class T>
   struct Call {
     void finish(Result<T> result) {
@@ -120,10 +119,9 @@ class SessionSource final : public SessionMember,
 
   Result<Core> wait_for_session(const SessionWait& limits);
   void async_wait_for_session(const SessionWait& limits, Handler<Core> done);
-  // Returns true if an attempt that has failed on `session` with `error` should be retried.
   bool prepare_retry(const Core& session, const Error& error);
 
-  // Both methods need mutex_ to be held. outcome() returns nullopt if the caller must keep waiting.
+  // Hold mutex_ when calling these methods. outcome() returns nullopt if the wait must continue.
   std::optional<Result<Core>> outcome(InPause in_pause) const;
   Error error_of_ended_wait(InPause in_pause, bool was_cancelled, Duration waited) const;
 

@@ -14,14 +14,14 @@
 #include "conclave/session/queue.h"
 #include "conclave/store/store.h"
 
-// The types that a recipe (locks, semaphores and so on) uses to describe its state, in the recipe's
-// own summary.h. `conclave status`, the web console's overview and metrics, shell completion and
-// the hints about missing permissions all get their data from that description.
+// Each recipe (locks, semaphores and so on) has a summary.h that describes its state with these
+// types. `conclave status`, the web console's overview and metrics, shell completion and the hints
+// about missing permissions all get their data from that description.
 //
 // Times are in milliseconds since 1970, and 0 means that the time is not set.
 namespace conclave::summary {
 
-// The parts of a status line. They store absolute times, so a cached summary stays correct.
+// The parts of a line of `conclave status`. Times are absolute, so a cached summary stays correct.
 struct Name {
   std::string text;  // a name that a user has chosen; the display may shorten it
 };
@@ -37,7 +37,6 @@ struct Count {
 };
 using Phrase = std::variant<std::string, Name, Age, Expiry, Count, Contender>;
 
-// A member of a JSON object, whose value may be a list of further objects.
 struct Field {
   using Objects = std::vector<std::vector<Field>>;
   std::string_view name;
@@ -49,19 +48,18 @@ struct Field {
 // origin or raise a level when the problem gets better.
 using Extent = std::map<std::string, std::int64_t>;
 
-// A problem or a notice that an operator should see.
 struct Finding {
   bool is_problem = true;  // false for a state that an operator has requested, or that is harmless
   std::string kind{};      // a fixed word for scripts, such as "overdue" or "no_leader"
   std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
   // What the problem affects, for example every failed host. List a subject twice if it is affected
-  // twice. Never change how a `kind` names its subjects: silences stored by release 0.9 match on
-  // those names.
+  // twice. Never change these strings for an existing `kind`. When an operator silenced a problem,
+  // release 0.9 stored the strings, and the problem stays silenced only while they match.
   std::vector<std::string> subjects{};
-  Extent extent{};  // if this is empty, silences use `subjects` as the origins
-  // The revision at which each origin appeared. Set this if `extent` lists only some origins. A
-  // silence then also covers the unlisted origins that appeared before the silence was created.
+  Extent extent{};  // if this is empty, `subjects` are used as the origins
+  // The revision at which each origin appeared. Set this if `extent` is only a sample. An origin
+  // that is older than an operator's silence then raises no alert when it enters the sample.
   std::map<std::string, std::int64_t> began_at{};
 };
 
@@ -85,7 +83,7 @@ struct Summary {
   void notice(std::string kind, std::string text, std::int64_t since_ms = 0) {
     findings.push_back({false, std::move(kind), std::move(text), since_ms});
   }
-  // Both methods extend the latest finding. add_subject() also counts its subject as an origin.
+  // These methods add to the latest finding. add_subject() updates both `subjects` and `extent`.
   void add_origin(const std::string& origin, std::int64_t level = 1) {
     findings.back().extent[origin] = level;
   }
@@ -115,8 +113,8 @@ struct Gauge {
 
 struct Recipe {
   std::string_view plural;  // such as "semaphores"
-  // The common prefix of the recipe's keys, such as "+sem/". The item's name follows the prefix. It
-  // is empty for a recipe whose keys can be anywhere.
+  // The common prefix of the recipe's keys, such as "+sem/". The item's name follows the prefix.
+  // Locks can have their keys anywhere, so their prefix is empty.
   std::string_view root;
   // Returns the key prefixes for which a user of this item needs permissions, main prefix first.
   std::vector<std::string> (*prefixes_of)(std::string_view name);
@@ -128,7 +126,7 @@ struct Recipe {
                           std::int64_t now_ms) = nullptr;
   // Lists the names of all items. Leave this null if listing costs as much as reading every item.
   Result<std::vector<std::string>> (*names)(Store& store) = nullptr;
-  // The sub-prefix where an item stores user data. The web console ignores those keys.
+  // The sub-prefix where an item stores user data. The web console ignores the keys below it.
   std::string_view data_folder{};
   // Set this if an item can have millions of keys. The web console then does not cache the keys,
   // and instead calls `read` on the cluster every few seconds.

@@ -17,16 +17,17 @@ Compare unchanged_since(std::string key, std::int64_t revision);
 // much later. So each write checks that its key has not changed since the last revision that the
 // writer saw. If a delayed write or another client did change the key, the writer retries.
 //
-// After an unanswered write, never skip the next write, even if the key already has that value.
+// If a write got no answer, send the next write even if the key already has the wanted value.
+// Otherwise the unanswered write could still be applied, and replace that value.
 //
 // One object may serve several keys. Any thread may call the methods.
 class WriteOrder {
  public:
-  // The store must have reached `revision`. A recent revision makes retries less likely.
+  // Pass a revision that the store has already reached. A recent revision makes retries rarer.
   explicit WriteOrder(std::int64_t revision = 0) : revision_(revision) {}
   void note_revision(std::int64_t revision) { revision_ = revision; }
 
-  // Returns `txn` with an unchanged_since() compare for `key`, and a read of `key` on failure.
+  // Adds an unchanged_since() compare for `key` to `txn`. If the compare fails, `txn` reads `key`.
   Txn ordered(Txn txn, const std::string& key) const;
   // Call this with the answer to a transaction from ordered(). Returns true if the key had changed.
   // The writer must then retry with ordered(), unless it has sent a newer value meanwhile.

@@ -9,7 +9,8 @@
 namespace conclave::session {
 namespace {
 
-// A healthy store may take this long to answer, so shorter waits report timed_out, not unavailable.
+// A healthy store may take this long to answer. If a shorter wait gets no answer, we report
+// timed_out instead of unavailable.
 constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
 
 Error overdue_error() {
@@ -30,7 +31,7 @@ struct LastCommit {
   Store::Done<TxnResult> done;
   std::vector<RemoveKey> keys{};
   Result<TxnResult> answer = TxnResult();
-  int open_parts = 2;  // counts down as the transaction and the release finish
+  int open_parts = 2;  // the transaction and the release each decrement this when they finish
 };
 
 }  // namespace
@@ -84,7 +85,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
   Instant former = heartbeat_due_;
   while (now < former && !heartbeat_due_.compare_exchange_weak(former, due)) {
   }
-  // If the deadline only moved later, keep the timer. It rereads `heartbeat_due_` when it fires.
+  // If the deadline has not moved earlier, keep the timer. It rereads the deadline when it fires.
   if (former <= due) return;
   caller_runs::post_to_own_thread(executor(),
                                   [self = shared_from_this(), on_overdue = std::move(on_overdue)] {
@@ -95,7 +96,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
 
 void Claim::check_heartbeat() {
   executor().cancel(std::exchange(heartbeat_timer_, 0));
-  // Do not check `held_` here. It is false once one key is lost, but other keys may still be held.
+  // Check the phase, because `held_` is already false if only one of several locks was lost.
   if (machine_->phase() != ClaimMachine::Phase::holding) return;
   Instant due = heartbeat_due_;
   if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
@@ -112,7 +113,8 @@ void Claim::check_heartbeat() {
 }
 
 std::optional<Error> Claim::why_lost() const {
-  // A loss sets `is_lost_` and then clears `held_`, so read `held_` first to avoid missing a loss.
+  // report(ClaimLost) sets `is_lost_` before it clears `held_`. Read them in the opposite order, or
+  // we could see both as false and miss the loss.
   const bool is_held = held_;
   if (is_lost_) return first_loss_;
   if (is_held && is_overdue()) return overdue_error();
@@ -149,7 +151,7 @@ void Claim::end_hold(Instant deadline, std::function<void()> done) {
   const auto ended = [done = std::move(done)](const auto&) { done(); };
   if (!resign_) return release(deadline, ended);
   resign_();
-  // Call `done` when the claim ends or the deadline passes. Both events make this wait fail.
+  // This wait never succeeds. It fails, and so calls `done`, when the claim ends or time runs out.
   add_wait({.deadline = deadline, .attempt = [] { return false; }, .fail = ended});
 }
 
@@ -189,7 +191,7 @@ void Claim::settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnRes
     returns_nonce_ = false;  // the transaction may still be applied, so do not reuse the keys
   }
   for (const RemoveKey& own : keys) {
-    // A delayed request may recreate an `uncertain` key. remove_key() then deletes the key again.
+    // If a delayed request may still create the key (`uncertain`), remove_key() must watch for it.
     if (has_deleted && !own.uncertain) {
       on_removed(own.key == key_, {.found = true, .first_attempt = true});
     } else {
@@ -277,7 +279,7 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
-  // Do not report a loss if our own commit_and_release() has made `resign_` delete the key.
+  // After commit_and_release(), `resign_` deletes the key on purpose, so do not report a loss.
   if (resign_ && has_last_commit_) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
@@ -310,7 +312,7 @@ void Claim::on_removed(bool own_key, Removed removed) {
   if (!removed.found || !removed.first_attempt) returns_nonce_ = false;
   return_nonce_if_clean();
   if (release_done_ && removals_ == 0 && loss_) {
-    // One of several keys was lost earlier. The others are deleted now, so report that loss.
+    // This claim had lost one of its locks before the release, so return that error.
     finish_release(take_error(loss_));
   } else if (release_done_ && removals_ == 0) {
     finish_release(own_key_found_ ? Result<void>{}

@@ -41,8 +41,8 @@ Error ClaimMachine::timeout_error() const {
   return {Errc::unavailable, last_error_.message, last_error_.reason};
 }
 
-// Returns the time of the next retry or the deadline. The driver calls this after each step, so it
-// also asserts that the claim is not stuck without a pending request or retry.
+// Returns the time of the next retry or the deadline, whichever is first. The driver calls this
+// function after each step, so it is also the place to assert that the claim can make progress.
 Instant ClaimMachine::timer() const {
   CONCLAVE_CHECK(phase_ != Phase::entering || pending_ || retry_at_ != Instant::max(),
                  "a contender that enters has a request under way, or will send one");

@@ -38,8 +38,8 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
     if (!done_) return leave_gate();
     started_ = true;
     const auto self = shared_from_this();
-    // The Claim enforces the deadline from now on, so reuse our timer. It now frees the EntryGate
-    // slot after kRequestTimeout, so that a stuck request cannot block other acquisitions.
+    // Cancel the deadline timer, because the Claim enforces the deadline from now on. Free our
+    // EntryGate slot after kRequestTimeout, so that a stuck request cannot block other waits.
     executor_.cancel(timer_);
     timer_ = executor_.run_at(executor_.now() + kRequestTimeout, [self] { self->leave_gate(); });
     claim_->start([self](Result<void> result) { self->finish(std::move(result)); },
@@ -128,7 +128,7 @@ class BlockingWait {
                              });
   }
 
-  // Any thread may call this.
+  // Any thread may call cancel().
   void cancel() {
     is_cancelled_ = true;
     caller_runs::post_to_own_thread(executor_, [claim = claim_] { claim->cancel(); });
@@ -222,7 +222,6 @@ void async_release(const std::shared_ptr<Claim>& claim, Duration timeout, Claim:
 }
 
 Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
-  // The claim may be released already, for example if a destructor runs after release().
   if (claim->is_released()) return {};
   Executor& executor = claim->executor();
   if (machine::is_own_thread(executor)) {
@@ -234,7 +233,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
       claim->store(),
       [claim, deadline](Claim::Done done) { claim->release(deadline, std::move(done)); }, deadline,
       Patience::kUsualSlack);
-  // After a failure, the release task may not have run yet. Make valid() return false anyway.
+  // If the wait failed, the release task may not have run yet. valid() must return false anyway.
   if (!released) claim->announce_release();
   return released;
 }

@@ -17,19 +17,18 @@
 namespace conclave::session {
 
 // Functions that acquire and release a Claim, which is one request for a lock, leadership or
-// permit. Any thread may call them. The async_ forms take a handler (see handler.h) instead of
-// blocking.
+// permit. Any thread may call them. The async_ forms do not block; see handler.h.
 
 // How long try_acquire() waits for the store's response.
 constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};
-  // Must equal the ClaimMachine's deadline. This copy ends the wait even if the executor is stuck.
+  // Give the ClaimMachine the same deadline. The caller checks it too, in case the executor hangs.
   std::optional<Instant> deadline{};
   // An optional progress callback, which runs on the waiting thread. It is called when we start to
   // wait, whenever the contender ahead of us changes, and every `status_interval`. If `stale` is
-  // true, the callback should read the queue again. It returns the number of keys in the queue.
+  // true, the callback should read the queue again. It returns how many keys its read has scanned.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
   // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
@@ -41,7 +40,6 @@ struct ClaimWait {
 // costs more to read, so it is read less often. That keeps the load per waiter constant.
 Duration status_lifetime(std::int64_t keys);
 
-// Returns the time between two progress callbacks: `interval`, but at least 1 ms.
 Duration status_pause(Timeout interval);
 
 // Returns the error for a blocking call that gave up because the executor did not respond in time.
@@ -51,7 +49,7 @@ Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
 // error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked child or
 // on the executor's thread. If `on_status` throws, this cancels the wait and rethrows.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
-// Like wait_for(), but calls `done` instead of blocking. Give the ClaimMachine the same deadline.
+// Like wait_for(), but does not block. The ClaimMachine must have the deadline in `options` too.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);
 
 // Releases the lock, leadership or permit, and blocks for at most `timeout`.

@@ -24,7 +24,7 @@ ContenderKeys::ContenderKeys(const TurnConfig& config, std::vector<ClaimAction>&
     keys_.push_back({.name = name,
                      .prefix = queue_prefix(name),
                      .key = contender_key(name, config.lease, config.kind, config.nonce),
-                     .watch = WatchId{index == 0 ? 0 : index + 1}});  // id 1 is kPredecessor
+                     .watch = WatchId{index == 0 ? 0 : index + 1}});  // the predecessor has id 1
   }
 }
 

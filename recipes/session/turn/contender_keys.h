@@ -24,8 +24,8 @@ struct OwnKey {
   std::string key;
   WatchId watch;
   State state = State::unwatched;
-  // For shared locks: all keys between this create revision and our key belong to other readers, so
-  // the next read of the queue skips them. 0 means that no keys are skipped.
+  // Used by shared locks. The keys between this create revision and our key do not block us, so the
+  // next read of the queue skips them. 0 means that no keys are skipped.
   std::int64_t skip_above = 0;
 };
 
@@ -37,7 +37,7 @@ struct Predecessor {
   bool far;  // true if at least one more contender is ahead of `key`
 };
 
-// How a contender can lose its key. An overwritten key still exists, but has no lease.
+// A contender loses its key if somebody deletes the key, or overwrites it without a lease.
 enum class KeyLoss : std::uint8_t { deleted, overwritten };
 std::optional<KeyLoss> key_loss_in(std::span<const Event> events);
 
@@ -64,18 +64,19 @@ class ContenderKeys {
   // the transaction only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
   // Returns our queue's prefix if TxnMerger may merge create_txn() with other requests, or else "".
-  // Requests that are likely to fail are not merged, since a failure resends the whole batch.
+  // Do not merge a request whose compare may well fail, since all merged requests would be resent.
   std::string queue_to_merge(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
   void note_unanswered_create() { creation_ = Creation::unanswered; }
-  // Deletes keys that have our key names but that we did not create, and returns true if it found
-  // any. A restored backup can bring back such keys. We cannot reuse them, because they may mark a
-  // shared lock while we want an exclusive lock.
+  // A restored backup can bring back old keys with the same names as ours. This method deletes such
+  // keys, and returns true if it found any. We cannot adopt an old key, because its value may say
+  // "shared" while we want an exclusive lock.
   bool remove_restored(const TxnResult& answer);
   std::int64_t create_revision() const { return create_revision_; }  // 0 if not known yet
 
-  // Builds a read of our keys and of the older keys in each queue. split_read() splits the answer.
+  // Builds a transaction that reads our keys and the older keys in each queue. split_read() splits
+  // the answer into these two groups.
   Txn read_txn(bool serializable = false);
   std::pair<Reads, Reads> split_read(const TxnResult& answer) const;
   // Returns one result per queue, starting at index `first`, or an empty span if any is missing.
@@ -103,8 +104,8 @@ class ContenderKeys {
   bool are_reusable() const;
 
  private:
-  // Once a create request gets no answer, the state stays `unanswered` for good. The store may
-  // apply that request at any later time.
+  // `unanswered` means that a request to create the keys got no answer. We never leave that state,
+  // because the store may apply the request at any later time.
   enum class Creation : std::uint8_t { not_created, created, unanswered };
 
   bool is_uncertain() const { return creation_ == Creation::unanswered; }

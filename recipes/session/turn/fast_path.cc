@@ -27,10 +27,10 @@ bool FastPath::follow(const Predecessor& predecessor, std::int64_t revision) {
   const GetResult& page = predecessor.older_keys;
   if (page.more && page.count > kLongQueue) return false;
   if (is_following()) return true;
-  // Only readers need put events: a put shows that the writer ahead has downgraded to a reader.
+  // Only a shared lock needs put events. A put shows that the writer ahead has become a reader.
   Watch watch{.key = predecessor.key, .no_put = !config_.shared};
   state_ = State::following_predecessor;
-  // Count the keys ahead of us. For a reader, `page.kvs` is incomplete, so use the queue's size.
+  // Count the keys ahead. For a shared lock, `page.kvs` may omit readers, so use the queue's size.
   const std::int64_t ahead = config_.shared ? page.count - 1 : std::ssize(page.kvs);
   if (!page.more && ahead <= kMostQueueFollowers && keys_.size() == 1) {
     watch.key = predecessor.own.prefix;
@@ -86,7 +86,7 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // Remember if we got the lock without a quorum read, so that TurnMachine does that read later.
+  // If no quorum has confirmed the grant, TurnMachine rereads the queue when the fast path ends.
   if (is_following() || reads_serializably()) unfollow(State::granted_without_quorum);
 }
 

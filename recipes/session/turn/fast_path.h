@@ -17,19 +17,19 @@ class FastPath {
  public:
   struct NeedsRead {};
   struct NeedsSerializableRead {};
-  // The result of on_notice(). Reads is the updated list of keys ahead of ours, KeyLoss means that
-  // our own key is lost, and monostate means that there is nothing to do.
+  // The result of on_notice(). `Reads` has the updated list of keys ahead of ours. `KeyLoss` means
+  // that our own key is lost. `monostate` means that there is nothing to do.
   using Outcome = std::variant<std::monostate, NeedsRead, NeedsSerializableRead, Reads, KeyLoss>;
 
   FastPath(const TurnConfig& config, const ContenderKeys& keys, std::vector<ClaimAction>& actions)
       : config_(config), keys_(keys), actions_(actions) {}
 
   void start(Instant now);
-  // Subscribes to the events after `revision`. Refuses a very long queue, and returns false.
+  // Subscribes to the events after `revision`. Does nothing and returns false if the queue is huge.
   bool follow(const Predecessor& predecessor, std::int64_t revision);
   Outcome on_notice(Instant now, const WatchNotice& notice);
-  // Returns true if the answer to a serializable read is unusable: the fast path's time is up, or
-  // the answer is older than the event that triggered the read. Returns false for other reads.
+  // Returns true if we sent a serializable read and must discard its answer. That happens if the
+  // fast path has timed out, or if the answer is older than the event that triggered the read.
   bool is_stale(Instant now, std::int64_t revision) const;
   void on_granted(Instant now);
   void stop_following() { unfollow(State::not_following); }

@@ -11,11 +11,11 @@ namespace {
 
 constexpr Duration kIdleWatchLife = std::chrono::seconds(1);
 // Each watch buffers the events of this many revisions and replays them to new subscribers. A
-// waiter subscribes only after it has read the queue, so its event may have arrived already. We
-// count revisions, not events, because a semaphore can change many keys in one revision.
+// waiter needs that because a lock may be released between its read of the queue and subscribe().
+// We count revisions, not events, because a semaphore can change many keys in one revision.
 constexpr int kRecentRevisions = 8;
-// Close a watch without subscribers after this many notifications, because reopening it is cheaper.
-// A range watch gets a higher limit, because it also receives events while we hold the lock.
+// Close a watch that has received this many notices without having a subscriber. Reopening it later
+// is cheaper. A range watch has a higher limit, since it also gets events while we hold the lock.
 constexpr int kIdleNoticesOfKey = 2;
 constexpr int kIdleNoticesOfRange = 16;
 

@@ -15,7 +15,7 @@ namespace conclave::session {
 // The watches that a session keeps open between acquisitions. A program that takes a busy lock
 // repeatedly waits for the same keys each time, so reusing their watches saves requests.
 //
-// Each watch starts at the current revision, because etcd serves past events only every 100 ms. A
+// Each watch starts at the current revision, because etcd delays past events by up to 100 ms. A
 // watch without subscribers is closed after a second, or after a few events.
 //
 // Use this class only on the executor's thread. Call clear() on that thread before another thread
@@ -36,9 +36,9 @@ class KeptWatches {
   KeptWatches(const KeptWatches&) = delete;
   KeptWatches& operator=(const KeptWatches&) = delete;
 
-  // Sends the events after revision `after` to `sink`. The first notice is `created`, with the
-  // revision at which the watch's events begin. If that is above `after`, some events are missing.
-  // If `only_key` is set, the sink gets only the batches of events that include this key.
+  // Sends the events after revision `after` to `sink`. The first notice is `created`, and has the
+  // watch's start revision. If the watch started later than `after`, events may be missing. If
+  // `only_key` is set, the sink gets only the batches of events that include this key.
   Subscription subscribe(Watch watch, std::int64_t after, Sink sink,
                          const std::string& only_key = {});
   void unsubscribe(Subscription& subscription);

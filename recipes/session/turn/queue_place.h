@@ -15,11 +15,10 @@ struct QueuePlace {
   bool holds = false;     // true if no other contender blocks this key
 };
 
-// Returns the position of `key` in a lock's queue. The call blocks. To save work in a long queue,
-// it reads the first keys, and then counts from `key` to the nearer end. `last_position`, the
-// previous result (0 if unknown), says which end is nearer. Unrelated keys under the lock's prefix
-// can make the position too high. If an unrelated key is among the first keys, the function reads
-// the whole queue and returns the exact position.
+// Returns the position of `key` in a lock's queue. The call blocks. In a long queue, it counts only
+// the keys between `key` and the nearer end of the queue. The position can then be too high if
+// unrelated keys share the lock's prefix. Pass the previous position (or 0) as `last_position`,
+// which tells the function which end is nearer.
 Result<QueuePlace> read_place(Store& store, const std::string& name, const std::string& key,
                               int last_position);
 

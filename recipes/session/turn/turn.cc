@@ -116,7 +116,7 @@ Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource
                                              TurnConfig config, const AcquireOptions& options) {
   return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
                          [&](const std::shared_ptr<SessionCore>& session) {
-                           // A lasting session may retry, so it needs a copy of `config`.
+                           // Copy `config` if acquire() may call us again on a new session.
                            return wait_on_session(
                                session, source->is_lasting() ? config : std::move(config), options);
                          });

@@ -26,11 +26,11 @@ struct TurnConfig {
   std::vector<std::string> also{};    // further locks to take together with `name`
   std::string enters_with{};          // if set, the wait fails with mismatch unless this key exists
   bool needs_new_key = false;         // do not reuse the key of an earlier contender
-  // Makes a candidate fail with session_lost if a restore removes its key. Locks always do that.
+  // If a restore of the store removes a waiter's key, a lock fails with session_lost. Set this to
+  // make an election do the same.
   bool reports_restore = false;
 
   bool is_lock() const { return kind == TurnKind::lock; }
-  // Returns `name` and `also` without duplicates. The result has at most kMostNames + 1 names.
   std::vector<std::string> names() const {
     std::vector<std::string> all{name};
     for (const std::string& other : also) {

@@ -44,7 +44,7 @@ bool is_claim_key(const std::string& key, LeaseId lease) {
 }
 
 bool is_reader(std::string_view prefix, const KeyValue& kv) {
-  // A value has one field per line, and "mode" is never the first, so this search is exact.
+  // A substring search is enough: each field has its own line, and "mode" is never the first field.
   return kv.value.find("\nmode=shared\n") != std::string::npos &&
          kind_of_key(prefix, kv.key) == TurnKind::lock;
 }

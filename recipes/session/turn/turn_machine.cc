@@ -10,7 +10,7 @@
 // ahead of a contender that has seen no predecessor. A contender gets the lock at most once, and
 // only while its session is valid and it has lost none of its keys.
 //
-// This file has these four steps first, and then the failure handling. You can ignore `fast_path_`
+// The four steps come first in this file, and failure handling follows. You can ignore `fast_path_`
 // at first: it is an optimization that saves requests (see fast_path.h).
 
 #include "conclave/session/turn/turn_machine.h"
@@ -141,12 +141,9 @@ void TurnMachine::release() {
   keys_.remove();
 }
 
-// The rest of this file handles name clashes with elections, failed requests, lost keys, timeouts
-// and the fast path.
-
-// A lock that waits in an election's queue would block the next failover. So if a candidate is
-// ahead of us, read the election's "m/" records, and refuse the lock if any exist. Candidates write
-// these records if they have hooks or --priority-from, for example.
+// A lock that has the name of an election joins its queue, and would block the next failover. So if
+// a candidate is ahead of us, check whether the election is used for failover, and refuse the lock
+// if so. Only such elections have keys below "m/"; see failover/KEYS.md.
 bool TurnMachine::check_for_election(Instant now, Reads queues) {
   if (!config_.is_lock() || config_.only_if_free) return false;
   for (; checked_names_ < keys_.size(); ++checked_names_) {
@@ -166,7 +163,7 @@ bool TurnMachine::check_for_election(Instant now, Reads queues) {
   return false;
 }
 
-// If we lack permission to read the records, keep waiting. `conclave status` reports name clashes.
+// If we may not read the election's keys, keep waiting. `conclave status` reports the name clash.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
   if (!answer) expect_refusal();
@@ -180,8 +177,8 @@ void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer)
 }
 
 void TurnMachine::on_request_failed(Instant now, const Error& error) {
-  // A leader that resumes after a failover pause takes over its existing key. In that case, retry
-  // even a permanent error, because giving up would delete the key that the leader still needs.
+  // When a paused election resumes, its leader rejoins the queue with its existing key. In that
+  // case, retry even a permanent error, because giving up would delete the leader's key.
   const bool retries =
       is_transient(error.code) || (config_.enters_with == key() && error.code != Errc::not_found);
   if (phase_ == Phase::entering && !retries) {
@@ -214,7 +211,7 @@ void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
   if (const auto predecessor = keys_.find_predecessor(queues)) {
     return leave({Errc::would_block, predecessor->own.name + " is taken"});
   }
-  // The queue's keys belong to nested locks or to other readers. They do not block us, so retry.
+  // The queue has only keys of nested locks or other readers, which do not block us. So join it.
   needs_empty_queue_ = false;
   create_key(now);
 }

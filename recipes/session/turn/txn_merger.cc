@@ -28,7 +28,7 @@ constexpr Duration kPauseAfterRefusal = std::chrono::minutes(1);
 
 void TxnMerger::send(machine::SendTxn request, Store::Done<TxnResult> done) {
   if (request.queue.empty() || !store_.lacks_batches()) {
-    send_gathered();  // keep the order, so a try_acquire() cannot overtake the lock's release
+    send_gathered();  // send these first, or a try_acquire() could overtake an earlier release
     return machine::send_txn(store_, std::move(request.txn), request.deadline, std::move(done));
   }
   Part part{std::move(request), std::move(done)};
@@ -88,7 +88,7 @@ void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
   // If a compare failed or the server rejected the transaction, resend each request alone. Do not
   // resend if the store is full: etcd returns an error then, but may have applied the write.
   if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
-    expect_refusal();  // do not report this error; the request at fault will get it again
+    expect_refusal();  // do not report the error yet; the bad request will fail again alone
     for (Part& part : parts) send_alone(std::move(part));
     return send_gathered();
   }
