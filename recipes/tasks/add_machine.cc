@@ -1,9 +1,9 @@
 // Adds tasks in batches: one transaction reads which ids are new, and a second writes those tasks.
 //
-// If a write's response is lost, the tasks' keys cannot show whether it was applied, because a
-// worker may have finished the tasks since. So each write appends a random nonce to a receipt key,
-// and requires that key to be unchanged. Only one retry can then succeed, and the receipt has its
-// nonce. Each batch picks one of 256 receipt keys at random, so producers rarely conflict.
+// If a response is lost, the tasks' keys cannot show whether the write was applied, because a
+// worker may have finished the tasks since. So each write also appends a random nonce to a
+// "receipt" key, where we can look it up. The write requires the receipt to be unchanged, so at
+// most one try succeeds. There are 256 receipt keys, so producers rarely conflict.
 
 #include "conclave/tasks/add_machine.h"
 
@@ -21,14 +21,13 @@ namespace {
 
 using session::hex16;
 
-// A batch has at most 32 tasks, because each task has 3 keys and a mirror copies only 100 keys at
-// once. Its size is limited too, because the store accepts requests of up to 1.5 MiB.
+// A task has 3 keys, so 32 tasks fit in the 100 keys that `conclave mirror` copies at once. The
+// limit in bytes keeps a batch below the store's limit of 1.5 MiB per request.
 constexpr std::int64_t kLargestBatch = 32;
 constexpr std::size_t kBatchBytes = std::size_t{512} * 1024;
 constexpr std::size_t kNonceSize = 16;
 constexpr std::int64_t kNoncesPerReceipt = 32;
 
-// Indexes of the reads in read_batch(). The reads for each task come last.
 enum BatchRead : std::uint8_t { kTail, kReceipt, kCount, kFirstTask };
 
 bool has_nonce(std::string_view receipt, std::string_view nonce) {
@@ -103,7 +102,7 @@ void AddMachine::on_answer(machine::Clocks clocks, const TxnResult& answer) {
   if (batch_start_.read(keys_, answer, key_at(answer, kTail))) plan_write(clocks.now, answer);
 }
 
-// Checks the receipt for an earlier write of this batch. Returns true if a write is still needed.
+// Checks whether an unanswered write was applied. Returns true if the batch must still be written.
 bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
   for (const Write& write : writes_) {
     if (!has_nonce(receipt.value, write.nonce)) continue;
@@ -123,8 +122,8 @@ bool AddMachine::settle_doubts(Instant now, const KeyValue& receipt) {
 }
 
 void AddMachine::plan_write(Instant now, const TxnResult& answer) {
-  // Counting tasks is slow, so use the count cached in state/tail. Assume that each write since
-  // then has added a full batch.
+  // Counting tasks is slow, so use the count that is cached in state/tail. To be safe, assume that
+  // each write after that count has added kLargestBatch tasks.
   const KeyValue& tail = key_at(answer, kTail);
   session::Fields counted = session::Fields::of(tail.value);
   if (counts_tasks_) {
@@ -134,7 +133,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   std::int64_t room = std::max<std::int64_t>(options_.max_backlog, 0) -
                       counted.bounded_number("tasks") -
                       (tail.version - counted.bounded_number("version")) * kLargestBatch;
-  // A mirror copies values but not versions, so in a mirrored store the cached count is unusable.
+  // Count again if this store is a copy. `conclave mirror` copies values, but not key versions.
   const bool is_copy = tail.version < counted.bounded_number("version");
   if (!std::exchange(counts_tasks_, false) && (room < kLargestBatch || is_copy)) {
     counts_tasks_ = true;
@@ -162,7 +161,8 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
       break;
     }
   }
-  // Write even an empty batch if an earlier write may still arrive: the new receipt makes it fail.
+  // If an unanswered write may still arrive, write even if there is no task to add. Our write
+  // changes the receipt key, which makes the delayed write fail its compare.
   if (added.empty() && !is_in_doubt_) {
     if (!write.outcomes.empty()) return finish_batch(now, write.outcomes);
     return fail({Errc::resource_exhausted, "the queue " + keys_.name() +
@@ -170,12 +170,12 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
                                                std::to_string(options_.max_backlog) + " tasks"});
   }
 
-  // Tolerate concurrent adds, but only as many as fit within max_backlog if each is a full batch.
+  // Other producers may add tasks before this write. Fail only if that could exceed max_backlog.
   txn.compares.push_back(
       {.key = keys_.tail(),
        .relation = Compare::Relation::less,
        .number = tail.version + 1 + std::max<std::int64_t>(room, 0) / kLargestBatch});
-  // Fail if a restore has lowered the tail's version, or newer tasks would sort before this batch.
+  // The version of state/tail orders the tasks, so fail if a restore has lowered that version.
   txn.compares.push_back(
       {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
   txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));
@@ -210,7 +210,7 @@ void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcom
   if (first_ == tasks_.size()) end(std::move(report_));
 }
 
-// A full store may apply a write despite its error, so continue and read the receipt to find out.
+// A write may be applied despite a "store full" error, so continue and check the receipt key.
 bool AddMachine::goes_on_when_full(const Error& refusal) {
   refusal_ = refusal;
   return true;

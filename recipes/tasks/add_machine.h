@@ -14,7 +14,6 @@
 namespace conclave::tasks {
 
 Result<void> check_task(const NewTask& task);
-// Returns invalid_argument for the first task whose id or payload is not allowed.
 Result<void> check_tasks(const std::vector<NewTask>& tasks);
 
 // Implements TaskQueue::add(); see add_machine.cc. Errors are returned inside the AddReport.
@@ -50,13 +49,13 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
 
   std::size_t first_ = 0;       // index in `tasks_` of the batch's first task
   std::size_t batch_size_ = 0;  // how many tasks the latest read covered
-  bool counts_tasks_ = false;   // the next read counts the whole backlog
+  bool counts_tasks_ = false;   // whether the next read counts all tasks in the queue
   std::string receipt_key_;
-  KeyValue receipt_;           // the receipt key as last read; `writes_` require it unchanged
+  KeyValue receipt_;           // the result of the latest read of `receipt_key_`
   std::vector<Write> writes_;  // writes with an unknown outcome; at most one is applied
   std::optional<Txn> planned_;
   bool awaits_write_ = false;
-  std::optional<Error> refusal_;  // the error with which a full store refused a write
+  std::optional<Error> refusal_;  // set if a write has failed with a "store full" error
   BatchStart batch_start_;
   bool counts_added_ = true;  // whether writes update the progress counters of batch.h
 };

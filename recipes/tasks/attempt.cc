@@ -21,7 +21,6 @@ Error stopped() {
   return {Errc::cancelled, "stopped before anything was sent"};
 }
 
-// Shortens `text` to kLongestReason bytes, without splitting a UTF-8 character.
 void shorten(std::string& text) {
   std::size_t size = 0;
   while (size < text.size()) {
@@ -111,9 +110,9 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
   if (has_end_under_way_) return done();
-  // After this process was paused, the session may have expired without the claim noticing yet.
+  // An attempt does not count if its session has expired, even if `claim_` has not noticed yet.
   if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
-  // No claim key has to be deleted here, so do not let release() wait for the deadline.
+  // In these cases release() has no key to delete, so it should not wait until the deadline.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();
   claim_->release(deadline, [done = std::move(done)](const Result<void>&) { done(); });
 }

@@ -11,7 +11,7 @@
 
 namespace conclave::tasks {
 
-// Saves a checkpoint without a Task handle. Several calls may share one `order`.
+// Saves a checkpoint without a Task handle. `order` keeps delayed writes from overwriting it.
 void save_checkpoint(Store& store, const Guard& claim, std::string key, std::string bytes,
                      std::shared_ptr<session::WriteOrder> order, const AsyncOptions& options,
                      Handler<void> done);

@@ -13,7 +13,6 @@
 namespace conclave::tasks {
 namespace {
 
-// The order of the reads in BatchStart::add_reads().
 enum StartRead : std::uint8_t { kCounts, kHead, kRunningTasks, kWaitingTasks, kRetrying, kFailed };
 
 std::string added_prefix(const Keys& keys) {
@@ -90,7 +89,7 @@ void BatchStart::add_reads(const Keys& keys, std::vector<Op>& reads) {
   first_read_ = reads.size();
   append(reads, {read_prefix(keys.batch()), Get{keys.head()}, count_prefix(keys.started())});
   if (step_ != Step::count_tasks) return;
-  // Start the range at state/head, or etcd would also scan the deleted keys below it.
+  // No task waits below state/head. Start there, so that etcd does not scan old, deleted keys.
   Get waiting = count_prefix(keys.waiting());
   waiting.key = keys.waiting(session::hex16(head_));
   append(reads, {waiting, count_prefix(keys.retry()), count_prefix(keys.failed())});
@@ -102,7 +101,7 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
     return read_at(answer, first_read_ + index);
   };
   const bool has_counted = std::exchange(step_, Step::answered) == Step::count_tasks;
-  // Do not write `batch/start` if tasks are running, or if the queue is new and all totals are 0.
+  // No batch begins while tasks run. A new queue needs no `batch/start`, because its totals are 0.
   if (tail.version == 0 || result(kRunningTasks).count > 0) return true;
   const auto head = leading_integer<std::uint64_t>(key_at(answer, first_read_ + kHead).value, 16);
   if (has_counted) {
@@ -112,7 +111,8 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
     mark_ = Put{mark_key(keys), session::encode_record(totals)};
     return true;
   }
-  // If state/head has not reached the newest tasks, and none were removed, the queue is still busy.
+  // Skip the slow count if the newest tasks must still be waiting. That is the case if the workers
+  // (state/head) have not reached these tasks, and no operator can have removed them.
   const auto last = session::Fields::of(tail.value).bounded_number(kLastNumber);
   const bool may_be_removed =
       tally_of(result(kCounts), removed_prefix(keys)).last_revision > tail.mod_revision ||

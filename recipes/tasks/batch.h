@@ -28,7 +28,7 @@ Delete forget_counts(const Keys& keys);
 std::optional<std::int64_t> finished_in_batch(const Keys& keys, const GetResult& counts,
                                               const KeyValue& tail, std::int64_t queued);
 
-// Finds out whether a producer's tasks begin a new batch, because no task waits or runs.
+// Finds out whether a producer begins a new batch, which it does if no task is waiting or running.
 //
 // Counting a long queue is slow on etcd. So the first read makes cheap checks for a running or
 // waiting task, and only if those find none does a second read count the tasks.

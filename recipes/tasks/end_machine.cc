@@ -16,7 +16,8 @@ EndOutcome outcome_of(End::Kind kind, const EndTraces& traces) {
     return traces.is_queued || traces.has_other_finished ? not_written : unknown;
   }
   if (traces.has_finished || traces.is_abandoned) return not_written;
-  // If the lease is still alive, assume that our own write deleted the claim.
+  // While our lease is alive, only our own write or an operator's remove() deletes the claim key.
+  // So unless the worker has noticed a loss, assume that our write was applied.
   return traces.has_outlived_claim ? unknown : written;
 }
 
@@ -42,7 +43,7 @@ Txn EndMachine::next(Clocks clocks) {
   is_reading_ = refusal_ || (yields() && !tail_version_);
   if (is_reading_) return {.success = std::move(txn.failure)};
   if (end_.kind != End::Kind::finish) {
-    // Compare the record too: an earlier attempt's worker may have corrected the attempt count.
+    // Check the task's record too, because an earlier worker may have corrected the attempt count.
     txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
     txn.success = end_.kind == End::Kind::fail
                       ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)

@@ -34,7 +34,9 @@ EndOutcome outcome_of(End::Kind kind, const EndTraces& traces);
 
 // Finishes, fails or puts back a task (step 4 in task_machine.cc). Returns the user's Txn results.
 //
-// Each write checks the claim key and deletes it, so at most one write per attempt takes effect.
+// Invariants:
+// - Each write checks the claim key and deletes it, so at most one write per attempt takes effect.
+// - Only a "store full" error sets `refusal_`. Once `refusal_` is set, the machine only reads.
 class EndMachine final : public machine::TxnLoop<TxnResult> {
  public:
   // Pass `is_in_doubt` if an earlier call tried to end this attempt and its outcome is unknown.
@@ -55,10 +57,10 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   End end_;
   Record record_;
   std::int64_t record_revision_;
-  std::optional<std::int64_t> tail_version_;  // read only to move the task to the queue's end
+  std::optional<std::int64_t> tail_version_;  // needed to move the task to the queue's end
   bool is_reading_ = false;                   // the latest transaction has no writes
   bool is_store_full_ = false;
-  std::optional<Error> refusal_;  // set if the store is full; after that, the machine only reads
+  std::optional<Error> refusal_;  // a "store full" error; the write may still have been applied
   bool has_lost_claim_ = false;
 };
 

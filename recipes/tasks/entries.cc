@@ -18,10 +18,8 @@ using session::hex16;
 
 constexpr std::string_view kRetryFolder = "retry/";
 constexpr std::string_view kDeathReason = "its worker has died";
-// Limits Record::dead_slots, which would otherwise keep growing if a task has many retries.
 constexpr std::size_t kMostDeadSlots = 32;
 
-// The order of the reads in status_txn().
 enum StatusRead : std::uint8_t {
   kWaitingCount,
   kStartedCount,
@@ -190,7 +188,7 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
   return move_to(keys, std::move(record), place);
 }
 
-// The new key contains the fence, so it sorts behind tasks that were moved to the end earlier.
+// The new key includes the fence, which grows with each start. So tasks that yield take turns.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence) {
   --record.attempts;
   const std::string prefix = hex16(static_cast<std::uint64_t>(number));

@@ -71,7 +71,7 @@ struct Record {
   std::string place{};  // the task's key in waiting/, started/, retry/ or failed/, without the root
   std::int64_t attempts = 0;
   std::int64_t deaths = 0;
-  std::vector<std::string> dead_slots{};  // the slots of the attempts whose worker is presumed dead
+  std::vector<std::string> dead_slots{};  // the `slot` of each attempt whose worker seems dead
   std::string reason{};
   // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
@@ -89,7 +89,6 @@ struct Record {
   std::chrono::milliseconds pause() const;
 };
 
-// Returns the operations that move the task from its current key, `record.place`, to `key`.
 std::vector<Op> move_to(const Keys& keys, Record record, const std::string& key);
 std::vector<Op> erase(const Keys& keys, const Record& record);
 
@@ -97,22 +96,21 @@ std::vector<Op> erase(const Keys& keys, const Record& record);
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
                               std::string output, std::int64_t wall_ms);
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms);
-// Removes the attempt in `slot` from the task's attempt count, whether the attempt is running or
-// was recorded as a death. Returns no operations if the record has no such attempt.
+// Lowers the task's attempt count for the attempt that `slot` names. That attempt may be running,
+// or be recorded as a worker's death. In any other case, returns no operations.
 std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::string& slot,
                                   std::int64_t wall_ms);
 // Moves a running task to the end of the queue, without counting the attempt. `number` must be a
 // version of `state/tail` that was read during the attempt.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
 
-// Lowers `state/head` to the sequence number `number` if needed, so that workers find the task.
+// Workers look for tasks only from `state/head` upward. This lowers that key to `number` if needed.
 Txn lower_head(const Keys& keys, const std::string& number);
 
-// Retry or remove a task. `kv` has the task's record; the Txn fails if that key has changed since.
+// These Txns retry or remove the task whose record is in `kv`. They fail if that key has changed.
 Txn retry_txn(const Keys& keys, const KeyValue& kv);
 Txn remove_txn(const Keys& keys, const KeyValue& kv);
 
-// Builds the read for TaskQueue::status(). It counts the tasks without fetching them.
 Txn status_txn(const Keys& keys);
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer);
 TaskInfo info_of(const Record& record);
@@ -120,7 +118,6 @@ TaskInfo info_of(const Record& record);
 Result<void> check_name(std::string_view name);
 
 Compare none_between(std::string key, std::string range_end);
-// Parses the number at the start of the key's value. Returns 0 if there is no number.
 std::int64_t number_in(const KeyValue& kv);
 void append(std::vector<Op>& ops, std::vector<Op> more);
 

@@ -12,8 +12,11 @@
 
 namespace conclave::tasks {
 
-// Lowers a task's attempt count again if the attempt was lost in an outage, or never reached the
-// user. Must not be used after finish(), fail() or put_back() has succeeded.
+// Lowers a task's attempt count if the attempt was lost in an outage, or never reached the user.
+//
+// Invariants:
+// - No finish(), fail() or put_back() has succeeded for this attempt. The constructor checks this.
+// - Each write requires that the task's record has not changed since the machine read it.
 class GiveBackMachine final : public machine::TxnLoop<void>, public session::SessionMember {
  public:
   explicit GiveBackMachine(std::shared_ptr<const AttemptState> state)
@@ -22,7 +25,7 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
   }
 
  private:
-  // Also delete the lock's key, so that a delayed start transaction can no longer start the task.
+  // Also delete our key in the queue's lock, so that a delayed request cannot start the task later.
   Txn next(machine::Clocks) override {
     is_reading_ = !write_;
     if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);

@@ -10,7 +10,7 @@
 namespace conclave::tasks {
 namespace {
 
-// Limits how many reads scan to the end of the prefix. With more keys, each such read fetches more.
+// Each read of key names scans to the end of the prefix, so make at most about this many of them.
 constexpr std::int64_t kWideReads = 16;
 constexpr std::int64_t kFewestNames = 2000;
 

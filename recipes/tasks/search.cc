@@ -14,16 +14,16 @@ namespace {
 using Kind = SearchResult::Kind;
 using session::hex16;
 
-// The order of the reads in request().
 enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetries, kWaiting };
 
 // A transaction may have 128 operations, and moving one task takes three.
 constexpr std::size_t kMostMoves = 40;
-// If one read's range of sequence numbers has more tasks than this, the range is halved.
+// If a search finds more waiting tasks than this, the next search reads a range half as wide.
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
 
-// Returns the version of `state/head` from which starts are counted until done/ is rotated again.
+// The queue forgets old finished ids after a number of task starts. It counts starts by the version
+// of `state/head`. This returns the baseline: the version from which it is counting.
 std::int64_t start_of(const KeyValue& generation) {
   return leading_integer<std::int64_t>(generation.value.substr(generation.value.find(' ') + 1));
 }
@@ -98,7 +98,8 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
   return {running > 0 ? Kind::wait : Kind::empty};
 }
 
-// Requeues or fails started tasks that have no claim key. A deleted claim key never comes back.
+// Requeues or fails the started tasks that have no claim key, because their workers have died. The
+// transaction need not check the claim keys, because a deleted claim key never comes back.
 SearchResult Search::move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const {
   SearchResult found{Kind::tidy};
   for (const KeyValue& place : read_at(answer, kStarted).kvs) {
@@ -129,7 +130,6 @@ std::optional<SearchResult> Search::forget_old_ids(const GetResult& state) const
                    machine::start_timer(keys_.timer(), bounds_.age)}}};
 }
 
-// Moves the read range to state/head. Widens the range if it has missed the first waiting task.
 void Search::move_window(const GetResult& state, const GetResult& waiting, bool has_read_all) {
   const auto head = leading_integer<std::uint64_t>(key_in(state, keys_.head()).value, 16);
   const std::uint64_t end = window_begin_ + hints_.width;
@@ -151,10 +151,10 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // Never start a task in a group if it was just put back. If it moves to the end of the queue,
-      // its new key contains its fence, and the tasks of a group share one fence.
+      // Tasks that start together share a fence. A task that was recently put back must start
+      // alone, because its fence becomes part of its key if it is moved to the end of the queue.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
-      // state/head will skip the range between the two tasks, so check that it is still empty.
+      // state/head will move up to this task, so check that no new task sorts just before it.
       compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
     }
     compares.push_back(modified_at(place.key, place.mod_revision));
@@ -180,8 +180,8 @@ void Search::raise_head(SearchResult& found, const GetResult& state) {
           .success = {Put{keys_.head(), hex16(number)}}});
   if (found.tasks.size() == 1) return;
   hints_.head = number;
-  // done/ is rotated after a number of starts, measured by the version of state/head. A group
-  // raises that version by only one, so count the other tasks by lowering the stored baseline.
+  // The version of state/head counts task starts, but this Txn adds only 1 to it for several tasks.
+  // To count the other tasks too, lower the baseline from which the starts are counted.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);

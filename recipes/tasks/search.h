@@ -16,7 +16,8 @@ namespace conclave::tasks {
 // The most tasks that one transaction can start: it may have 128 operations, and a task needs 9.
 constexpr std::size_t kLargestGroup = 13;
 
-// State that all take() calls of one worker share.
+// State that all take() calls of one worker share. In a "group start", one call starts tasks for
+// several waiting calls in a single transaction.
 struct Hints {
   std::uint64_t head = 0;     // the sequence number at which to look for waiting tasks
   std::uint64_t width = 16;   // how many sequence numbers one read covers
@@ -26,7 +27,8 @@ struct Hints {
   std::optional<Error> outage{};  // set if the latest request failed with a transient error
 };
 
-// The older of the two `done/` folders is emptied after this many first attempts, or this time.
+// A queue remembers finished ids in two folders. It empties the older folder whenever this many new
+// tasks have started, or this much time has passed.
 struct DoneBounds {
   std::int64_t tasks = 100'000;
   std::chrono::milliseconds age = std::chrono::hours(24);
@@ -55,7 +57,6 @@ class Search {
 
   // Returns the next read to send. The caller may append its own reads.
   Txn request(std::int64_t wall_ms);
-  // Interprets the response to the latest request().
   SearchResult read(const TxnResult& answer, std::int64_t wall_ms);
 
  private:
@@ -70,7 +71,7 @@ class Search {
   DoneBounds bounds_;
   std::uint64_t window_begin_ = 0;
   bool lists_started_ = false;
-  bool reads_all_ = false;  // read all retries, and all waiting tasks from window_begin_ on
+  bool reads_all_ = false;  // whether the next read covers all retries and all waiting tasks
 };
 
 }  // namespace conclave::tasks

@@ -20,7 +20,7 @@ namespace conclave {
 // A queue's counts, and a sample of its tasks. The record stays small however long the queue is.
 struct TaskQueueRecord {
   static constexpr std::int64_t kSampleSize = 50;
-  // Sorting failed tasks by age loads all of them, so the sample is sorted only up to this many.
+  // With up to this many failed tasks, the sample has the newest. Sorting more would be too slow.
   static constexpr std::int64_t kSortedMax = 10'000;
 
   TaskQueueStatus status{};
@@ -39,7 +39,6 @@ inline std::string counted_tasks(std::int64_t count) {
   return std::to_string(count) + (count == 1 ? " task" : " tasks");
 }
 
-// Returns text such as "12 waiting, 3 running, 0 failed; 4 workers, limit 3, paused".
 inline std::string task_counts_text(const TaskQueueStatus& status) {
   return std::to_string(TaskQueueRecord{status}.waiting()) + " waiting, " +
          std::to_string(status.running) + " running, " + std::to_string(status.failed) +
@@ -79,7 +78,6 @@ inline summary::Summary summarize(const std::string& name, TaskQueueRecord queue
   return out;
 }
 
-// Returns the queue's status, or not_found if the queue has never been used.
 inline Result<TaskQueueStatus> existing_queue_status(const TaskQueue& queue) {
   Result<TaskQueueStatus> status = queue.status();
   if (!status || status->exists) return status;

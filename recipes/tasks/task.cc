@@ -29,7 +29,6 @@ Executor& executor_of(const std::shared_ptr<Attempt>& attempt) {
   return checked(attempt).claim()->executor();
 }
 
-// call_and_wait() and call_later() run `call(options, handler)` on the executor.
 template <class T, class Call>
 Result<T> call_and_wait(Executor& executor, Timeout timeout, Call call) {
   const Instant deadline = timeout.deadline_from(executor.now());
@@ -90,7 +89,6 @@ void drop(const std::shared_ptr<Attempt>& attempt) {
       dropped->wait(executor, {.deadline = executor.now() + wait.timeout(), .slack = {}}));
 }
 
-// A parsed Task::token(), whose format is "task/FENCE/SLOT/NAME/ID".
 struct Token {
   Guard claim;
   std::string checkpoint_key;

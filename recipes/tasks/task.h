@@ -32,9 +32,9 @@ class Attempt;
 // If the session is lost, for example in an outage, the attempt does not count against the task's
 // retries. The library corrects the count in the background once the cluster is reachable again.
 //
-// Caveat: a task may run more than once, so make its work idempotent. If a process is paused beyond
-// its session's TTL, it may resume while another worker runs its task. The store then rejects the
-// old handle's finish(), checkpoints and txn(). Protect other resources with fence().
+// Caveat: a task runs at least once, so make its work idempotent. If a process is paused beyond its
+// session's TTL, it may resume while another worker runs its task. The store then rejects the old
+// handle's finish(), checkpoints and txn(). Protect other resources with fence().
 //
 // Threads: any thread may call any method, but do not move or destroy the handle while another
 // thread uses it. After a move, you may only destroy the handle, assign to it, or call valid().
@@ -61,8 +61,8 @@ class [[nodiscard]] Task {
   // The task's checkpoint at the start of this attempt, or nullopt if none was saved.
   const std::optional<std::string>& checkpoint() const CONCLAVE_LIFETIME_BOUND;
 
-  // These methods work like a lock's; see session/holding.h. Each attempt at a task has a higher
-  // fence than the previous attempt. Two tasks can share a fence only with group_starts. The handle
+  // These methods work like a lock's; see session/holding.h. The fence is higher than that of every
+  // earlier attempt. Two tasks share a fence only with TaskWorkerOptions::group_starts. The handle
   // is also lost if an operator removes the task, or the store is restored. A missed heartbeat
   // counts as the worker's death, and uses up the attempt.
   Fence fence() const;

@@ -11,8 +11,8 @@
 // number cannot grow between steps 2 and 3, and the limit holds. When a worker dies, its claims
 // expire with its lease. Step 2 finds started tasks without a claim, and queues them again.
 //
-// With TaskWorkerOptions::group_starts, one take() call, the group's leader, runs steps 1 to 3. Its
-// step 3 also starts tasks for the worker's other waiting calls, the group's members.
+// With TaskWorkerOptions::group_starts, a worker's waiting take() calls form a group. Only one
+// call, the leader, runs steps 1 to 3. Its step 3 also starts tasks for the other calls.
 
 #include "conclave/tasks/task_machine.h"
 
@@ -47,7 +47,7 @@ std::string slot_of(LeaseId lease, std::uint64_t nonce) {
   return hex(static_cast<std::uint64_t>(lease)) + "-" + hex(nonce);
 }
 
-// Hides the session's expiry from the lock. This is safe because step 3 checks the lock's key.
+// The lock may ignore the session's expiry, since the Txn that starts a task checks the lock's key.
 Moment for_lock(Moment moment) {
   moment.valid_until = Instant::max();
   return moment;
@@ -107,7 +107,7 @@ void TaskMachine::follow_lock(Moment moment) {
     }
   }
   if (lock_.phase() != Phase::holding) return;
-  // We hold the lock, so stop its state machine. Delete its key only in step 3 or in leave().
+  // We hold the lock, so stop its state machine. Keep its key until we start a task or give up.
   lock_.release();
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (auto* removal = std::get_if<session::RemoveKey>(&action)) {
@@ -179,7 +179,7 @@ void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
   send(moment.now, std::move(found.txn));
 }
 
-// Watches state/ to learn of new tasks: every add writes there, and its events have no payloads.
+// To learn of new tasks without receiving their payloads, watch state/. Every add() writes there.
 void TaskMachine::wait_for_change(Moment moment, std::int64_t revision, const SearchResult& found) {
   if (changed_revision_ > revision) return search(moment);
   look_at_ = next_look(moment.now);
@@ -220,7 +220,8 @@ void TaskMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
 void TaskMachine::start_task(Moment moment, SearchResult found) {
   if (!moment.session_valid())
     return leave({Errc::session_lost, "the session ran out while waiting"});
-  // Delete the lock's key first: conclaved then detects a lock release, and batches its disk syncs.
+  // The first operation must delete the lock's key. Our server recognizes a lock release by that
+  // operation, and then lets the following writes share one disk sync.
   Txn& txn = start_txn_ = {.compares = std::move(found.txn.compares),
                            .success = {Delete{lock_.key()}},
                            .failure = {Delete{lock_.key()}}};
@@ -235,7 +236,6 @@ void TaskMachine::start_task(Moment moment, SearchResult found) {
     add_to_start(moment, *member.state, std::move(task));
     state_->group.push_back(member);
   }
-  // Copy the failure branch's reads to the success branch.
   txn.success.insert(txn.success.end(), txn.failure.begin() + 1, txn.failure.end());
   stop_watches();
   step_ = Step::start;
@@ -262,9 +262,8 @@ void TaskMachine::add_to_start(Moment moment, AttemptState& state, Record task) 
                               Get{keys_.payload(task.id)}, Get{keys_.checkpoint(task.id)}});
 }
 
-// Splits the response to step 3 among the tasks that it started.
 void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
-  // If a delayed request may create the lock's key again, the session has to watch for that.
+  // If a delayed request may still recreate the lock's key, ask the session to clean that key up.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
   lock_removal_.reset();
   std::size_t next = answer.results.size() - (1 + state_->group.size()) * kReadsOfStart;
@@ -288,7 +287,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   const KeyValue& checkpoint = key_at(answer, kReadCheckpoint);
   const bool is_ours =
       answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
-  // An earlier attempt deleted this slot's keys. If they exist again, the store was restored.
+  // These keys were deleted when our previous task ended. Only a restore can bring them back.
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});
@@ -361,7 +360,7 @@ void TaskMachine::on_request_failed(Instant now, const Error& error) {
     is_start_in_doubt_ = true;
   }
   if (is_transient || step_ == Step::hold) return retry(now, error);
-  // The group may have exceeded the store's limit on operations. Start tasks singly for a while.
+  // The Txn may have had too many operations. For a while, start only one task per transaction.
   if (!is_full && !state_->group.empty()) {
     expect_refusal();
     hints_->no_groups_until = now + kPauseAfterRefusedGroup;
@@ -408,7 +407,7 @@ void TaskMachine::on_session_lost(const Error& reason) {
   phase_ = Phase::ended;
 }
 
-// The claim is gone but this process is alive, so the attempt must not count as a death.
+// The claim is gone but this worker has not died, so do not count the attempt against the task.
 void TaskMachine::lose(Error reason) {
   phase_ = Phase::ended;
   state_->owes_give_back = true;
@@ -451,7 +450,6 @@ void TaskMachine::settle_abandoned(const Result<TxnResult>& answer) {
   stop_lock();
 }
 
-// Forwards the lock machine's final actions, which delete its key and stop its watches.
 void TaskMachine::stop_lock() {
   for (session::ClaimAction& action : lock_.take_actions()) {
     if (!std::holds_alternative<session::Ended>(action)) actions_.push_back(std::move(action));
@@ -465,14 +463,14 @@ void TaskMachine::stop_watches() {
   }
 }
 
-// Lists the claim keys that the session must not delete. Before step 3 our own claim key is left
-// out, because it could only be left over from an earlier task in this slot.
+// Lists the claim keys that the session must not delete. Our own claim key is listed only once we
+// try to start a task. If the key exists before that, it is left over from an earlier task.
 void TaskMachine::list_keys(session::KeySet& keys) const {
   if (step_ == Step::start || step_ == Step::hold) keys.insert(claim_key_);
   for (const GroupMember& member : state_->group) keys.insert(keys_.claim(member.state->slot));
 }
 
-// The slot can be reused only if no task refers to it, and no delayed request can write its keys.
+// Our key names can be reused only if no task refers to them and no delayed request can write them.
 bool TaskMachine::ended_cleanly() const {
   const bool is_slot_free = step_ == Step::hold ? state_->has_ended.load() : step_ != Step::start;
   return phase_ == Phase::ended && is_slot_free && !is_start_in_doubt_ &&

@@ -32,7 +32,7 @@ struct TakeConfig {
 //
 // Invariants, which timer() checks:
 // - While the machine holds a task, it does not hold the queue's lock.
-// - Before step 3, `is_start_in_doubt_` is false and the group is empty.
+// - Until it tries to start a task, `is_start_in_doubt_` is false and `state_->group` is empty.
 class TaskMachine final : public session::ClaimMachine {
  public:
   // The task's claim key is attached to `lease`, and the key in the queue's lock to `lock_lease`.
@@ -92,7 +92,7 @@ class TaskMachine final : public session::ClaimMachine {
   std::optional<session::RemoveKey> lock_removal_;  // set while we hold the lock
 
   Search search_;
-  std::int64_t seen_revision_ = 0;  // a response below this revision proves a restore
+  std::int64_t seen_revision_ = 0;  // a lower revision in a response means the store was restored
   Instant look_at_ = Instant::max();
   bool is_watching_ = false;
   std::int64_t changed_revision_ = 0;  // revision of the latest watch event

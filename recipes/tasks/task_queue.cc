@@ -36,7 +36,6 @@ Result<TxnResult> commit(Store& store, const std::string& name, Txn txn) {
   return session::commit(store, std::move(txn));
 }
 
-// Reads the task's record, followed by the reads in `more`. Fails with not_found if there is none.
 Result<TxnResult> read_task(Store& store, const std::string& name, const std::string& id,
                             std::vector<Op> more = {}) {
   more.emplace(more.begin(), Get{.key = Keys(name).task(id)});

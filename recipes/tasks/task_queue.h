@@ -58,7 +58,6 @@ enum class TaskState : std::uint8_t {
   failed,    // the task has no attempts left
 };
 
-// A task as an operator sees it, without its payload.
 struct TaskInfo {
   std::string id{};
   TaskState state = TaskState::waiting;
@@ -104,7 +103,7 @@ struct TaskQueueStatus {
 struct TaskWaitOptions {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
-  // wait() calls this on its own thread with the current status, about twice a second.
+  // wait() calls this with the current status about twice a second, on the thread that waits.
   std::function<void(const TaskQueueStatus&)> on_status{};
 };
 
@@ -113,8 +112,8 @@ struct TaskWaitOptions {
 // You do not have to create a queue before you use it.
 //
 // Promises: an added task is never lost, unless the store is restored to an earlier snapshot. The
-// library's own retries never add a task twice. Tasks first start in the order in which they were
-// added. The order between add() calls that overlap in time is not defined.
+// library's own retries never add a task twice. Tasks get their first attempt in the order in which
+// they were added. The order between add() calls that overlap in time is not defined.
 //
 // Threads: several threads may use a queue at once. Lifetime: the store must outlive the queue.
 //
@@ -165,7 +164,7 @@ class TaskQueue {
   // Lets a failed or retrying task start next, without a delay. The task keeps its checkpoint, and
   // its attempt count is reset. Errors: not_found; refused: the task is waiting or running.
   Result<void> retry(const std::string& id) const;
-  // Retries all failed tasks, and returns how many there were.
+  // Like retry(), but for all failed tasks. Returns how many tasks it has retried.
   Result<std::int64_t> retry_failed() const;
   // Removes the task and its checkpoint, even if the store is full. A worker that is running the
   // task loses its handle, and another task may start before that worker stops. Errors: not_found.
@@ -186,9 +185,9 @@ class TaskQueue {
   // Sets how many tasks may run at once; 0 means no limit. Running tasks are not stopped.
   Result<void> set_limit(std::int64_t limit) const;
 
-  // Blocks until every task has finished or failed, and returns the final status. The call keeps
-  // waiting while the cluster is unreachable. Errors: cancelled; timed_out; unavailable: the
-  // deadline passed without an answer from the cluster; permission_denied.
+  // Blocks until every task has finished or failed, and returns the status; check its `failed`. The
+  // call keeps waiting while the cluster is unreachable. Errors: cancelled; timed_out; unavailable:
+  // the deadline passed without an answer from the cluster; permission_denied.
   Result<TaskQueueStatus> wait(const TaskWaitOptions& options = {}) const;
 
  private:

@@ -22,8 +22,8 @@ class Worker;
 
 struct TaskWorkerOptions {
   // How many tasks may run at once across all workers; 0 leaves the limit unset. The worker stores
-  // this value only if the queue has no limit yet, so a restart does not undo an operator's
-  // TaskQueue::set_limit(). TaskQueue::status() returns the current limit.
+  // this value only if the queue has no limit yet. After that, only TaskQueue::set_limit() changes
+  // the limit, even if workers restart. TaskQueue::status() returns the current limit.
   std::int64_t initial_limit = 0;
   // How many times a task is retried after it fails or its worker dies. If workers have different
   // values, the queue uses the value of the worker that ran the failed attempt.
@@ -50,9 +50,9 @@ struct TakeOptions {
 // recipes/tasks/task_machine.cc.
 //
 // Promises: a task has at most one valid handle, under the same assumptions as a Mutex. No task
-// starts beyond the limit. A new task wakes only one idle worker. Tasks start in this order: tasks
-// of dead workers (once their session expires), tasks that were put back, retries that are due, and
-// new tasks. If workers die on a task more than once, the task waits as after a failure.
+// starts while the limit is reached. A new task wakes only one idle worker. Tasks start in this
+// order: tasks of dead workers (once their session expires), put-back tasks, due retries, and new
+// tasks. If a task's worker dies a second time or more, the task first waits for its retry pause.
 //
 // With a lasting session (session.h), the worker survives any outage. Reuse one TaskWorker for all
 // your take() calls, because the queue counts each object as a worker. The first take() creates a

@@ -70,7 +70,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
                                             cancel(one);
                                           })] { executor.post(task); });
   if (config.deadline != Instant::max()) {
-    // Enforces the deadline until the take has a claim. After that, the claim's own timer does.
+    // This timer enforces the deadline until start() runs. After that, the TaskMachine enforces it.
     take->deadline_timer =
         executor.run_at(config.deadline, with_take([this](const auto&) { advance(); }));
   }
@@ -79,7 +79,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
 
 void Worker::on_session_lost(const Error&) {
   const auto alive = shared_from_this();
-  // Without the main session, nothing would delete our lock keys, so revoke the lock's lease too.
+  // The main session cleans up our lock keys. If that session is lost, revoke the lock's lease too.
   if (lock_session_ && (lock_session_->is_lost() || session_->is_lost())) close_lock_session();
   advance();
 }
@@ -96,11 +96,12 @@ void Worker::advance() {
   const Instant now = store_.executor().now();
   const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
   std::vector<std::shared_ptr<Take>> takes = takes_;
-  // Whether a group has a leader yet. Calls with `until_empty` form a separate group.
+  // With group_starts, one call (the leader) takes the lock and starts tasks for the other calls.
+  // Calls with `until_empty` have a separate leader, so this array is indexed by that option.
   std::array<bool, 2> has_leader{};
   if (has_groups) {
     for (const auto& take : takes) has_leader[take->config.until_empty] |= take->leads_group();
-    // Let the call with the latest deadline lead, since a timeout gives up its place in the lock.
+    // Let the call with the latest deadline lead. A leader that times out leaves the lock's queue.
     std::ranges::stable_sort(takes, std::greater(),
                              [](auto& take) { return take->config.deadline; });
   }
@@ -130,7 +131,7 @@ void Worker::advance() {
   while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
 }
 
-// A call that waits for a group start sends no requests, so it learns of an outage from `hints_`.
+// With group_starts, a call may send no requests itself. It learns of an outage from `hints_`.
 Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
@@ -138,7 +139,7 @@ Error Worker::timeout_of(const Take& take) const {
                                 store_.executor().now() - take.began_at);
 }
 
-// Hands a task from a group start to a waiting take() call, or else returns it to the queue.
+// Hands an already started task to a waiting take() call. If no call waits, requeues the task.
 void Worker::pass_on(const Core& session, const GroupMember& member) {
   if (!member.state->start) return clean_up(session, member.state);
   const auto waiting = std::ranges::find_if(
@@ -270,7 +271,7 @@ void Worker::close_session(const Core& session, const Error& reason) {
 
 void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member) {
   const auto state = member ? member->state : std::make_shared<AttemptState>(Keys(config_.name));
-  // A group member needs no lock. Give it lease 0, so that it cannot touch another call's lock key.
+  // The task of a `member` has already started. Pass lease 0, so that it touches no real lock key.
   const LeaseId lock_lease = member ? 0 : lock_session_->lease();
   const auto claim = std::make_shared<session::Claim>(
       take->session,
@@ -293,12 +294,12 @@ void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member)
 
 void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<AttemptState>& state,
                       const Result<void>& granted) {
-  // Hand out the group's tasks before clearing `claim`, or the members would queue for the lock.
+  // Pass on the extra tasks while `claim` is set. Otherwise other calls would queue for the lock.
   for (const GroupMember& member : std::exchange(state->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (lock_session_) lock_session_->note_release();
   if (granted) {
-    // Run clean_up() when the claim ends. This wait never succeeds, so `fail` is called then.
+    // This wait never succeeds. It only serves to run clean_up(), via `fail`, when the claim ends.
     claim->add_wait({.attempt = [] { return false; },
                      .fail = [self = shared_from_this(), session = take->session,
                               state](const Error&) { self->clean_up(session, state); }});
@@ -307,8 +308,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
     return;
   }
   Error error = granted.error();
-  // This call may have waited for a group during an outage, without sending requests. So report the
-  // outage that the worker's other calls have seen.
+  // With group_starts, this call may have missed an outage that the worker's other calls have seen.
   if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
     error = timeout_of(*take);
   }
@@ -321,7 +321,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
     error = {Errc::would_block, "another worker has kept the lock of " + config_.name};
   }
   if (machine::is_store_full(error)) on_setback(error);
-  // Start returning an unused task to the queue first, since the user may call take() right away.
+  // Begin to requeue an unused task before we reply, because the user may call take() right away.
   clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
   if (config_.options.group_starts && error.code == Errc::not_found) {
