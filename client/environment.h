@@ -20,9 +20,10 @@ namespace conclave {
 //   CONCLAVE_NAMESPACE                               key_namespace
 //   CONCLAVE_AUTO_SYNC_INTERVAL                      auto_sync_interval, such as 1m; 0s is off
 //
-// An empty variable counts as unset. If CONCLAVE_ENDPOINTS is unset, the call takes all unset
-// variables from /etc/conclave/connection.conf, or from the file that CONCLAVE_SETTINGS_FILE names.
-// But it never combines the environment's user or certificate with the file's password or key.
+// An empty variable counts as unset. If CONCLAVE_ENDPOINTS is unset, a settings file supplies the
+// unset variables. The file is /etc/conclave/connection.conf, unless CONCLAVE_SETTINGS_FILE names
+// another. It has NAME=VALUE lines in shell syntax; see docs/install.md. A user or a certificate
+// from the environment is never combined with a password or a key from the file.
 //
 // If CONCLAVE_ENDPOINTS is set, the call ignores the file, so that the file's credentials never go
 // to another cluster. If you rely on the file's namespace, you must then set CONCLAVE_NAMESPACE.
@@ -31,11 +32,9 @@ namespace conclave {
 // /dev/null. Unset options then keep their defaults. Unlike the command, this call fails if
 // CONCLAVE_SETTINGS_FILE names a missing file, or if access to the file's directory is denied.
 //
-// The settings file has NAME=VALUE lines in shell syntax; see docs/install.md.
-//
-// If `conclave` reads its password from a pipe and runs your program, it passes the password on in
-// a private file. Your program cannot read that file if it runs as another user, so give it a
-// password file of its own. This call does not use the copy in CONCLAVE_PASSWORD_COPY.
+// Suppose that `conclave` reads its password from a pipe, and runs your program as another user.
+// Your program then needs a password file of its own, because it cannot read the private file in
+// which `conclave` passes the password on. (This call ignores CONCLAVE_PASSWORD_COPY.)
 //
 // If you pass `variable`, the call uses that function to look up variables, instead of the
 // process's environment. Otherwise no other thread may call setenv() during the call.

@@ -15,7 +15,7 @@ namespace conclave {
 //
 // The codes are stable, so programs may switch on them. Error::message may change between releases.
 enum class Errc {
-  // Nothing was acquired and nothing was changed. You may try again.
+  // Nothing was acquired or changed, so you may try again. A few calls differ; see retry.h.
   would_block = 1,
   timed_out,
   cancelled,
@@ -71,7 +71,7 @@ enum class ErrorReason : std::uint8_t {
   disk_full,       // the file system or the user's disk quota has no space left
   would_deadlock,  // a blocking call was made on the client's own thread
   loop_blocked,    // a callback or a handler has blocked the client's event loop
-  // Why a session was lost. It can also be lost with store_replaced, login_refused or loop_blocked.
+  // Causes of a lost session, in addition to store_replaced, login_refused and loop_blocked.
   renewal_overdue,  // the store did not confirm a lease renewal in time
   lease_gone,       // the store says that the lease was revoked or has expired
   session_closed,   // the program has closed the session, or has destroyed its client

@@ -6,7 +6,6 @@
 
 namespace conclave {
 
-// Says whether you should retry a failed call.
 enum class RetryAdvice : std::uint8_t {
   // Nothing was written. Repeat the call, but pause first if it failed immediately.
   try_again,
@@ -18,11 +17,12 @@ enum class RetryAdvice : std::uint8_t {
   do_not_retry,
 };
 
-// Returns whether to retry the call that failed with `error`. `timed_out` gives may_have_written,
-// because some calls continue in the background after a timeout: an election's hand-over or pause,
-// and Registration::withdraw(). A put or a transaction that timed out was never sent, though.
+// Returns whether to retry the call that failed with `error`. If TaskQueue::add() fails partway,
+// the advice applies only to the tasks that it did not add.
 //
-// TaskQueue::add() can fail after adding some tasks. The advice applies only to the other tasks.
+// `timed_out` gives may_have_written, because some calls continue in the background after their
+// timeout. These are an election's hand-over and pause, and Registration::withdraw(). However, a
+// put or a transaction that fails with `timed_out` was never sent.
 inline RetryAdvice retry_advice(const Error& error) {
   switch (error.code) {
     case Errc::unavailable:

@@ -16,7 +16,7 @@ namespace conclave {
 //   if (lock) return lock->release(std::chrono::seconds(1));
 class Timeout {
  public:
-  // Stands for "no limit". It is small enough to be added to a time point without overflow.
+  // Means "no limit". Adding this value to a time point, even a few times, does not overflow.
   static constexpr Duration kLongest = std::chrono::hours(24 * 365 * 50);
 
   constexpr Timeout() = default;

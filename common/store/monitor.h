@@ -20,8 +20,8 @@ struct ClientEvent {
     session_safe,         // a renewal has succeeded after session_in_jeopardy
     session_lost,         // not reported for a session that you have closed
     // The cluster keeps refusing a request, and an operator must act: a permission is missing (the
-    // message names it), the login is wrong, or the store is full. Long-running recipes keep
-    // retrying meanwhile. The event is sent at the third refusal, and then every 5 min.
+    // message names it), the login is wrong, or the store is full. Recipes such as a Registration
+    // keep retrying meanwhile. The event is sent at the third refusal, and then every 5 min.
     refused,
   };
   Kind kind = Kind::connected;
@@ -33,14 +33,14 @@ struct ClientEvent {
 
 // Counts what a client has done since its creation, for your metrics. No counter ever decreases.
 struct ClientCounters {
-  std::int64_t calls = 0;  // finished requests, including the recipes', but not lease renewals
+  std::int64_t calls = 0;  // requests finished for you or for a recipe, excluding lease renewals
   std::int64_t failed_calls = 0;
   std::int64_t retries = 0;        // attempts beyond the first of each request
   std::int64_t reconnections = 0;  // connections beyond the first to each endpoint
   std::int64_t lost_sessions = 0;
   std::int64_t acquisitions = 0;  // locks, permits and leaderships that were granted
-  Duration time_waiting{};        // time spent waiting to acquire; updated when a wait ends
-  Duration time_holding{};        // time spent holding; updated at each release or loss
+  Duration time_waiting{};        // time spent waiting for locks etc., added when any wait ends
+  Duration time_holding{};        // time spent holding locks etc., added at each release or loss
 };
 
 // The interface through which recipes report events and metrics to their client. Only recipes call

@@ -48,9 +48,9 @@ struct KeyCacheStatus {
 // Caveats: the cache always lags a little, even behind your own writes. To act on a value safely,
 // compare its mod_revision in a transaction.
 //
-// A wiped or restored store can look unchanged to the cache: it may have the same cluster id, the
-// same number of keys and a higher revision. Views can then mix old and new keys, until a
-// background check finds the difference. That check compares about 1 kB of data per second.
+// The cache can miss a wipe or a restore if the new store has the same cluster id, the same number
+// of keys and a higher revision. Views can then mix old and new keys, until a background check
+// finds the difference. That check compares about 1 kB of the cache with the store each second.
 //
 // Threads: any thread may call the methods. Lifetime: the Client (or Store) should outlive the
 // cache. You may only destroy or assign to a moved-from cache.

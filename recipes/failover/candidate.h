@@ -28,8 +28,8 @@ struct CandidateOptions {
   // only after the callback has returned. If it returns an error, on_demote is called and the next
   // candidate becomes leader. The token `over` fires when this candidate must stop leading.
   //
-  // You may use `term` until on_demote has returned. If you use term.heartbeat() and miss its
-  // deadline, the next leader starts without waiting for on_demote.
+  // You may use `term` until on_demote has returned. If you call term.heartbeat() and then miss the
+  // heartbeat's deadline, the next leader starts without waiting for your on_demote.
   std::function<Result<void>(const Leadership& term, std::stop_token over)> on_leader{};
   // Called when this candidate's term ends, to demote your service. A failed call is retried, and
   // the candidate does not campaign until a call succeeds. A failure cancels a pending hand-over.
@@ -37,7 +37,7 @@ struct CandidateOptions {
   // Called when another candidate becomes leader, or when that leader changes its value. After
   // several changes in quick succession, the callback may run only for the latest change.
   std::function<void(const Leader&)> on_follower{};
-  // Receives errors that the candidate retries by itself: an outage, a full store, a missing right.
+  // Reports an outage, a full store or a missing permission. The candidate keeps retrying.
   std::function<void(const Error&)> on_trouble{};
 
   // The options below are for replicated services, such as databases; see docs/failover-rules.md.
@@ -46,20 +46,19 @@ struct CandidateOptions {
   // take long, and return once the service is in sync. A failed call is retried. Meanwhile,
   // elections prefer candidates that are in sync. `over` fires when the leader's term has ended.
   std::function<Result<void>(const Leader&, std::stop_token over)> follow{};
-  // Returns how much data your service has, such as a replication offset. This *position* is used
-  // instead of `priority`. It is read once a second, when a term ends, and after each on_leader,
-  // on_demote and follow. Elections ignore a position that was read while one of those three ran.
+  // Returns your service's *position*: how much data it has, such as a replication offset. The
+  // position replaces `priority`. It is read once a second, when a term ends, and after each call
+  // of on_leader, on_demote or `follow`. A read can also overlap one of those callbacks, but its
+  // result is then not used to choose a leader.
   std::function<Result<std::int64_t>()> read_position{};
-  // If set, the candidate leads only if it is in sync, and its position is at most this far behind
-  // the last leader's. read_position must never decrease. If the store has no record of a leader,
-  // as after a wipe, the candidate first waits one TTL for candidates with more data.
+  // If set, this candidate leads only if it is in sync, and at most this far behind the last
+  // leader's position. This needs a read_position that never decreases. If the store knows of no
+  // earlier leader, the candidate first waits one TTL, in case the store was wiped.
   std::optional<std::int64_t> max_lag{};
-  // If true, the candidate only follows the leader, and never becomes leader itself.
-  bool never_lead = false;
+  bool never_lead = false;  // If true, this candidate follows the leader, but never leads.
   // Set this if your service stays promoted when this process dies, as a database server does.
-  // After a crash, the restarted candidate calls on_demote to finish the demotion, although it
-  // never called on_leader. If the crashed process ran on this host, the candidate revokes that
-  // process's lease after the demotion.
+  // on_demote can then be called without an earlier on_leader, to demote a service that a dead
+  // process left promoted. If the dead process ran on this host, its lease is revoked afterwards.
   //
   // This option also enables Election::pause(). During a pause the service stays promoted: `over`
   // does not fire, and close() does not demote. But leads() and term.valid() return false. After
@@ -67,20 +66,20 @@ struct CandidateOptions {
   bool service_outlives_process = false;
   // Set this to N if your service acknowledges a write only when N candidates have it, the leader
   // included. A candidate then leads only if it is known to have every acknowledged write. N must
-  // be 0 (off) or from 2 to 50, and the same for all candidates. This option implies `max_lag`,
-  // with no limit unless you set one. As with `max_lag`, read_position must never decrease.
+  // be 0 (off) or from 2 to 50, and the same for all candidates. The rules of `max_lag` apply too,
+  // so read_position must never decrease. If `max_lag` is unset, the lag has no limit.
   std::int64_t copies = 0;
-  // Called when a term has ended, if `copies` is set. The callback must disconnect your service
-  // from the former leader, until `follow` or on_leader is called. A failed call is retried. If the
-  // service stayed connected, it could acknowledge more writes of a former leader that is still
-  // running, and the next leader would lack those writes.
+  // Called when the leader's term has ended, if `copies` is set. Disconnect your service from the
+  // former leader. Only `follow` or on_leader may connect it again. A failed call is retried.
+  // Without this callback, a former leader that is still running could get more writes acknowledged
+  // by your service. The next leader would lack those writes.
   std::function<Result<void>(std::stop_token over)> detach{};
   // The "HOST:PORT" on which this candidate receives UDP messages from the other candidates. If all
-  // candidates set it, failsafe mode is on (docs/failsafe.md). While no candidate can reach the
-  // cluster, the followers then promise not to lead, so the leader stays and term.valid() is true.
+  // candidates set it, the leader keeps leading while no candidate can reach the cluster. During
+  // the outage, term.valid() is true as long as all other candidates promise not to lead.
   //
-  // If the leader's lease expires during the outage, term.lost() fires once the cluster is back.
-  // on_leader is then called with a new term. `over` does not fire, and on_demote is not called.
+  // If the lease expires meanwhile, term.lost() fires once the cluster is back, and on_leader gets
+  // a new term. `over` does not fire, and on_demote is not called. See docs/failsafe.md.
   std::string failsafe_address{};
 };
 
@@ -88,10 +87,10 @@ struct CandidateOptions {
 // Callbacks tell you when this process becomes leader, and when another candidate does.
 //
 // Caveats:
-// - If the leader cannot reach the cluster, `over` fires and on_demote is called a fifth of the TTL
-//   before the session could expire.
+// - If the leader cannot reach the cluster, `over` fires and on_demote is called. This happens a
+//   fifth of the TTL before the session could expire.
 // - The demotion can come too late: a callback may hang, the process may freeze, or an operator may
-//   delete the leader's key. So protect your writes with the fence (session/holding.h).
+//   delete the leader's key. Only the fence (session/holding.h) reliably stops a former leader.
 // - After losing its session, a candidate waits half the TTL (at most 5 s) before it campaigns. If
 //   the store was wiped, this gives the former leader time to stop.
 //
@@ -132,14 +131,14 @@ class Candidate {
   // healthy again, it campaigns, and on_follower or `follow` is called for the current leader.
   void set_healthy(bool healthy);
   // Changes the priority. With `preempt`, this candidate takes over once its priority has been
-  // above the leader's for 2 s. To prevent flapping, only two such takeovers can happen in a row.
+  // above the leader's for 2 s. To prevent flapping, this happens at most twice in a row.
   void set_priority(std::int64_t priority);
 
   // Returns true if on_leader has succeeded, and this candidate may still act as the leader.
   bool leads() const;
 
-  // Calls Leadership::publish() for this candidate's term, or fails with not_held outside a term.
-  // Any thread or callback may call this. A term starts with no state, so publish in on_leader.
+  // Calls Leadership::publish() from any thread or callback. Fails with not_held if this candidate
+  // is not the leader. Each term starts without a state, so publish the first state in on_leader.
   Result<void> publish(std::string state) const;
   // Asynchronous form of publish(). Do not call it on a moved-from Candidate.
   void async_publish(std::string state, AsyncOptions options, Handler<void> done) const;

@@ -40,23 +40,23 @@ struct RolloutPlan {
   // The version that each host must install once. Leave it empty for a *standing* plan, in which a
   // host can get a permit any number of times. A standing plan has no waves, soak or canaries.
   std::string version{};
-  std::int64_t fleet = 0;  // The number of hosts. Needed for percentages and to detect the end.
+  std::int64_t fleet = 0;  // The number of hosts. Percentages and the rollout's outcome need it.
   Share limit{1};          // How many hosts may upgrade at once.
   std::optional<Share> zone_limit{};  // How many hosts of one zone may upgrade at once.
   // The sizes of the waves, as running totals. A wave starts when all earlier hosts have finished
   // and `soak` has passed. If the first wave has size N, the second also waits until N hosts have
   // succeeded. A wave that covers the whole fleet admits every host, even if `fleet` is too low.
   std::vector<Share> waves{};
-  // These hosts upgrade first: the others wait until each canary has succeeded or was skipped. Only
-  // `conclave rollout run` may start a host earlier, if a rollout has left that host drained.
-  // Without `waves`, the canaries are the first wave and all other hosts are the second.
+  // These hosts upgrade first: the others wait until each canary has succeeded or was skipped.
+  // Without `waves`, the canaries are the first wave and all other hosts are the second. As an
+  // exception, `conclave rollout run` lets a drained host go first if the canaries wait for it.
   std::vector<std::string> canaries{};
   // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};
-  // The rollout stops at this many failures; 0 counts as 1. A failure of a canary or in the first
-  // wave always stops the rollout.
+  // The rollout stops after this many failures; 0 counts as 1. A single failure stops it if the
+  // failed host is a canary or in the first wave.
   std::int64_t failure_budget = 1;
-  // A host that holds its permit longer than this is overdue, and counts as failed. 0 is no limit.
+  // A host that holds its permit longer than this is overdue and counts as failed. 0 disables this.
   std::chrono::milliseconds deadline{0};
   bool release_overdue = false;  // If true, an overdue host loses its permit.
   // The maintenance windows in which hosts may start, as "[DAYS] HH:MM-HH:MM [ZONE]". If the list
@@ -68,18 +68,18 @@ struct RolloutPlan {
   // dates are interpreted in the time zone of each maintenance window.
   std::vector<std::string> blackouts{};
   // A host may start only if this many instances of each service would stay up. Instances on that
-  // host and on upgrading hosts count as down. Hosts of other rollouts count too, if the user may
-  // read the prefix "+rollout/". If all of a host's instances of a service are already down, the
+  // host and on upgrading hosts count as down. Upgrading hosts of other rollouts are included if
+  // the user may read "+rollout/". If all of a host's instances of a service are already down, the
   // host does not wait for that service. Every request must set RolloutRequest::drain_host.
   std::vector<KeepUp> keep_up{};
   // If true, the hosts of a wave must repeat their health check after `soak`, before the next wave
   // starts. A failed check counts as a failure in the host's wave. See RolloutRequest::rechecks.
   bool recheck = false;
   // If not empty, only these hosts get permits, and the size of the list replaces `fleet`. The ids
-  // and zones may take up to 1.4 MB in total. A plan that you read back has them sorted by id.
+  // and zones may take up to 1.4 MB in total. When you read the plan back, the list is sorted.
   std::vector<Host> hosts{};
-  // By default, `conclave rollout run` delays a host's upgrade if Conclave's cluster or an election
-  // would become unavailable without that host. Set this to turn the check off. The library's
+  // By default, `conclave rollout run` delays a host's upgrade while Conclave's cluster, an
+  // election or a service needs that host to stay available. Set this to turn the check off.
   // Rollout::acquire() never makes the check.
   bool ignore_groups = false;
 

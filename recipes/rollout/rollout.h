@@ -42,29 +42,31 @@ struct RolloutRecheck {
 struct RolloutRequest {
   std::string id{};    // The host's name. It must be the same in every request.
   std::string zone{};  // The host's failure domain, such as a rack. Empty means none.
-  // A unique id of the machine that survives a reboot, such as the text of /etc/machine-id. While
-  // this machine holds the permit, other machines with the same `id` are refused. After the
-  // upgrade, another machine with this `id` counts as a reinstalled host, and must upgrade too. If
-  // this is empty, any caller that knows the `id` can use the permit, or release() it.
+  // Identifies the machine across reboots; for example, use the text of /etc/machine-id. While this
+  // machine holds the permit, other machines with the same `id` are refused. After the upgrade,
+  // another machine with this `id` counts as a reinstalled host, and must upgrade too. If `machine`
+  // is empty, any caller that knows the `id` can use the permit, or release() it.
   std::string machine{};
   bool standing_only = false;  // If true, a plan that has a version refuses the request.
-  // The TTL of the host's place in the queue. A host that dies there delays the others this long.
+  // The TTL of the host's lease in the queue. If a waiting host dies, others wait up to this long.
   std::chrono::seconds ttl{10};
   // The address, without a port, under which this machine's service instances are registered, as in
   // "10.0.0.7". It is required if the plan keeps a minimum of instances up (`keep_up`). The caller
   // must take the instances out of traffic itself, for example with decide_host().
   std::string drain_host{};
-  // Set this to take part in the second health check of RolloutPlan::recheck; set `machine` too. On
-  // an upgraded host, acquire() then waits until the check is due, and returns a ticket in
-  // RolloutAdmission::recheck. Run the check, and call acquire() again with `rechecked` filled in.
+  // If the plan sets `recheck`, upgraded hosts repeat their health check before the next wave. To
+  // take part, set this and `machine`. acquire() then waits until the check is due, and returns a
+  // ticket in RolloutAdmission::recheck. Run the check, and call acquire() again with the result in
+  // `rechecked`.
   bool rechecks = false;
-  // If true, the request never gets a permit. A host that has yet to upgrade is refused as `done`.
+  // If true, the request asks only for a recheck. A host that still has to upgrade gets no permit,
+  // and is refused with the reason `done`.
   bool rechecks_only = false;
   std::optional<RolloutRecheck> rechecked{};
   // Set this if you request permits on behalf of other machines. Maintenance windows in "local"
   // time then use the time zone stored with the plan, if any, instead of this machine's.
   bool use_plan_zone = false;
-  std::string address{};  // Displayed beside the id, and at most 256 bytes long.
+  std::string address{};  // The status shows this text beside the id. At most 256 bytes.
   // Further addresses and names under which this machine's service instances may be registered.
   std::vector<std::string> drain_aliases{};
   // Leave the next two fields empty. `conclave rollout run` uses them to recognize the machine's
@@ -87,12 +89,11 @@ struct RolloutPermit {
   // Returns true if the plan saved in this permit has an open maintenance window at this Unix time.
   bool is_in_window(std::int64_t time_ms) const;
   // Returns true if this permit and `earlier` are for the same version, with no `retry` in between.
-  // Use it to detect that a restore has erased the host's result. If it returns true and the
-  // earlier upgrade succeeded, do not upgrade again, but pass this permit to finish() as a success.
+  // This can happen if a restore of the store has erased the host's result. If the upgrade under
+  // `earlier` succeeded, do not upgrade again. Pass this permit to finish() as a success instead.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
-// The answer to a request: either a permit, or the reason why the host got none.
 struct RolloutAdmission {
   std::optional<RolloutPermit> permit{};
   RolloutRefusal refusal{};  // Meaningful only if there is no permit.
@@ -123,7 +124,7 @@ struct RolloutResult {
 // The stored plan of a rollout, without the state of its hosts.
 struct RolloutTerms {
   RolloutPlan plan{};
-  std::int64_t revision = 0;  // Increases with each operator command and each host failure.
+  std::int64_t revision = 0;  // The same number as RolloutState::revision.
   bool stopped = false;
   bool inherited = false;  // The value of RolloutOrder::inherited when the plan was started.
   // The time zone of the machine that started the plan or last set its windows. Empty if unknown.
@@ -135,13 +136,13 @@ struct RolloutOrder {
   enum class Kind : std::uint8_t {
     // Creates the rollout, or begins a new version. A new version clears the hosts' results and
     // failures. It does not affect running upgrades, a `hold` or a `pause`. The new plan replaces
-    // all settings of the old plan, even the maintenance windows. If you pass the current plan
-    // again, the command only undoes an `abort`.
+    // all settings of the old plan, even the maintenance windows. Starting the current plan again
+    // changes nothing, except that it undoes an `abort`.
     start,
     set,      // Replaces the plan. The version and the canaries must not change.
     pause,    // Admits no host until `resume`.
     resume,   // Ends a pause, even one caused by restoring a backup. Failures are not cleared.
-    forgive,  // Clears failures and warnings, so a stopped rollout continues, unless paused.
+    forgive,  // Clears failures and warnings, so a stopped rollout continues. A pause stays.
     hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
     // Lets the rollout go on without upgrading this host, and frees the host's permit. If the host
@@ -152,9 +153,9 @@ struct RolloutOrder {
     abort,    // Admits no more hosts, and gives the waiting hosts a final refusal.
     erase,    // Deletes the rollout. While a host holds a permit, this needs `force`.
     // Removes a host that is gone for good: frees its permit, ends its `hold`, and skips it in this
-    // version. The command also ends any drain that `conclave rollout run` left on the host. For
-    // that you need write permission for the registry and the elections. If the command fails, it
-    // may be half done, so repeat it.
+    // version. If `conclave rollout run` has drained the host, the drain is removed too, which
+    // needs write permission for the registry and the elections. If the command fails, it may be
+    // half done, so repeat it.
     retire,
   };
   Kind kind = Kind::pause;
@@ -163,15 +164,15 @@ struct RolloutOrder {
   RolloutPlan plan{};
   // For `erase`: deletes the rollout even if hosts hold permits.
   // For `set`, or `start` with `inherited`: if the store has lost the plan's host list, all hosts
-  // are refused until you give a new list. Set `force` to drop the list and allow every host.
+  // are refused until you give a new list. Set `force` to allow every host instead.
   bool force = false;
   // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
-  // For `start`: set this if you copied settings from the previous version's plan. The flag is only
-  // recorded, so that a repeated `conclave rollout start` can arrive at the same plan.
+  // For `start`: set this if you copied settings from the previous version's plan. The flag is
+  // stored, so that running the same `conclave rollout start` again produces the same plan.
   bool inherited = false;
   // For `start` and `set`: the time zone to store for windows in "local" time. The default is this
-  // machine's zone, but a `set` that changes neither windows nor blackouts keeps the stored zone.
+  // machine's zone. A `set` that leaves windows and blackouts alone keeps the stored zone instead.
   std::string local_zone{};
 };
 
@@ -181,13 +182,11 @@ struct RolloutOrder {
 // - A permit has no lease. Only finish(), release(), an operator or `release_overdue` frees it.
 // - Run keep() during an upgrade, or the host will not notice that its permit was revoked.
 // - Stopping a rollout does not interrupt running upgrades.
-// - Each host checks maintenance windows against its own clock.
 // - Two processes with the same `id` and `machine` get the same permit, so run only one.
 //
 // Restoring a backup can erase a failure or a pause. So the rollout pauses itself until `resume` if
-// a host notices a restore, or if the cluster's id changes. A restored etcd may keep its id, and
-// only a waiting or upgrading host can then notice the restore. So after restoring etcd, pause the
-// rollout yourself.
+// a host notices a restore, or if the cluster's id changes. A restore of etcd can go unnoticed if
+// the id stays the same and no host is waiting or upgrading. Then pause the rollout yourself.
 //
 // Guarantees: a host never gets a new permit beyond the limits, before its wave, during a `pause`
 // or a `hold`, or after failures have stopped the rollout. Only hosts that ask get a permit, and a
@@ -202,8 +201,8 @@ struct RolloutOrder {
 //
 // Threads: any thread may call the methods, except the client's own threads. No session is needed.
 //
-// Reuse one Rollout object for all calls. etcd restarts lease TTLs when its Raft leader changes,
-// which would extend the hosts' deadlines. So the object also measures each deadline itself.
+// Reuse one Rollout object for all calls, because it times the hosts' deadlines too. Otherwise a
+// deadline gets longer whenever etcd elects a new Raft leader, which restarts all lease TTLs.
 //
 // Lifetime: the store, which may be a Client, must outlive this object.
 //
@@ -229,13 +228,13 @@ class Rollout {
   // Waits for a permit or a final refusal, even through outages. At `wait.deadline` it returns the
   // latest refusal, or an error of try_acquire() if the store is unreachable. If `wait.stop` is
   // triggered, it fails with cancelled. Before it gives up, the call waits up to 3 s for a pending
-  // transaction, so it may still return a permit. A host has no place in the queue, and no lease,
-  // while the maintenance window is closed or the host is on hold.
+  // transaction, so it may still return a permit. While the maintenance window is closed or the
+  // host is on hold, the host waits outside the queue and needs no lease.
   Result<RolloutAdmission> acquire(const RolloutRequest& request,
                                    const RolloutWait& wait = {}) const;
   // Frees the permit of host `id` and records a success. Returns false if the host has no permit,
-  // or if its request set `machine`; use finish() for such a permit. If the store is full, the call
-  // still works for a host that is not overdue, in a plan without a version. Each request to the
+  // or if its request set `machine`; use finish() for such a permit. The call works on a full store
+  // too, provided that the plan has no version and the host is not overdue. Each request to the
   // store blocks for at most 5 s. Errors: not_found if the rollout does not exist.
   Result<bool> release(const std::string& id) const;
 
@@ -271,8 +270,9 @@ class Rollout {
   // acquire() and try_acquire() do the same, so this is needed only while no host is calling them.
   Result<void> count_overdue() const;
   // Calls `on_event` on this thread for each new event, in order, until `wait.stop` or
-  // `wait.deadline`. Outages do not end the call. When a host becomes overdue, the call records the
-  // failure with count_overdue(). Without write permission, it only tells `on_event`.
+  // `wait.deadline`. Once the watch has begun, outages do not end it. When a host becomes overdue,
+  // the call stores the failure with count_overdue(). If the user lacks write permission, the
+  // failure is not stored, but `on_event` still receives it.
   Result<void> watch(const std::function<void(const RolloutEvent&)>& on_event,
                      const RolloutWait& wait) const;
 

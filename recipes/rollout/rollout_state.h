@@ -32,7 +32,7 @@ enum class RolloutReason : std::uint8_t {
   canaries_first,
   wave_at_work,  // All hosts of the current wave have started, and some are still upgrading.
   soaking,
-  waves_over,  // The last wave is used up, because the waves do not cover the whole fleet.
+  waves_over,  // The last wave is full, and the plan's waves do not cover the whole fleet.
   full,
   zone_full,
   queued,
@@ -41,8 +41,8 @@ enum class RolloutReason : std::uint8_t {
   // These refusals are final too.
   not_listed,     // The host is not in the plan's list of hosts.
   no_drain_host,  // The request lacks the address needed to find the host's service instances.
-  // These refusals are temporary. The host belongs to a group (the cluster's members, or an
-  // election's candidates) that needs the host to stay up for now.
+  // These refusals are temporary. The host belongs to a group that needs it to stay up for now. A
+  // group is the cluster's members, an election's candidates or a service's instances.
   group_busy,   // For example, another machine of the group holds a permit.
   group_short,  // Another machine of the group is unhealthy.
 };
@@ -51,11 +51,11 @@ std::string_view name_of(RolloutReason reason);
 namespace rollout {
 
 enum class RefusalKind : std::uint8_t {
-  settled,  // Final. The stored state already shows the reason, so the host does not record it.
+  settled,  // Final: the store already has the facts, so the host need not report the refusal.
   misfit,   // Final: the request does not fit the plan.
   halt,     // Temporary: the rollout, or this host, is blocked for now.
   turn,     // Temporary: other hosts go first.
-  group,    // Temporary: the cluster or an election needs this machine to stay up.
+  group,    // Temporary: the cluster, an election or a service needs this machine to stay up.
 };
 
 constexpr RefusalKind kind_of(RolloutReason reason) {
@@ -99,7 +99,7 @@ constexpr RefusalKind kind_of(RolloutReason reason) {
 struct RolloutRefusal {
   RolloutReason reason = RolloutReason::no_plan;
   std::string text{};
-  std::int64_t until_ms = 0;  // When the window opens or the soak ends, if the host waits for that.
+  std::int64_t until_ms = 0;  // For window_closed and soaking: when the wait will end, if known.
 
   bool is_final() const {
     const rollout::RefusalKind kind = rollout::kind_of(reason);
@@ -130,9 +130,9 @@ struct RolloutHost {
   std::string address{};  // The address that the host gave in its request.
   // True if the host is in the plan's host list, but has not requested a permit for this version.
   bool never_asked = false;
-  // True if the plan sets `keep_up`, but no instance is registered at this host's `drain_host`. The
-  // address may be mistyped, and `keep_up` would then overlook that the upgrade takes instances
-  // down. Set only for hosts that are waiting or upgrading.
+  // True if the plan sets `keep_up`, but no instance is registered at this host's `drain_host`.
+  // Check that address for typos, because `keep_up` cannot protect instances that it does not find.
+  // Set only for hosts that are waiting or upgrading.
   bool uncovered = false;
   // True if the host has upgraded, but has not repeated its health check by `deadline_ms`. The time
   // allowed is RolloutPlan::deadline (15 minutes if unset), counted from the end of the soak.
@@ -142,10 +142,10 @@ struct RolloutHost {
   // Without a permit, it is "postponed" or the name of a RolloutReason.
   std::string activity{};
   std::int64_t activity_since_ms = 0;
-  // When the host began to postpone its upgrade. A successful upgrade resets this time.
+  // When the host first postponed its upgrade. The host's next success resets this time.
   std::int64_t postponed_since_ms = 0;
-  // If `activity` names a RolloutReason, true means that the host would still be refused for that
-  // reason. False means only that its last request was refused for that reason.
+  // Applies if `activity` names a RolloutReason. True if that reason still blocks the host. False
+  // if it blocked the host's last request, but may no longer apply.
   bool is_reason_current = false;
   // If the host should run regularly (`conclave rollout run --every`) but has not run for two
   // intervals, this is the time of its last run. Otherwise it is 0.
@@ -153,7 +153,7 @@ struct RolloutHost {
 };
 std::string_view name_of(RolloutHost::State state);
 
-// A service of `keep_up` that has no instance to spare, even though no host is upgrading.
+// A service in RolloutPlan::keep_up that has no instance to spare, although no host is upgrading.
 struct RolloutShortage {
   std::string service{};
   // Describes each instance that receives no traffic: "web/web-3 is down", "web/web-4 is gone".
@@ -164,7 +164,7 @@ struct RolloutShortage {
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
-    under_way,    // Not finished. A plan without a version or a fleet size stays in this state.
+    under_way,    // Without a version or a fleet size, a rollout never finishes by itself.
     succeeded,    // The whole fleet is done or skipped, and no known host still has to upgrade.
     some_failed,  // The whole fleet has finished, but some hosts have failed.
     stopped,
@@ -184,14 +184,14 @@ struct RolloutState {
   std::int64_t skipped = 0;
   std::int64_t running = 0;  // Includes overdue hosts, and hosts that install an earlier version.
   std::int64_t waiting = 0;
-  // All reasons why a request for a new permit would be refused now.
+  // The reasons why new hosts cannot start now, such as a pause or a closed maintenance window.
   std::vector<RolloutRefusal> obstacles{};
   // When the rollout will probably end, or 0 if unknown. The estimate assumes that the remaining
   // hosts keep requesting permits, and take as long as the earlier hosts did.
   std::int64_t estimated_end_ms = 0;
   // All hosts that the store knows, sorted by state. Waiting hosts are sorted by how long they have
-  // waited. A host that is not in the plan's host list appears only while it is on hold, requests
-  // or holds a permit, or still has to pass its second health check.
+  // waited. If the plan has a host list, other hosts appear only while they are on hold, want or
+  // hold a permit, or still have to pass their second health check.
   std::vector<RolloutHost> hosts{};
   std::string local_zone{};  // The time zone of the machine that set the plan's schedule.
   // How many instances are up for each service in `plan.keep_up`, in the same order. Empty unless
@@ -207,7 +207,7 @@ struct RolloutState {
   };
   // The warnings that hosts reported with their successful upgrades, sorted by host.
   std::vector<Warning> warnings{};
-  // Describes in words which hosts besides `admissible` might start, as in "hosts in other zones".
+  // A phrase for further hosts that might start despite `obstacles`, as in "hosts in other zones".
   std::string also_admissible{};
   // How many instances are up, for each service in `plan.keep_up` that the user can read.
   std::map<std::string, std::int64_t> instances_up_by_service{};
