@@ -207,7 +207,7 @@ void SessionSource::open_after(Duration pause) {
 }
 
 void SessionSource::on_opened(const Result<void>& opened) {
-  // Count the pause from now, because former holders cannot notice their loss during an outage.
+  // Give former holders time to stop. They can learn of their lost locks only after the outage.
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   std::unique_lock lock(mutex_);
   // No cleanup is needed here, because stop_reopening() has posted a task that closes `opening_`.

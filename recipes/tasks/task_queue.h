@@ -52,7 +52,7 @@ struct [[nodiscard]] AddReport {
 };
 
 enum class TaskState : std::uint8_t {
-  waiting,   // not started yet, or moved to the end of the queue by Task::put_back()
+  waiting,   // not started yet, or put back so often that it went to the end of the queue
   running,   // a task whose worker has died keeps this state until another worker notices
   retrying,  // the task is waiting for another attempt, or was put back
   failed,    // the task has no attempts left

@@ -49,7 +49,7 @@ Error error_of_unanswered_wait(const SessionCore& session, bool was_cancelled);
 // error_of_unanswered_wait() if the executor does not respond. Fails at once in a forked child or
 // on the executor's thread. If `on_status` throws, this cancels the wait and rethrows.
 Result<void> wait_for(const std::shared_ptr<Claim>& claim, const ClaimWait& options);
-// Like wait_for(), but does not block. The ClaimMachine must have the deadline in `options` too.
+// Like wait_for(), but does not block. Give the claim's machine the same deadline as `options`.
 void async_wait_for(std::shared_ptr<Claim> claim, AsyncOptions options, Claim::Done done);
 
 // Releases the lock, leadership or permit, and blocks for at most `timeout`.

@@ -83,8 +83,8 @@ class ContenderKeys {
   Reads reads_at(const TxnResult& answer, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
-  // Call this if no predecessor was found. Returns true if we must send another read_txn(), either
-  // to read more of the older keys, or to delete a former holder's key that has no lease.
+  // Call this if no predecessor was found. Returns true if another read_txn() is needed: either
+  // older keys are still unread, or a former holder left a key without a lease, which it deletes.
   bool needs_another_read(Reads queues);
   bool predecessor_has_left(const std::vector<Event>& events) const;
 
