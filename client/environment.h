@@ -32,9 +32,9 @@ namespace conclave {
 // /dev/null. Unset options then keep their defaults. Unlike the command, this call fails if
 // CONCLAVE_SETTINGS_FILE names a missing file, or if access to the file's directory is denied.
 //
-// Suppose that `conclave` reads its password from a pipe, and runs your program as another user.
-// Your program then needs a password file of its own, because it cannot read the private file in
-// which `conclave` passes the password on. (This call ignores CONCLAVE_PASSWORD_COPY.)
+// If `conclave` reads its password from a pipe, it passes the password to your program in a private
+// file. If your program runs as another user, it cannot read that file and needs its own password
+// file. Unlike the command, this call does not fall back on CONCLAVE_PASSWORD_COPY.
 //
 // If you pass `variable`, the call uses that function to look up variables, instead of the
 // process's environment. Otherwise no other thread may call setenv() during the call.

@@ -17,7 +17,6 @@ namespace cache {
 struct Node;
 }
 
-// How one key differs between two views.
 struct KeyChange {
   std::string key{};
   std::optional<KeyValue> before{};  // nullopt: the key was created

@@ -28,7 +28,6 @@ bool is_election_entry(const EntryName& name, const KeyValue& kv);
 // Whether the key is an instance whose address is on `host`, a result of canonical_host(). The key
 // that publishes an election's leader does not count, because it moves with the leadership.
 bool is_instance_on(const EntryName& name, const KeyValue& kv, const std::string& host);
-// Whether the key publishes an election's leader, and that leader's address is on `host`.
 bool is_leader_on(const EntryName& name, const KeyValue& kv, const std::string& host);
 
 }  // namespace conclave::registry

@@ -47,7 +47,7 @@ struct RolloutRequest {
   // another machine with this `id` counts as a reinstalled host, and must upgrade too. If `machine`
   // is empty, any caller that knows the `id` can use the permit, or release() it.
   std::string machine{};
-  bool standing_only = false;  // If true, a plan that has a version refuses the request.
+  bool standing_only = false;  // If true, the request is refused if the plan has a version.
   // The TTL of the host's lease in the queue. If a waiting host dies, others wait up to this long.
   std::chrono::seconds ttl{10};
   // The address, without a port, under which this machine's service instances are registered, as in
@@ -89,8 +89,8 @@ struct RolloutPermit {
   // Returns true if the plan saved in this permit has an open maintenance window at this Unix time.
   bool is_in_window(std::int64_t time_ms) const;
   // Returns true if this permit and `earlier` are for the same version, with no `retry` in between.
-  // This can happen if a restore of the store has erased the host's result. If the upgrade under
-  // `earlier` succeeded, do not upgrade again. Pass this permit to finish() as a success instead.
+  // A host can get such a second permit if a restore of the store has erased its result. If the
+  // upgrade under `earlier` succeeded, skip the upgrade and finish() this permit as a success.
   bool repeats(const RolloutPermit& earlier) const;
 };
 
@@ -121,7 +121,6 @@ struct RolloutResult {
   friend bool operator==(const RolloutResult&, const RolloutResult&) = default;
 };
 
-// The stored plan of a rollout, without the state of its hosts.
 struct RolloutTerms {
   RolloutPlan plan{};
   std::int64_t revision = 0;  // The same number as RolloutState::revision.
@@ -163,13 +162,13 @@ struct RolloutOrder {
   std::string reason{};  // One line of text, which status() shows.
   RolloutPlan plan{};
   // For `erase`: deletes the rollout even if hosts hold permits.
-  // For `set`, or `start` with `inherited`: if the store has lost the plan's host list, all hosts
-  // are refused until you give a new list. Set `force` to allow every host instead.
+  // For `set`, or `start` with `inherited`: matters only if the store has lost the plan's host list
+  // and `plan` gives no new list. Every host is then allowed if `force` is set, and refused if not.
   bool force = false;
   // If not 0, the order fails with Errc::mismatch unless RolloutState::revision has this value.
   std::int64_t if_revision = 0;
-  // For `start`: set this if you copied settings from the previous version's plan. The flag is
-  // stored, so that running the same `conclave rollout start` again produces the same plan.
+  // For `start`: set this if you copied settings from the previous version's plan. If an operator
+  // repeats `conclave rollout start`, that command reads the stored flag and keeps those settings.
   bool inherited = false;
   // For `start` and `set`: the time zone to store for windows in "local" time. The default is this
   // machine's zone. A `set` that leaves windows and blackouts alone keeps the stored zone instead.
@@ -201,8 +200,9 @@ struct RolloutOrder {
 //
 // Threads: any thread may call the methods, except the client's own threads. No session is needed.
 //
-// Reuse one Rollout object for all calls, because it times the hosts' deadlines too. Otherwise a
-// deadline gets longer whenever etcd elects a new Raft leader, which restarts all lease TTLs.
+// Reuse one Rollout object for all calls. Hosts' deadlines are measured by leases, and etcd
+// restarts all lease TTLs when it elects a new Raft leader. The object also measures each deadline
+// on its own clock, so that an election does not extend the deadline.
 //
 // Lifetime: the store, which may be a Client, must outlive this object.
 //

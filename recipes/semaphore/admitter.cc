@@ -32,8 +32,8 @@ Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int6
   PermitTerms& terms = *config_.terms;
   const Run* previous = requests_.own_run(seen);
   const bool carries_limit = demand.transient && limit.mod_revision == 0;
-  // A run's record has no lease, so it could outlive the holder. A transient semaphore should leave
-  // no keys behind, so it creates the record only when the holder saves a checkpoint.
+  // `has_run` means that the job's state is stored in a Run key, which has no lease. A transient
+  // semaphore should leave no keys behind, so it creates that key only when a checkpoint is saved.
   terms.has_run =
       carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
   terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
@@ -81,7 +81,7 @@ Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64
     // Keep the missed deadline, so that it is still counted against the failure budget.
     if (may_count) own.deadline_ms = previous.deadline_ms;
   } else if (run.counted) {
-    run = Run{.mod_revision = run.mod_revision};  // clear `counted`, so the next failure counts
+    run = Run{.mod_revision = run.mod_revision};  // let a new failure use up the failure budget
   }
   // If the deadline is unchanged, keep the previous holder's timer key, and do not add a new one.
   if (own.deadline_ms == previous.deadline_ms) {

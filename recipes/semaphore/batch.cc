@@ -12,7 +12,7 @@ namespace conclave::semaphore {
 
 std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
                                   std::int64_t now_ms) {
-  // With a failure budget, do not batch: each holder must write the record of its own run.
+  // A failure budget needs a Run key for each holder. Batches write no Run keys, so do not batch.
   if (seen.behind.empty() || was_refused_ || limit.limit.failure_budget > 0) return {};
   int& restricted = config_.cache->batches_of_own_waiters;
   const bool only_own_waiters = restricted > 0;

@@ -34,7 +34,8 @@ class CacheKeeper final : public session::SessionMember {
   // One watch notification costs about as much as reading this many holder keys.
   static constexpr std::int64_t kHoldersPerNotice = 16;
 
-  // Removes released permits from the cached table. A missed release only overestimates the usage.
+  // Removes released permits from the cached holder table. Missing a release is safe, because the
+  // semaphore then only looks fuller than it is.
   void follow_releases() {
     const Watch releases{
         .key = holders_prefix_, .range_end = prefix_end(holders_prefix_), .no_put = true};

@@ -54,12 +54,13 @@ struct Finding {
   std::string text{};      // the message for people, without the item's name
   std::int64_t since_ms = 0;
   // What the problem affects, for example every failed host. List a subject twice if it is affected
-  // twice. Never change these strings for an existing `kind`. When an operator silenced a problem,
-  // release 0.9 stored the strings, and the problem stays silenced only while they match.
+  // twice. Never change these strings for an existing `kind`: release 0.9 stored them whenever an
+  // operator silenced an alert, and those alerts would fire again if the strings changed.
   std::vector<std::string> subjects{};
-  Extent extent{};  // if this is empty, `subjects` are used as the origins
-  // The revision at which each origin appeared. Set this if `extent` is only a sample. An origin
-  // that is older than an operator's silence then raises no alert when it enters the sample.
+  Extent extent{};  // if empty, each string in `subjects` counts as an origin (see Extent)
+  // The revision at which each origin in `extent` appeared. Set this if `extent` lists only some of
+  // the origins. An origin that was left out may be listed later. It then does not raise a silenced
+  // alert again, provided that it appeared before the operator silenced the alert.
   std::map<std::string, std::int64_t> began_at{};
 };
 
@@ -98,7 +99,6 @@ struct Summary {
   }
 };
 
-// Returns text such as "web-3 is overdue" or "web-3 and 2 more are overdue".
 inline std::string first_and_more(const std::string& first, std::int64_t count, const char* of_one,
                                   const char* of_many) {
   if (count == 1) return first + " " + of_one;

@@ -188,7 +188,7 @@ std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::st
   return move_to(keys, std::move(record), place);
 }
 
-// The new key includes the fence, which grows with each start. So tasks that yield take turns.
+// The key includes the fence, so tasks that yield with the same `number` sort by their start order.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence) {
   --record.attempts;
   const std::string prefix = hex16(static_cast<std::uint64_t>(number));
@@ -216,7 +216,7 @@ Txn retry_txn(const Keys& keys, const KeyValue& kv) {
 
 Txn remove_txn(const Keys& keys, const KeyValue& kv) {
   Record record = Record::of(kv);
-  // A task that has ever failed may have a stale output key, so delete that key too.
+  // after_death() clears `has_output` but leaves the output key, so delete it after any failure.
   record.has_output = record.has_output || !record.reason.empty();
   return {.compares = {modified_at(kv.key, kv.mod_revision)}, .success = erase(keys, record)};
 }

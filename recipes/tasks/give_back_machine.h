@@ -25,7 +25,7 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
   }
 
  private:
-  // Also delete our key in the queue's lock, so that a delayed request cannot start the task later.
+  // The read also deletes our lock key, so that a delayed request cannot start the task later.
   Txn next(machine::Clocks) override {
     is_reading_ = !write_;
     if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);

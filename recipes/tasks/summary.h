@@ -20,7 +20,7 @@ namespace conclave {
 // A queue's counts, and a sample of its tasks. The record stays small however long the queue is.
 struct TaskQueueRecord {
   static constexpr std::int64_t kSampleSize = 50;
-  // With up to this many failed tasks, the sample has the newest. Sorting more would be too slow.
+  // If more tasks than this have failed, sorting is too slow, so `failed` may not hold the newest.
   static constexpr std::int64_t kSortedMax = 10'000;
 
   TaskQueueStatus status{};

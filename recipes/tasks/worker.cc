@@ -91,7 +91,6 @@ void Worker::list_keys(session::KeySet& keys) const {
   }
 }
 
-// Starts the waiting take() calls, or fails them if they have timed out or lost their session.
 void Worker::advance() {
   const Instant now = store_.executor().now();
   const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
@@ -101,7 +100,8 @@ void Worker::advance() {
   std::array<bool, 2> has_leader{};
   if (has_groups) {
     for (const auto& take : takes) has_leader[take->config.until_empty] |= take->leads_group();
-    // Let the call with the latest deadline lead. A leader that times out leaves the lock's queue.
+    // Let the call with the latest deadline lead, because a leader that times out loses the group's
+    // place in the lock's queue.
     std::ranges::stable_sort(takes, std::greater(),
                              [](auto& take) { return take->config.deadline; });
   }
@@ -271,7 +271,7 @@ void Worker::close_session(const Core& session, const Error& reason) {
 
 void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member) {
   const auto state = member ? member->state : std::make_shared<AttemptState>(Keys(config_.name));
-  // The task of a `member` has already started. Pass lease 0, so that it touches no real lock key.
+  // A `member` already has a task and needs no lock. Lease 0 makes its lock key match no real key.
   const LeaseId lock_lease = member ? 0 : lock_session_->lease();
   const auto claim = std::make_shared<session::Claim>(
       take->session,
@@ -294,7 +294,8 @@ void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member)
 
 void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<AttemptState>& state,
                       const Result<void>& granted) {
-  // Pass on the extra tasks while `claim` is set. Otherwise other calls would queue for the lock.
+  // Hand out the tasks that this call started for other calls. Do so before clearing `take->claim`,
+  // or the remaining calls would see no leader and queue for the lock themselves.
   for (const GroupMember& member : std::exchange(state->group, {})) pass_on(take->session, member);
   const std::shared_ptr<session::Claim> claim = std::exchange(take->claim, nullptr);
   if (lock_session_) lock_session_->note_release();
