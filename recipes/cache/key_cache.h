@@ -21,7 +21,6 @@ struct KeyCacheOptions {
   std::string key{};
   // If true, the cache holds all keys that begin with `key`, and `key` may be empty.
   bool prefix = false;
-  // How long open() waits for the initial read of all keys.
   Timeout open_timeout = std::chrono::seconds(30);
 };
 

@@ -21,7 +21,6 @@ class Campaign {
   virtual Result<bool> end(Duration timeout) = 0;
   // Requests a hand-over to `successor`, and blocks until the hand-over has begun or has failed.
   virtual Result<void> ask_for(const std::string& own_key, const std::string& successor) = 0;
-  // Returns a token that is stopped when the leader is asked to hand over.
   virtual std::stop_token asked() const = 0;
 };
 

@@ -58,7 +58,8 @@ struct CandidateOptions {
   bool never_lead = false;  // If true, this candidate follows the leader, but never leads.
   // Set this if your service stays promoted when this process dies, as a database server does.
   // on_demote can then be called without an earlier on_leader, to demote a service that a dead
-  // process left promoted. If the dead process ran on this host, its lease is revoked afterwards.
+  // process left promoted. If that process ran on this host, the candidate then revokes the dead
+  // process's lease, so that the next election need not wait for the lease to expire.
   //
   // This option also enables Election::pause(). During a pause the service stays promoted: `over`
   // does not fire, and close() does not demote. But leads() and term.valid() return false. After
@@ -131,7 +132,8 @@ class Candidate {
   // healthy again, it campaigns, and on_follower or `follow` is called for the current leader.
   void set_healthy(bool healthy);
   // Changes the priority. With `preempt`, this candidate takes over once its priority has been
-  // above the leader's for 2 s. To prevent flapping, this happens at most twice in a row.
+  // above the leader's for 2 s. To prevent flapping, priority changes can cause only two takeovers
+  // in a row. That count restarts once a leader has been the better candidate for ten minutes.
   void set_priority(std::int64_t priority);
 
   // Returns true if on_leader has succeeded, and this candidate may still act as the leader.

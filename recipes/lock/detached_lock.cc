@@ -28,8 +28,8 @@ LeaseId detached_lease_of(const Guard& held) {
   return static_cast<LeaseId>((nonce >> 1) | 1);
 }
 
-// Moves a held lock's keys to a new lease. `turn` represents the held lock, so releasing it after a
-// successful move would delete the keys. The session keeps `turn` to clean up after late requests.
+// Moves a held lock's keys to a new lease. After a successful move, do not release `turn`, since
+// that would delete the keys. If a delayed request recreates a key, the session removes it.
 Result<DetachedLock> detach_turn(const std::shared_ptr<session::Claim>& turn, Duration ttl) {
   const Guard held = turn->guard();
   const Result<Instant> valid_until = locks::token_call(turn->store(),

@@ -14,7 +14,7 @@ namespace conclave {
 // For keys from etcdctl or Go, an empty value means a lock, and any other value an election.
 enum class QueueKind : std::uint8_t {
   lock,      // at least one key in the queue belongs to a lock
-  election,  // the queue has no lock key, or the election is running with failover hooks
+  election,  // no key belongs to a lock, or failover candidates have records under this name
   job,       // the lock that is held while a `conclave once` job runs
 };
 

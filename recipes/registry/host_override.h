@@ -44,9 +44,9 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
 // machine's drained election candidates, with "+elect/NAME" as their service.
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host);
 
-// Returns the entries of `conclave elect --register` whose current leader is on this host.
-// decide_host() skips these entries. All candidates share one entry, so draining it would also hide
-// the next leader, which runs on another host.
+// `conclave elect --register` registers one instance that always points to the election's leader.
+// Returns the instances of that kind whose leader is on this host. decide_host() skips them,
+// because draining such an instance would also hide the next leader, which runs on another host.
 Result<std::vector<InstanceName>> leaders_at(Store& store, const std::string& host);
 
 }  // namespace conclave

@@ -48,8 +48,9 @@ struct RolloutPlan {
   // succeeded. A wave that covers the whole fleet admits every host, even if `fleet` is too low.
   std::vector<Share> waves{};
   // These hosts upgrade first: the others wait until each canary has succeeded or was skipped.
-  // Without `waves`, the canaries are the first wave and all other hosts are the second. As an
-  // exception, `conclave rollout run` lets a drained host go first if the canaries wait for it.
+  // Without `waves`, the canaries are the first wave and all other hosts are the second.
+  // Exception: a rollout may have left a host drained (out of service). If the canaries cannot
+  // start until that host is back, `conclave rollout run` upgrades it before them.
   std::vector<std::string> canaries{};
   // How long to wait between the end of one wave and the start of the next.
   std::chrono::milliseconds soak{0};
@@ -78,8 +79,8 @@ struct RolloutPlan {
   // If not empty, only these hosts get permits, and the size of the list replaces `fleet`. The ids
   // and zones may take up to 1.4 MB in total. When you read the plan back, the list is sorted.
   std::vector<Host> hosts{};
-  // By default, `conclave rollout run` delays a host's upgrade while Conclave's cluster, an
-  // election or a service needs that host to stay available. Set this to turn the check off.
+  // By default, `conclave rollout run` delays a host's upgrade if taking the host down would
+  // endanger the store's cluster, an election or a service. Set this to turn that check off.
   // Rollout::acquire() never makes the check.
   bool ignore_groups = false;
 

@@ -17,7 +17,6 @@ namespace conclave::semaphore {
 // but an admission that is based on the table never exceeds the limit.
 class HolderTable {
  public:
-  // `holders` are the keys that a read at `revision` has found below Keys::holders.
   HolderTable(const Keys& keys, std::int64_t revision, const std::vector<KeyValue>& holders);
 
   // Advances to `revision`, which must not be below revision(). `changed` must include every holder

@@ -15,8 +15,8 @@ namespace conclave::semaphore {
 // Like Semaphore::status(), with the same errors, but faster because it does not read the waiters.
 Result<SemaphoreState> status_without_queue(Store& store, const std::string& name);
 
-// Adds new failures to the stored count. Call this before deleting a run or its holder, or else the
-// run's failure is never counted, and a semaphore that should be frozen keeps granting permits.
+// Adds newly failed runs (holders' jobs) to the semaphore's failure count. Call this before you
+// delete a run or its holder. Otherwise the failure is lost, and the semaphore may not freeze.
 Result<void> count_failures(Store& store, const std::string& name,
                             Duration timeout = std::chrono::seconds(5));
 

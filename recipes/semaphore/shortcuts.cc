@@ -34,8 +34,8 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
                     same_id->key};
   }
   requests_.draw_ticket(seen.revision, *limit);
-  // Join the queue before recording failures or taking a durable permit. No lease would clean up
-  // these writes if they arrived after we gave up. So they require that our queue key exists.
+  // Recording failures and taking a durable permit write keys without a lease. Such a write must
+  // fail if it arrives after we gave up, so it checks for our queue key. Join the queue first.
   const bool counts = seen.first && limit->limit.failure_budget > 0;
   if (counts && !uncounted_failures(seen, now_ms).empty()) return std::nullopt;
   const bool room = has_room_after_waiters(seen, *limit);

@@ -216,7 +216,7 @@ bool AddMachine::goes_on_when_full(const Error& refusal) {
   return true;
 }
 
-// The transaction exceeded --max-txn-ops. Retry without the progress counters of batch.h.
+// The transaction exceeded --max-txn-ops. Retry without the keys that only serve to show progress.
 bool AddMachine::goes_on_with_less() {
   batch_start_.end();
   if (counts_added_) expect_refusal();

@@ -32,7 +32,6 @@ void shorten(std::string& text) {
   text.resize(size);
 }
 
-// Returns the last kLargestOutput bytes as valid UTF-8, without splitting a character.
 std::string last_of_output(std::string_view bytes) {
   // This cut may split a character, but the second cut below removes the fragment.
   bytes.remove_prefix(bytes.size() - std::min(bytes.size(), 2 * Task::kLargestOutput));
@@ -110,7 +109,8 @@ void Attempt::on_end(const EndMachine& machine, const Result<TxnResult>& result)
 void Attempt::drop(Instant deadline, std::function<void()> done, bool is_unused) {
   is_dropped_ = true;
   if (has_end_under_way_) return done();
-  // An attempt does not count if its session has expired, even if `claim_` has not noticed yet.
+  // If the session has expired, take this attempt off the task's attempt count. Ask the session
+  // directly, because `claim_` may not have noticed the expiry yet.
   if (is_unused || !claim_->session().moment().session_valid()) state_->owes_give_back = true;
   // In these cases release() has no key to delete, so it should not wait until the deadline.
   if (state_->has_ended || is_unused) deadline = claim_->executor().now();

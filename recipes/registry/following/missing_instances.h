@@ -20,7 +20,8 @@ class MissingInstances {
     std::int64_t revision = 0;
     Instant since;
     std::int64_t written = 0;   // the mod revision of the instance's key
-    std::int64_t expected = 0;  // add() sets this to the service's current size plus `left_`
+    std::int64_t expected = 0;  // set by add() to the number of available and missing instances,
+                                // plus the number that have left normally so far
   };
 
   // Records that an instance has vanished. It must not be recorded already. `available` is the
@@ -32,7 +33,6 @@ class MissingInstances {
 
   // Keeps showing this missing instance to clients, although its key is gone.
   void keep(const std::string& id) { not_kept_.erase(id); }
-  // Calls keep() for all missing instances, and returns the ids that were not kept before.
   std::set<std::string> keep_all() { return std::exchange(not_kept_, {}); }
   // In last-resort mode, clients see every missing instance. This turns the mode on or off. Returns
   // the ids whose is_kept() changes.

@@ -12,7 +12,7 @@
 namespace conclave {
 namespace {
 
-// A Directory polls the store every few seconds, so data older than this indicates an outage.
+// A Directory polls the store every few seconds, so data older than these limits means an outage.
 constexpr std::chrono::seconds kLiveAgeMax(8);
 constexpr std::chrono::seconds kBridgeAgeMax(4);
 constexpr std::chrono::seconds kFirstReportInterval(30);

@@ -25,7 +25,7 @@ struct TurnConfig {
   bool shared = false;                // take the lock as a reader; `value` needs "mode=shared" too
   std::vector<std::string> also{};    // further locks to take together with `name`
   std::string enters_with{};          // if set, the wait fails with mismatch unless this key exists
-  bool needs_new_key = false;         // do not reuse the key of an earlier contender
+  bool needs_new_key = false;         // do not reuse a key name from the session's earlier locks
   // If a restore of the store removes a waiter's key, a lock fails with session_lost. Set this to
   // make an election do the same.
   bool reports_restore = false;
