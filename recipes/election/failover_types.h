@@ -51,7 +51,8 @@ struct HandOverOptions {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
   // Optional. Called on the waiting thread with a warning about the successor, for example that it
-  // is out of sync or behind and may lack data. (If the leader sets `max_lag`, that is an error.)
+  // is out of sync or behind and may lack data. If the leader sets `max_lag`, there is no warning:
+  // the hand-over to an unfit successor fails instead, unless `force` is set.
   std::function<void(const std::string&)> on_warning{};
   // For upgrades: the host that `rollout run --drain-host` is taking out of service. If the rollout
   // has marked this host as drained and another host already leads, step_down() does nothing.
@@ -191,8 +192,8 @@ struct ElectionStatus {
   bool lacks_successor = false;
   std::optional<FailsafeStatus> failsafe{};  // set if a running candidate uses failsafe mode
   bool is_alone = false;  // true while go_alone() lets the leader commit without replicas
-  // With `copies`, this is the value of the current or last leader if it may have acknowledged
-  // writes that too few replicas have. A replica that lacks those writes is not promoted.
+  // Set if `copies` is used and the current or last leader may have acknowledged writes that too
+  // few replicas have. Holds that leader's value. A replica without those writes is not promoted.
   std::optional<std::string> unreplicated_on{};
   // How many replicas can acknowledge the leader's writes, if its hooks report that.
   std::optional<std::int64_t> acknowledgers{};

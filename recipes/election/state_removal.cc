@@ -54,7 +54,7 @@ class StateRemoval {
     const bool is_retryable = machine::is_transient(error.code) || machine::is_store_full(error) ||
                               error.reason == ErrorReason::login_refused;
     if (is_retryable) return try_later(now);
-    // Do not report "permission denied": this user probably could not publish a state either.
+    // Hide this error: a user who lacks the right probably never published a state to delete.
     if (error.reason == ErrorReason::missing_right) expect_refusal();
     finish();
   }

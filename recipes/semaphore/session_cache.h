@@ -21,8 +21,8 @@ struct SessionCache {
   // Roughly how many waiters were recently admitted per transaction. See PermitWatches.
   std::int64_t batch_size = 1;
 
-  // A batch admits several waiters in one transaction. The store may refuse a batch that uses other
-  // sessions' leases. We then limit this many further batches to our own session's waiters.
+  // A batch admits several waiters in one transaction. If the store refuses a batch that uses other
+  // sessions' leases, the next batches admit only our own waiters. This counts those batches down.
   int batches_of_own_waiters = 0;
 };
 

@@ -20,8 +20,8 @@ inline constexpr std::string_view kTasks = "+tasks/";
 
 struct Root {
   std::string_view prefix;
-  // If true, `conclave mirror --once` keeps leased keys leased, so that the copies expire. The web
-  // console also shows the keys under this prefix to visitors who have not logged in.
+  // If true, `conclave mirror --once` attaches a lease to its copy of a leased key, so the copy
+  // expires. Also, the web console shows the keys under this prefix to visitors without a login.
   bool is_recipe = true;
   // True if every key under the prefix has a lease. If such a key is missing in the source cluster,
   // `conclave mirror` deletes the copy, even if the mirror never saw the key being deleted.

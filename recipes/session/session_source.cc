@@ -15,7 +15,6 @@ namespace {
 
 using machine::if_alive;
 
-// The pause before retrying a failed grant or revoke of a lease, so as not to flood the store.
 constexpr Duration kPauseAfterFailure = std::chrono::seconds(1);
 
 }  // namespace
@@ -207,7 +206,7 @@ void SessionSource::open_after(Duration pause) {
 }
 
 void SessionSource::on_opened(const Result<void>& opened) {
-  // Give former holders time to stop. They can learn of their lost locks only after the outage.
+  // Start the pause only now: other holders may not notice their lost locks until an outage ends.
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
   std::unique_lock lock(mutex_);
   // No cleanup is needed here, because stop_reopening() has posted a task that closes `opening_`.

@@ -101,18 +101,19 @@ bool BatchStart::read(const Keys& keys, const TxnResult& answer, const KeyValue&
     return read_at(answer, first_read_ + index);
   };
   const bool has_counted = std::exchange(step_, Step::answered) == Step::count_tasks;
-  // No batch begins while tasks run. A new queue needs no `batch/start`, because its totals are 0.
+  // A new batch begins only if the queue is idle, so stop here if a task is running. Also stop if
+  // the queue is new: its totals are 0, which is what a missing `batch/start` key means.
   if (tail.version == 0 || result(kRunningTasks).count > 0) return true;
   const auto head = leading_integer<std::uint64_t>(key_at(answer, first_read_ + kHead).value, 16);
   if (has_counted) {
-    // If state/head has decreased, another producer has just added tasks.
+    // The queue is not idle if tasks wait, or if a producer has lowered state/head to add tasks.
     if (head < head_ || result(kWaitingTasks).count + result(kRetrying).count > 0) return true;
     const Totals totals = totals_of(keys, result(kCounts), tail, result(kFailed).count);
     mark_ = Put{mark_key(keys), session::encode_record(totals)};
     return true;
   }
-  // Skip the slow count if the newest tasks must still be waiting. That is the case if the workers
-  // (state/head) have not reached these tasks, and no operator can have removed them.
+  // Counting the waiting tasks is slow, so skip it if we know that some are waiting. We know that
+  // if the workers (state/head) have not reached the newest tasks, and none can have been removed.
   const auto last = session::Fields::of(tail.value).bounded_number(kLastNumber);
   const bool may_be_removed =
       tally_of(result(kCounts), removed_prefix(keys)).last_revision > tail.mod_revision ||

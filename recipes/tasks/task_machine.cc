@@ -47,7 +47,7 @@ std::string slot_of(LeaseId lease, std::uint64_t nonce) {
   return hex(static_cast<std::uint64_t>(lease)) + "-" + hex(nonce);
 }
 
-// The lock may ignore the session's expiry, since the Txn that starts a task checks the lock's key.
+// Hides the session's expiry from `lock_`. That is safe, because step 3 checks the lock's key.
 Moment for_lock(Moment moment) {
   moment.valid_until = Instant::max();
   return moment;
@@ -287,7 +287,7 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   const KeyValue& checkpoint = key_at(answer, kReadCheckpoint);
   const bool is_ours =
       answer.succeeded || (is_start_in_doubt_ && claim.create_revision > lock_fence_.revision);
-  // These keys were deleted when our previous task ended. Only a restore can bring them back.
+  // Our previous task deleted `claim` and `place`. If either is back, the store has been restored.
   if (!is_ours && (claim.version != 0 || (place.version != 0 && !is_start_in_doubt_)))
     return on_restore();
   if (!is_ours) return take_again({Errc::mismatch, "the queue has changed"});

@@ -48,7 +48,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key)) gone.push_back(key);
   }
-  // Sort the keys, so that each instance is erased while update() can still see its override.
+  // Sorting erases ".../instance" before ".../override", so update() still sees the override.
   std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {
@@ -253,7 +253,6 @@ void DirectoryState::put(Instant now, const KeyValue& kv, Origin origin) {
       read(decode_instance(*name, kv), entry.announced);
     } else {
       read(decode_override(kv), entry.decided);
-      // The override may be older than the instance's key, so use the higher of the two revisions.
       if (entry.announced) entry.revision = std::max(entry.revision, entry.written);
     }
   });
@@ -302,10 +301,10 @@ bool DirectoryState::keeps_missing(const Service& service) const {
 }
 
 bool DirectoryState::was_large(const Service& service) const {
-  // A single missing instance is not enough, because the service may have been scaled down to one.
+  // Require two missing instances. With only one, the service may have been scaled down to one.
   if (service.most_available >= rule_.min && service.missing.count() > 1) return true;
-  // Instances that an override has disabled also count towards the size. But they may be former
-  // primaries of a service that runs one instance at a time. So several must have been up at once.
+  // Also count instances that an override has disabled, but only if several were once up together.
+  // In a service that runs one instance at a time, disabled instances may just be former primaries.
   const auto absent = std::ranges::count_if(
       service.entries, [](const auto& one) { return one.second.is_overridden_out(); });
   return service.most_available > 1 && service.missing.count() + absent >= rule_.min;

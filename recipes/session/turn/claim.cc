@@ -96,7 +96,7 @@ void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) 
 
 void Claim::check_heartbeat() {
   executor().cancel(std::exchange(heartbeat_timer_, 0));
-  // Check the phase, because `held_` is already false if only one of several locks was lost.
+  // Do not test `held_`: it turns false when one of several locks is lost, while we hold the rest.
   if (machine_->phase() != ClaimMachine::Phase::holding) return;
   Instant due = heartbeat_due_;
   if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
@@ -312,7 +312,6 @@ void Claim::on_removed(bool own_key, Removed removed) {
   if (!removed.found || !removed.first_attempt) returns_nonce_ = false;
   return_nonce_if_clean();
   if (release_done_ && removals_ == 0 && loss_) {
-    // This claim had lost one of its locks before the release, so return that error.
     finish_release(take_error(loss_));
   } else if (release_done_ && removals_ == 0) {
     finish_release(own_key_found_ ? Result<void>{}

@@ -24,7 +24,7 @@ constexpr Duration kTryTimeout = std::chrono::seconds(5);
 
 struct ClaimWait {
   std::stop_token stop{};
-  // Give the ClaimMachine the same deadline. The caller checks it too, in case the executor hangs.
+  // Must equal the ClaimMachine's deadline. wait_for() checks it too, as the executor may hang.
   std::optional<Instant> deadline{};
   // An optional progress callback, which runs on the waiting thread. It is called when we start to
   // wait, whenever the contender ahead of us changes, and every `status_interval`. If `stale` is

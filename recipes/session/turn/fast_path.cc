@@ -86,7 +86,8 @@ FastPath::Outcome FastPath::apply_queue_events(const std::vector<Event>& events)
 
 void FastPath::on_granted(Instant now) {
   ends_at_ = now + kFastPathHold;
-  // If no quorum has confirmed the grant, TurnMachine rereads the queue when the fast path ends.
+  // A grant based on a watch event or a serializable read is not confirmed by a quorum. Record
+  // that, so that TurnMachine reads the queue again when the fast path ends.
   if (is_following() || reads_serializably()) unfollow(State::granted_without_quorum);
 }
 
