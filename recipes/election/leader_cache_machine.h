@@ -29,9 +29,8 @@ class LeaderCacheMachine {
   std::vector<Action> take_actions();
   Instant timer() const;
 
-  // take_actions() updates view(). stale_at() is when the view goes stale if the store is silent.
-  LeaderView view() const;
-  Instant stale_at() const;
+  LeaderView view() const;   // call take_actions() first, which applies the received changes
+  Instant stale_at() const;  // when view() becomes stale unless the store responds again
 
  private:
   struct Range {

@@ -125,8 +125,8 @@ ListedQueue listed_queue(const std::string& name, GetResult& read) {
   return listed;
 }
 
-// An election's queue can contain a lock's key, and then looks like a lock. This function marks a
-// queue as an election if it also has failover records (failover/KEYS.md). Read errors are ignored.
+// We mistake an election for a lock if someone uses its name for a lock. So mark a queue as an
+// election if it has failover records (failover/KEYS.md). Read errors are ignored.
 void recognize_elections(Store& store, LockList& list) {
   if (std::ranges::count(list.queues, QueueKind::lock, &ListedQueue::kind) == 0) return;
   const auto root_of = [](const ListedQueue& one) {

@@ -52,7 +52,7 @@ class TokenMachine {
         name_(request_.held.key().substr(0, request_.held.key().rfind('/'))) {}
 
   void start(Clocks clocks) {
-    // Count the TTL from before the first grant, because a grant that times out may still succeed.
+    // Start the TTL now, and not at a retry: a lease grant that times out may still be applied.
     valid_until_ = surely_alive_until(clocks.now, request_.ttl);
     read_keys(clocks.now);
   }

@@ -8,7 +8,7 @@ void PermitKeeper::send(Instant now, Request request, Txn txn) {
   CONCLAVE_CHECK(pending_ == Request::none, "requests have no ids, so only one may be under way");
   pending_ = request;
   read_at_ = Instant::max();
-  // Restart the watch. If the store was restored, the old watch waits for too high a revision.
+  // Restart the watch: a restore lowers the store's revision, so the old watch would miss events.
   if (request == Request::reinstatement) watched_.clear();
   has_reinstated_ = has_reinstated_ || request == Request::reinstatement;
   has_sent_result_ = has_sent_result_ || request == Request::result;

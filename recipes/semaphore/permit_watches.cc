@@ -29,8 +29,8 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
   bool shares_queue_watch = seen.older_lease == config_.lease;
   if (requests_.is_admissible() && obstacle.kind == Obstacle::Kind::older_waiter) {
-    // Extend the range to our own queue key. Another waiter may admit us, and delete our key,
-    // without deleting the key ahead of us.
+    // Watch the range from our own queue key to the key ahead. Another waiter may take a permit on
+    // our behalf. It then deletes our queue key, but may leave the key ahead of us in place.
     ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
     // The session's watch of the whole queue fires for every admission. Use it only if we are near
     // the front of the queue.
@@ -97,7 +97,7 @@ void PermitWatches::watch_all(Instant now, const Reading& seen, const Obstacle& 
   };
   const bool all = mode_ == Mode::all_own_watches;
   const bool needs_limit = obstacle.kind == Obstacle::Kind::limit;
-  // Open the remaining watches soon. Until we watch the limit key, we would miss a raised limit.
+  // Switch to Mode::all_own_watches soon, because only that mode notices a raised limit.
   if (needs_limit && !all) fast_path_end_ = std::min(fast_path_end_, now + kLongestUnwatchedLimit);
   watch_ahead(seen, obstacle);
   if (all && seen.level != Level::outside) {
@@ -121,7 +121,7 @@ bool PermitWatches::on_notice(WatchId id, const WatchNotice& notice, std::int64_
     return true;
   }
   if (notice.kind == Kind::progress || notice.revision <= read_revision) return false;
-  // Read again if the session's watch started after our read, because it may have missed a release.
+  // If the session's watch started after our read, it may have missed a release. So read again.
   if (notice.kind == Kind::created) return id == session::kFollowed;
   event_revision_ = std::max(event_revision_, notice.revision);
   return true;

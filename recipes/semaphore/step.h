@@ -46,7 +46,6 @@ struct Obstacle {
   Instant recheck_at = Instant::max();  // when to read the store again even if no key has changed
 };
 
-// What a contender does next: send a request, wait, or give up with an error.
 using Step = std::variant<Request, Obstacle, Error>;
 
 }  // namespace conclave::semaphore

@@ -57,7 +57,7 @@ class AddMachine final : public machine::TxnLoop<AddReport> {
   bool awaits_write_ = false;
   std::optional<Error> refusal_;  // set if a write has failed with a "store full" error
   BatchStart batch_start_;
-  bool counts_added_ = true;  // whether writes update the progress counters of batch.h
+  bool counts_added_ = true;  // whether our writes also count the added tasks; see batch.h
 };
 
 }  // namespace conclave::tasks

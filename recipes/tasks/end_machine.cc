@@ -32,7 +32,7 @@ EndMachine::EndMachine(std::shared_ptr<AttemptState> state, End end, Instant dea
   is_in_doubt_ = is_in_doubt;
 }
 
-// If the claim is gone, the transaction only reads, so it is safe to repeat.
+// Safe to repeat: the transaction writes only while the attempt's claim key exists, and deletes it.
 Txn EndMachine::next(Clocks clocks) {
   CONCLAVE_CHECK(!refusal_ || is_store_full_, "only a full store ends the writes");
   const std::string claim = keys_.claim(state_->slot);
@@ -43,7 +43,7 @@ Txn EndMachine::next(Clocks clocks) {
   is_reading_ = refusal_ || (yields() && !tail_version_);
   if (is_reading_) return {.success = std::move(txn.failure)};
   if (end_.kind != End::Kind::finish) {
-    // Check the task's record too, because an earlier worker may have corrected the attempt count.
+    // Do not overwrite a newer record. The task's previous worker may have lowered `attempts`.
     txn.compares.push_back(modified_at(keys_.task(record_.id), record_revision_));
     txn.success = end_.kind == End::Kind::fail
                       ? after_failure(keys_, record_, end_.reason, end_.output, clocks.wall_ms)
@@ -96,7 +96,8 @@ void EndMachine::on_answer(Clocks, const TxnResult& answer) {
   record_revision_ = task.mod_revision;
 }
 
-// The claim is gone, so no delayed write can succeed now. Finds out whether an earlier write did.
+// Called once the claim key is gone. Finds out whether one of our writes has ended the attempt.
+// The result is final, because a delayed write cannot succeed without the claim key.
 void EndMachine::settle(const TxnResult& answer) {
   const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
   const KeyValue& task = key_at(answer, 1);

@@ -25,7 +25,7 @@ constexpr std::chrono::milliseconds kLongestPause = std::chrono::hours(1);
 constexpr std::int64_t kQuickPutBacksToYield = 5;
 constexpr std::chrono::milliseconds kQuickPutBack = std::chrono::seconds(1);
 
-// Builds the keys of one queue. Without an id or a slot, a method returns the keys' common prefix.
+// Builds the keys of one queue. Omit an optional argument to get the prefix of that kind of key.
 class Keys {
  public:
   explicit Keys(std::string_view name);
@@ -67,11 +67,11 @@ class Keys {
 // transaction always writes both keys, so they have the same mod revision.
 struct Record {
   std::string id{};
-  std::string order{};  // sorts the tasks by arrival; ORDER in KEYS.md
+  std::string order{};  // sorts the tasks by arrival; KEYS.md describes the format
   std::string place{};  // the task's key in waiting/, started/, retry/ or failed/, without the root
   std::int64_t attempts = 0;
   std::int64_t deaths = 0;
-  std::vector<std::string> dead_slots{};  // the `slot` of each attempt whose worker seems dead
+  std::vector<std::string> dead_slots{};  // the ids of attempts whose worker seems to have died
   std::string reason{};
   // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
@@ -96,15 +96,16 @@ std::vector<Op> erase(const Keys& keys, const Record& record);
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
                               std::string output, std::int64_t wall_ms);
 std::vector<Op> after_death(const Keys& keys, Record record, std::int64_t wall_ms);
-// Lowers the task's attempt count for the attempt that `slot` names. That attempt may be running,
-// or be recorded as a worker's death. In any other case, returns no operations.
+// Stops counting the attempt whose id is `slot` against the task's retries. Returns no operations
+// unless that attempt is still running or is listed in `dead_slots`.
 std::vector<Op> after_giving_back(const Keys& keys, Record record, const std::string& slot,
                                   std::int64_t wall_ms);
-// Moves a running task to the end of the queue, without counting the attempt. `number` must be a
-// version of `state/tail` that was read during the attempt.
+// Moves a running task to the end of the queue, without counting the attempt. `number` is its new
+// sequence number. It must be the version of the key `state/tail`, read during the attempt.
 std::vector<Op> after_yielding(const Keys& keys, Record record, std::int64_t number, Fence fence);
 
-// Workers look for tasks only from `state/head` upward. This lowers that key to `number` if needed.
+// Workers skip waiting tasks whose sequence number is below the value of the key `state/head`. The
+// returned transaction lowers that value to `number` if it is higher.
 Txn lower_head(const Keys& keys, const std::string& number);
 
 // These Txns retry or remove the task whose record is in `kv`. They fail if that key has changed.

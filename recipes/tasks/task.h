@@ -63,8 +63,8 @@ class [[nodiscard]] Task {
 
   // These methods work like a lock's; see session/holding.h. The fence is higher than that of every
   // earlier attempt. Two tasks share a fence only with TaskWorkerOptions::group_starts. The handle
-  // is also lost if an operator removes the task, or the store is restored. A missed heartbeat
-  // counts as the worker's death, and uses up the attempt.
+  // is also lost if an operator removes the task, or the store is restored. If you miss the time
+  // limit set by heartbeat(), the queue treats the worker as dead, and the attempt counts.
   Fence fence() const;
   bool valid() const;
   Instant valid_until() const;

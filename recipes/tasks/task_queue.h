@@ -92,8 +92,8 @@ struct TaskQueueStatus {
   bool exists = false;  // true once the queue has had a task, a setting or a worker
   std::int64_t revision = 0;
   // How many tasks of the current batch have finished. A batch begins when tasks are added while no
-  // task is waiting or running. If release 0.9 adds tasks, or tasks are removed from a full store,
-  // the count is nullopt (unknown) until the next batch.
+  // task is waiting or running. The count is nullopt for the rest of the batch if a client of
+  // release 0.9 adds tasks, or if tasks are removed while the store is full.
   std::optional<std::int64_t> finished{};
 
   std::int64_t unfinished() const { return waiting + running + abandoned + retrying; }
@@ -128,12 +128,12 @@ class TaskQueue {
 
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }
 
-  // Adds the tasks in order, up to 32 per transaction, and blocks until all are stored. A finished
-  // id that you add again runs again. After an error, the report says which tasks were added, and
-  // the message says how many. Errors: invalid_argument: an id or a payload is not allowed, and
-  // nothing was added. resource_exhausted: `max_backlog` is reached, or the store is full.
-  // cancelled. unavailable. permission_denied. After unknown_outcome, add the tasks marked unknown
-  // or not_added again. A task that was in fact added and has already finished then runs twice.
+  // Adds the tasks in order, up to 32 per transaction, and blocks until all are stored. If you add
+  // a finished task's id again, the task runs again. After an error, the report says which tasks
+  // were added, and the message says how many. Errors: cancelled; unavailable; permission_denied;
+  // invalid_argument (a bad id or payload; nothing was added); resource_exhausted (`max_backlog` is
+  // reached, or the store is full). After unknown_outcome, add the tasks marked unknown or
+  // not_added again. If such a task was in fact added and has already finished, it runs twice.
   AddReport add(std::vector<NewTask> tasks, const AddOptions& options = {}) const;
   // Adds a single task. The outcome is added, already_queued or recently_done.
   Result<AddOutcome> add(std::string id, std::string payload, const AddOptions& options = {}) const;

@@ -233,7 +233,7 @@ Result<void> release(const std::shared_ptr<Claim>& claim, Duration timeout) {
       claim->store(),
       [claim, deadline](Claim::Done done) { claim->release(deadline, std::move(done)); }, deadline,
       Patience::kUsualSlack);
-  // If the wait failed, the release task may not have run yet. valid() must return false anyway.
+  // After an error, the executor may not have run release() yet. Make valid() return false now.
   if (!released) claim->announce_release();
   return released;
 }

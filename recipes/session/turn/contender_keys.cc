@@ -56,7 +56,7 @@ Txn ContenderKeys::create_txn(bool needs_empty_queue) const {
   }
   for (const OwnKey& own : keys_) {
     if (needs_empty_queue) {
-      // This compare succeeds only if no key below the name has a lease.
+      // Require an empty queue: every key under the lock's prefix must have lease 0 (no lease).
       txn.compares.push_back({.key = own.prefix,
                               .range_end = prefix_end(own.prefix),
                               .target = Compare::Target::lease});

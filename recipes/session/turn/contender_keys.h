@@ -63,8 +63,8 @@ class ContenderKeys {
   // Returns a transaction that reads the queues and creates our keys. If our keys already exist,
   // the transaction only reads them, so it is safe to retry after a lost response.
   Txn create_txn(bool needs_empty_queue) const;
-  // Returns our queue's prefix if TxnMerger may merge create_txn() with other requests, or else "".
-  // Do not merge a request whose compare may well fail, since all merged requests would be resent.
+  // Returns our queue's prefix if TxnMerger may merge create_txn() with other requests. Returns ""
+  // if our compare is likely to fail, because then all the merged requests would have to be resent.
   std::string queue_to_merge(bool needs_empty_queue) const;
   void note_create_answer(const TxnResult& answer);
   void note_create_error(const Error& error);
@@ -83,8 +83,8 @@ class ContenderKeys {
   Reads reads_at(const TxnResult& answer, std::size_t first) const;
   std::optional<KeyLoss> loss_shown_by(const OpResult& own_key) const;
   std::optional<Predecessor> find_predecessor(Reads queues);
-  // Call this if no predecessor was found. Returns true if another read_txn() is needed: either
-  // older keys are still unread, or a former holder left a key without a lease, which it deletes.
+  // Call this if no predecessor was found. Returns true if another read_txn() is needed, either to
+  // read more of the older keys, or to delete a former holder's key that has no lease.
   bool needs_another_read(Reads queues);
   bool predecessor_has_left(const std::vector<Event>& events) const;
 
