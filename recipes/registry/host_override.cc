@@ -75,8 +75,8 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
   return names;
 }
 
-// Undoes the latest drain of `host`, and returns the value that the override had before that drain.
-// If rollouts had drained the same host just before, their drains are undone too.
+// Returns the value of the override `kv` with the latest drain of `host` undone. Drains are
+// stacked, so this also undoes any drains of `host` by rollouts that lie directly below that one.
 std::string cleared(KeyValue kv, const std::string& host) {
   for (;;) {
     kv.value = registry::without_host_decision(kv, host);
@@ -133,8 +133,8 @@ Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string&
                                            : kv.value;
   });
   if (!own || !own->empty()) return own;
-  // A rollout drains all addresses of a machine, but records only one address as the host. So find
-  // the rollout that has drained the instances at `host`. If several rollouts match, use none.
+  // A rollout may have recorded its drain under another address of the same machine. So look at the
+  // instances at `host` to find that drain. If they show several different drains, ignore them.
   std::set<std::pair<std::string, std::string>> drains;  // host and owner
   std::string next_key;
   const auto note_drain = [&](const EntryName& name, const KeyValue& kv, const std::string& at) {

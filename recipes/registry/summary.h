@@ -60,8 +60,8 @@ inline summary::Summary summarize(ServiceRecord service) {
     out.problem("no_instance",
                 all == 0 ? "has no instance" : "has no instance that gets requests" + why,
                 service.vacant_since_ms);
-    // List the causes of the problem, so that a new cause raises a silenced alert again. Always add
-    // "", because the console would treat an empty list as not filled in.
+    // Record each cause, so that a silenced alert fires again when a new cause appears. The empty
+    // string is a placeholder: without any cause, the finding's `subjects` would be used instead.
     out.add_origin("");
     if (all == 0) out.add_origin("the absence of all instances");
     for (const InstancePointer& one : instances) {

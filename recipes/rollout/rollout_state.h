@@ -43,7 +43,7 @@ enum class RolloutReason : std::uint8_t {
   no_drain_host,  // The request lacks the address needed to find the host's service instances.
   // These refusals are temporary. The host belongs to a group that needs it to stay up for now. A
   // group is the cluster's members, an election's candidates or a service's instances.
-  group_busy,   // For example, another machine of the group holds a permit.
+  group_busy,   // The group is busy, for example because another of its machines has a permit.
   group_short,  // Another machine of the group is unhealthy.
 };
 std::string_view name_of(RolloutReason reason);
@@ -51,7 +51,7 @@ std::string_view name_of(RolloutReason reason);
 namespace rollout {
 
 enum class RefusalKind : std::uint8_t {
-  settled,  // Final: the store already has the facts, so the host need not report the refusal.
+  settled,  // Final: the reason is visible in the store, so the host need not report it.
   misfit,   // Final: the request does not fit the plan.
   halt,     // Temporary: the rollout, or this host, is blocked for now.
   turn,     // Temporary: other hosts go first.
@@ -164,7 +164,7 @@ struct RolloutShortage {
 
 struct RolloutState {
   enum class Outcome : std::uint8_t {
-    under_way,    // Without a version or a fleet size, a rollout never finishes by itself.
+    under_way,    // Not finished. A plan that lacks a version or fleet size never ends by itself.
     succeeded,    // The whole fleet is done or skipped, and no known host still has to upgrade.
     some_failed,  // The whole fleet has finished, but some hosts have failed.
     stopped,
@@ -207,7 +207,7 @@ struct RolloutState {
   };
   // The warnings that hosts reported with their successful upgrades, sorted by host.
   std::vector<Warning> warnings{};
-  // A phrase for further hosts that might start despite `obstacles`, as in "hosts in other zones".
+  // Describes hosts not in `admissible` that might also start, for example "hosts in other zones".
   std::string also_admissible{};
   // How many instances are up, for each service in `plan.keep_up` that the user can read.
   std::map<std::string, std::int64_t> instances_up_by_service{};

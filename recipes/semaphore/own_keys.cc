@@ -41,7 +41,7 @@ void OwnKeys::remove_all() {
                         may_be_admitted_from_queue() || may_be_admitted_after_late_entry();
   // Keep a permit that was taken over from an earlier process, because its work is unfinished.
   if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
-  // If another waiter may have admitted us, remove_holder() above deletes our queue key too.
+  // In this case remove_holder() also deletes our queue key, so do not delete that key twice.
   if (may_be_admitted_from_queue()) queued_ = false;
   remove_from_queues();
 }
@@ -72,7 +72,7 @@ void OwnKeys::remove_holder(RunEnd run_end) {
   }
   const PermitTerms& terms = *config_.terms;
   const std::string timer = requests_.keys().timer(config_.demand.id);
-  // In a transient semaphore, saving the first checkpoint creates the run's record.
+  // The store may have a record of our run even without `has_run`: saving a checkpoint creates it.
   const bool may_have_run = terms.has_run || !terms.checkpoint_key.empty();
   if (terms.has_run && run_end == RunEnd::unused && terms.replaced_run) {
     removal.with.emplace_back(Put{.key = terms.run_key, .value = terms.replaced_run->encode()});

@@ -20,7 +20,7 @@ namespace conclave::tasks {
 Put count_added(const Keys& keys, std::int64_t tasks);
 // A negative `tasks` corrects the count for tasks whose removal has failed.
 Put count_removed(const Keys& keys, std::int64_t tasks);
-// Replaces count_removed() if the store is full. The count is then unknown until the next batch.
+// Use this instead of count_removed() if the store is full. This batch's count is then unknown.
 Delete forget_counts(const Keys& keys);
 
 // How many tasks of the current batch have finished. `counts` has the keys in `batch/`, and

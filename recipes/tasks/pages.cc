@@ -10,7 +10,7 @@
 namespace conclave::tasks {
 namespace {
 
-// Each read of key names scans to the end of the prefix, so make at most about this many of them.
+// Roughly the maximum number of keys-only reads. Each is slow, as etcd scans the remaining range.
 constexpr std::int64_t kWideReads = 16;
 constexpr std::int64_t kFewestNames = 2000;
 

@@ -22,8 +22,8 @@ constexpr std::size_t kMostMoves = 40;
 constexpr std::int64_t kFullWindow = 400;
 constexpr std::uint64_t kWidestWindow = 4096;
 
-// The queue forgets old finished ids after a number of task starts. It counts starts by the version
-// of `state/head`. This returns the baseline: the version from which it is counting.
+// Returns the baseline for forget_old_ids(). The version of `state/head` minus this baseline is the
+// number of tasks started since the queue last deleted old ids of finished tasks.
 std::int64_t start_of(const KeyValue& generation) {
   return leading_integer<std::int64_t>(generation.value.substr(generation.value.find(' ') + 1));
 }
@@ -151,10 +151,11 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // Tasks that start together share a fence. A task that was recently put back must start
-      // alone, because its fence becomes part of its key if it is moved to the end of the queue.
+      // Tasks that start together get the same fencing token. A task that a worker has just put
+      // back needs a unique token, which may become part of its next key. So start it alone.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
-      // state/head will move up to this task, so check that no new task sorts just before it.
+      // Check that no task was added between the previous task and this one. Searches begin at
+      // state/head, which we are about to raise, so they could miss the added task.
       compares.push_back(none_between(keys_.root() + found.tasks.back().place + '\0', place.key));
     }
     compares.push_back(modified_at(place.key, place.mod_revision));
@@ -162,8 +163,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
   }
   compares.insert(compares.end(),
                   {unchanged(state, keys_.limit()), unchanged(state, keys_.paused())});
-  // The version of state/head is used to count first attempts. A task that was put back has been
-  // counted already, so do not write state/head for it.
+  // Writing state/head counts a task start. Skip it for a put-back task, which was counted before.
   const Record& first = found.tasks.front();
   if (first.state() == TaskState::waiting && first.quick_put_backs == 0) raise_head(found, state);
   return found;
@@ -172,7 +172,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
 void Search::raise_head(SearchResult& found, const GetResult& state) {
   Txn& txn = found.txn;
   txn.compares.push_back(unchanged(state, keys_.head()));
-  // Raise state/head only if no slow producer has added an earlier task since our read.
+  // Searches begin at state/head, so do not raise it past a task that was added since our read.
   const std::string first_place = keys_.root() + found.tasks.front().place;
   const auto number = leading_integer<std::uint64_t>(found.tasks.back().order, 16);
   txn.success.emplace_back(
@@ -180,8 +180,8 @@ void Search::raise_head(SearchResult& found, const GetResult& state) {
           .success = {Put{keys_.head(), hex16(number)}}});
   if (found.tasks.size() == 1) return;
   hints_.head = number;
-  // The version of state/head counts task starts, but this Txn adds only 1 to it for several tasks.
-  // To count the other tasks too, lower the baseline from which the starts are counted.
+  // Task starts are counted as the version of state/head minus start_of(generation). This Txn
+  // starts several tasks but raises the version by only 1, so lower start_of() by the rest.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);

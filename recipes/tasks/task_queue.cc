@@ -87,7 +87,7 @@ Result<std::int64_t> retry_tasks(Store& store, const Keys& keys,
   return count_changed(session::commit(store, change_each(keys, records, tasks::retry_txn)));
 }
 
-// Also updates the removal counter in batch.h. Otherwise removed tasks would count as finished.
+// Removes the tasks and counts them as removed (batch.h), so that they do not count as finished.
 Result<std::int64_t> remove_tasks(Store& store, const Keys& keys,
                                   const std::vector<KeyValue>& records) {
   Txn txn = change_each(keys, records, tasks::remove_txn);

@@ -153,8 +153,8 @@ void DirectoryMachine::publish(Instant now) {
   actions_.emplace_back(Published{std::move(view)});
 }
 
-// Whether `view` contains a vanished instance that the last published view did not. Another service
-// may have taken over that instance's address in the meantime.
+// Whether `view` lists an instance that has lost its key and was not in the last published view.
+// Routing to that instance is unsafe, because another service may be using its address by now.
 bool DirectoryMachine::brings_back_missing(const DirectoryView& view) const {
   const auto service = view.service(config_.service);
   return published_service_ &&

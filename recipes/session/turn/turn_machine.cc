@@ -141,9 +141,9 @@ void TurnMachine::release() {
   keys_.remove();
 }
 
-// A lock that has the name of an election joins its queue, and would block the next failover. So if
-// a candidate is ahead of us, check whether the election is used for failover, and refuse the lock
-// if so. Only such elections have keys below "m/"; see failover/KEYS.md.
+// A lock and an election with the same name share one queue, so the lock could block a failover. If
+// a candidate is ahead of us, read the election's "m/" keys, which exist only if it is used for
+// failover (failover/KEYS.md). If any exist, on_election_read() refuses the lock.
 bool TurnMachine::check_for_election(Instant now, Reads queues) {
   if (!config_.is_lock() || config_.only_if_free) return false;
   for (; checked_names_ < keys_.size(); ++checked_names_) {
@@ -163,7 +163,7 @@ bool TurnMachine::check_for_election(Instant now, Reads queues) {
   return false;
 }
 
-// If we may not read the election's keys, keep waiting. `conclave status` reports the name clash.
+// Refuses the lock if the election has "m/" keys. If we lack permission to read them, keep waiting.
 void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer) {
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
   if (!answer) expect_refusal();

@@ -88,7 +88,7 @@ void TxnMerger::on_answer(std::vector<Part>& parts, Result<TxnResult> answer) {
   // If a compare failed or the server rejected the transaction, resend each request alone. Do not
   // resend if the store is full: etcd returns an error then, but may have applied the write.
   if (answer ? !answer->succeeded : is_refused && !machine::is_store_full(answer.error())) {
-    expect_refusal();  // do not report the error yet; the bad request will fail again alone
+    expect_refusal();  // send no `refused` event now; a resent request will cause it if needed
     for (Part& part : parts) send_alone(std::move(part));
     return send_gathered();
   }
