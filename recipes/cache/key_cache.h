@@ -21,7 +21,7 @@ struct KeyCacheOptions {
   std::string key{};
   // If true, the cache holds all keys that begin with `key`, and `key` may be empty.
   bool prefix = false;
-  Timeout open_timeout = std::chrono::seconds(30);
+  Timeout open_timeout = std::chrono::seconds(30);  // limits the first read of all keys
 };
 
 struct KeyCacheStatus {

@@ -151,8 +151,8 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // Tasks that start together get the same fencing token. A task that a worker has just put
-      // back needs a unique token, which may become part of its next key. So start it alone.
+      // Tasks that start together share a fence. Start a task alone if it was just put back,
+      // because after_yielding() may then need a unique fence to build the task's new key.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
       // Check that no task was added between the previous task and this one. Searches begin at
       // state/head, which we are about to raise, so they could miss the added task.
@@ -180,8 +180,8 @@ void Search::raise_head(SearchResult& found, const GetResult& state) {
           .success = {Put{keys_.head(), hex16(number)}}});
   if (found.tasks.size() == 1) return;
   hints_.head = number;
-  // Task starts are counted as the version of state/head minus start_of(generation). This Txn
-  // starts several tasks but raises the version by only 1, so lower start_of() by the rest.
+  // The queue counts started tasks by subtracting a baseline from the version of the head key. This
+  // Txn starts N tasks but raises that version by only 1, so lower the baseline by N - 1.
   const std::string generation_key = keys_.generation();
   const KeyValue& generation = key_in(state, generation_key);
   const std::int64_t start = start_of(generation) - (std::ssize(found.tasks) - 1);

@@ -48,7 +48,7 @@ void DirectoryState::load(Instant now, std::int64_t revision, const std::vector<
   for (const auto& [key, kv] : keys_) {
     if (!present.contains(key)) gone.push_back(key);
   }
-  // Sorting erases ".../instance" before ".../override", so update() still sees the override.
+  // Erase ".../instance" before ".../override", because erasing an instance reads its override.
   std::ranges::sort(gone);
   for (const std::string& key : gone) erase(now, key);
   for (const KeyValue& kv : kvs) {

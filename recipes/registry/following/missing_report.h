@@ -32,8 +32,8 @@ using MissingByService = std::map<std::string, MissingAddresses>;
 
 struct BridgeReport {
   MissingByService missing{};
-  // The gateways that can no longer be updated, as pairs of a service's name and a message for the
-  // operator. An empty name means all services.
+  // The services for which a gateway's configuration can no longer be updated. Each pair has the
+  // service's name and a message for the operator. An empty name means all services.
   std::set<std::pair<std::string, std::string>> stuck{};
 
   friend bool operator==(const BridgeReport&, const BridgeReport&) = default;

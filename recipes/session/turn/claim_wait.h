@@ -27,8 +27,8 @@ struct ClaimWait {
   // Must equal the ClaimMachine's deadline. wait_for() checks it too, as the executor may hang.
   std::optional<Instant> deadline{};
   // An optional progress callback, which runs on the waiting thread. It is called when we start to
-  // wait, whenever the contender ahead of us changes, and every `status_interval`. If `stale` is
-  // true, the callback should read the queue again. It returns how many keys its read has scanned.
+  // wait, whenever the contender ahead of us changes, and every `status_interval`. It may cache its
+  // read of the queue until `stale` is true. It returns the size of that read, in keys.
   std::function<std::int64_t(Duration waited, bool stale)> on_status{};
   std::chrono::milliseconds status_interval{5000};
   // Runs on the executor if the Claim is granted after the caller has stopped waiting. If this is
