@@ -1,9 +1,9 @@
 // An action asks first. It keeps what the page showed when its button was pressed, whatever comes later.
 
-import {commandLine} from './command.js';
+import { commandLine } from "./command.js";
 import { draw, h } from "./dom.js";
 import { icon } from "./icons.js";
-import {call, follow, messageOf} from './live.js';
+import { call, follow, messageOf } from "./live.js";
 import { state } from "./state.js";
 import { capital } from "./text.js";
 

@@ -1,8 +1,8 @@
-import {commandLine} from './command.js';
+import { commandLine } from "./command.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, messageOf } from "./live.js";
-import {advisedCommand, empty, facts, heading, more, searchBox} from './parts.js';
+import { advisedCommand, empty, facts, heading, more, searchBox } from "./parts.js";
 import { here, state } from "./state.js";
 import { bytes, capital, counted, number, shellWord } from "./text.js";
 

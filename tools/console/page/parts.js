@@ -1,7 +1,7 @@
 // The pieces that several pages are made of.
 
 import { silenceButton } from "./actions.js";
-import {commandLine} from './command.js';
+import { commandLine } from "./command.js";
 import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { here, link, now, state } from "./state.js";
