@@ -6,7 +6,7 @@ std::string exit_status_help(bool holding, bool reporting) {
   std::string text =
       "    0  success\n"
       "    1  the cluster refused the request, or something failed on this machine\n";
-  if (reporting) text += "    2  something needs attention\n";
+  if (reporting) text += "    2  status has found something that needs attention\n";
   if (holding) {
     text +=
         "  120  the lock, leadership or permit was not acquired within --timeout\n"

@@ -259,7 +259,7 @@ TEST(Help, CommandsStandUnderTheirJobsRecipesFirst) {
 
 TEST(Help, OnlyStatusListsTheExitStatusForProblems) {
   for (const Verb& verb : all_verbs()) {
-    const bool is_listed = help_text(verb).find("  2  something needs") != std::string::npos;
+    const bool is_listed = help_text(verb).find("  2  status has found") != std::string::npos;
     EXPECT_EQ(is_listed, verb.name == "status") << verb.name;
   }
 }
