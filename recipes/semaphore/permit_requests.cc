@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::semaphore {
 namespace {
@@ -16,10 +17,6 @@ using session::malformed_answer;
 
 // Tickets that were drawn within so many revisions of each other count as near.
 constexpr std::int64_t kNearRevisions = 512;
-
-Get read_prefix(const std::string& prefix) {
-  return {.key = prefix, .range_end = prefix_end(prefix)};
-}
 
 // With a table, the second read counts the holders. The one that it returns may carry the limit.
 void add_holder_reads(std::vector<Op>& reads, const Request& request, const std::string& prefix) {

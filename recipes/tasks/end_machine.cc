@@ -84,14 +84,14 @@ void EndMachine::on_answer(Clocks, const TxnResult& answer) {
     result.results.resize(end_.writes.success.size());
     return end(std::move(result));
   }
-  if (key_at(answer, 0).create_revision != state_->fence.revision) return settle(answer);
+  if (key_at(answer, kClaimKey).create_revision != state_->fence.revision) return settle(answer);
   if (refusal_) return fail(*refusal_);
   if (end_.kind == End::Kind::finish) {
     return fail({Errc::mismatch, "a condition did not hold, so the task is not finished"});
   }
-  const KeyValue& task = key_at(answer, 1);
+  const KeyValue& task = key_at(answer, kTaskKey);
   if (task.version == 0) return settle(answer);
-  if (yields()) tail_version_ = key_at(answer, 4).version;
+  if (yields()) tail_version_ = key_at(answer, kTailKey).version;
   record_ = Record::of(task);
   record_revision_ = task.mod_revision;
 }
@@ -100,10 +100,10 @@ void EndMachine::on_answer(Clocks, const TxnResult& answer) {
 // The result is final, because a delayed write cannot succeed without the claim key.
 void EndMachine::settle(const TxnResult& answer) {
   const bool may_have_written = std::exchange(is_in_doubt_, false) || is_store_full_;
-  const KeyValue& task = key_at(answer, 1);
+  const KeyValue& task = key_at(answer, kTaskKey);
   const bool is_queued = task.create_revision == state_->added_revision;
   std::int64_t finished_by = 0;
-  for (const std::size_t index : {2, 3}) {
+  for (const Read index : {kDoneKey0, kDoneKey1}) {
     const auto done = session::Fields::of(key_at(answer, index).value);
     if (done.number("added") == state_->added_revision)
       finished_by = done.number("fence").value_or(0);

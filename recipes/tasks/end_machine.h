@@ -45,6 +45,8 @@ class EndMachine final : public machine::TxnLoop<TxnResult> {
   bool has_lost_claim() const { return has_lost_claim_; }
 
  private:
+  enum Read : std::uint8_t { kClaimKey, kTaskKey, kDoneKey0, kDoneKey1, kTailKey };
+
   Txn next(machine::Clocks clocks) override;
   void on_answer(machine::Clocks clocks, const TxnResult& answer) override;
   bool goes_on_when_full(const Error& refusal) override;

@@ -26,7 +26,7 @@ struct NewTask {
 
 struct AddOptions {
   // Skip ids that have finished recently, even in an earlier batch or with another payload. A queue
-  // remembers an id for at least a day or 100,000 more task starts, whichever comes first. While it
+  // remembers an id for at least a day, unless 100,000 more tasks start sooner. While the queue
   // has workers, it forgets the id after at most two days or about 200,000 starts.
   bool skip_done = false;
   // The most tasks that the queue may hold, including running and failed tasks. If the store is

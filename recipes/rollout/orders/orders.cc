@@ -239,7 +239,7 @@ Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms) {
   if (!order.reason.empty()) {
     if (Result<void> good = session::check_part("the reason", order.reason); !good) return good;
   }
-  using enum OrderKind;
+  using enum RolloutOrder::Kind;
   constexpr std::array kTakeAHost{hold, unhold, skip, retry, release, retire};
   if (std::ranges::count(kTakeAHost, order.kind) != 0) {
     return session::check_part("the host", order.host);

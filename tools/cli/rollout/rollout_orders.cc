@@ -13,6 +13,7 @@
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/rollout/orders/keep_up_advice.h"
+#include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/rollout/summary.h"
@@ -41,7 +42,7 @@ Result<OrderFlags> order_flags(const Arguments& arguments, OrderKind kind) {
   if (arguments.operands.size() > 1) order.host = arguments.operands[1];
   if (arguments.takes(kOrderReasonFlag)) order.reason = arguments.get(kOrderReasonFlag);
   if (order.kind == OrderKind::erase) order.force = arguments.get(kOrderForceFlag);
-  if (order.kind > OrderKind::set) return flags;
+  if (!rollout::has_plan(order)) return flags;
   Result<rollout::PlanChange> settings = plan_flags(arguments, flags.remarks);
   if (!settings) return settings.error();
   flags.settings = *std::move(settings);
@@ -140,7 +141,7 @@ bool will_limit_zones(const Rollout& rollout, const OrderFlags& flags) {
 }
 
 Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
-  if (flags.order.kind > OrderKind::set) return rollout.order(flags.order);
+  if (!rollout::has_plan(flags.order)) return rollout.order(flags.order);
   const std::string& doubt = flags.remarks.doubt;
   if (!doubt.empty() && will_limit_zones(rollout, flags)) return usage_error(doubt);
   const auto change = flags.settings.commit(rollout, flags.order.kind);
@@ -165,7 +166,7 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (order.kind <= OrderKind::set) warn_of_few_instances(*state);
+  if (rollout::has_plan(order)) warn_of_few_instances(*state);
   if (order.kind == OrderKind::start ||
       (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
     advise_keep_up(*client, *state);
