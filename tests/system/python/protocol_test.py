@@ -34,6 +34,22 @@ class Protocol(PythonRig):
         self.write(json.dumps(request).encode())
         return self.read()
 
+    def test_copies_do_not_pile_up_behind_a_reader_that_pauses(self) -> None:
+        self.pipe = self.open("--ttl", "2s")
+        connection = self.connect()
+        changes = 30
+        with connection.election("e").campaign("me") as term:
+            self.write(b'{"id":1,"op":"copy_leader","name":"e","as":"e"}\n{"id":2,"op":"view","name":"e"}')
+            for number in range(changes):
+                term.publish(f"{number:06}" * 50_000)
+                # A tick comes every 0.2 s. If it comes later, this test only proves less.
+                time.sleep(0.2)
+            last = base64.b64encode(f"{changes - 1:06}".encode() * 50_000).decode()
+            copies = 1
+            while (message := self.read()).get("event") != "copy" or message["fields"].get("state") != last:
+                copies += message.get("event") == "copy"
+        self.assertLess(copies, changes // 2)
+
     def test_a_bad_line_gets_one_error_and_disturbs_no_hold(self) -> None:
         self.assertIn("fence", self.ask(id=1, op="lock", name="a"))
         nested = b"[" * 200_000 + b"]" * 200_000

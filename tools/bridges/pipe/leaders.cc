@@ -125,7 +125,7 @@ void LeaderViews::send_copies() {
 
 void LeaderViews::note(Followed& followed, const LeaderView& view) {
   followed.is_loaded = followed.is_loaded || view.current || view.leader;
-  if (!followed.is_loaded || followed.copy_name.empty()) return;
+  if (!followed.is_loaded || followed.copy_name.empty() || calls_.output().is_behind()) return;
   Json fields = view.leader ? json_of_leader(view.leader) : Json::object();
   if (view.state) fields.update({{"has_state", true}, {"state", base64(*view.state)}});
   if (fields == followed.copied) return;

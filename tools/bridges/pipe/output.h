@@ -27,6 +27,8 @@ class Output {
   void warn(const std::string& text);
 
   std::size_t backlog_bytes() const;
+  // Hold back `copy` events while this is true, or they would pile up and delay the ticks.
+  bool is_behind() const { return backlog_bytes() > 0; }
   // Becomes readable when a backlog begins. Call flush() then, and whenever the output is writable.
   int backlog_fd() const { return backlog_began_.get(); }
   void flush();

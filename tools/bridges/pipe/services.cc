@@ -123,6 +123,7 @@ Result<void> Services::copy(Call& call, Request& request) {
 void Services::send_copy(Followed& followed) {
   const Instant now = calls_.executor().now();
   if (!followed.directory || followed.copy_name.empty() || now < followed.next_copy_at) return;
+  if (calls_.output().is_behind()) return;
   const auto service = followed.directory->view()->service(followed.options.service);
   if (std::exchange(followed.copied, service) == service) return;
   Json records = Json::object();
