@@ -65,7 +65,8 @@ class Closed(Error):
 
 def is_stop(error: BaseException | None) -> bool:
     """Whether it is Stopped, or a group of nothing else, as an asyncio.TaskGroup raises."""
-    parts = getattr(error, "exceptions", None)
+    # Ask the class first, because the __getattr__() of a user's exception may raise anything.
+    parts = getattr(error, "exceptions", None) if hasattr(type(error), "exceptions") else None
     if isinstance(parts, tuple) and parts:
         return all(map(is_stop, parts))
     return isinstance(error, Stopped)

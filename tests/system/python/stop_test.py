@@ -36,6 +36,20 @@ class Stop(PythonRig):
         with tasks.take(until_empty=True) as task:
             self.assertEqual(task.attempt, 1)
 
+    def test_an_exception_that_looks_its_attributes_up_in_a_dict_reaches_the_caller(self) -> None:
+        class ApiError(Exception):
+            def __getattr__(self, name: str) -> object:
+                return {"status": 503}[name]
+
+        c = self.connect()
+        with self.assertRaises(ApiError), c.lock("a"):
+            raise ApiError()
+        tasks = c.tasks("q", retries=0)
+        tasks.add("a")
+        with self.assertRaises(ApiError), tasks.take(timeout=60):
+            raise ApiError()
+        self.assertEqual(tasks.status().failed, 1)
+
     def loops(self, c: conclave.Connection) -> dict[str, Callable]:
         return {"terms": lambda stop: c.election("e").terms("me", stop=stop), "work": lambda stop: c.tasks("q").work(stop=stop),
                 "leaders": lambda stop: c.election("e").follow(stop=stop), "views": lambda stop: c.election("e").views(stop=stop),
