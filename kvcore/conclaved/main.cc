@@ -471,6 +471,6 @@ int main(int argc, char** argv, char** envp) {
     std::fputs(line->text.c_str(), stdout);
     return kStopped;
   }
-  const AsDataOwner as_owner(line->config->node.data_dir);
+  const AsDataOwner as_owner(line->config->node.data_dir, line->config->node.force_new_cluster);
   return serve(*std::move(line->config), signal_fd);
 }

@@ -395,23 +395,27 @@ Result<std::string> DataDirectory::put_aside() const {
   return aside;
 }
 
-AsDataOwner::AsDataOwner(const std::string& path) {
+AsDataOwner::AsDataOwner(const std::string& path, bool is_repair) {
   if (::geteuid() != 0 || ::prctl(PR_CAPBSET_READ, CAP_DAC_OVERRIDE) != 1) return;
   struct stat found {};
-  if (::stat((path + "/member").c_str(), &found) != 0 && ::stat(path.c_str(), &found) != 0) {
-    // A new directory goes to its parent's owner only if that is the user of the systemd unit.
-    const passwd* service = ::getpwnam("conclave");  // NOLINT(concurrency-mt-unsafe): at the start
-    const fs::path parent = fs::path(path + "/..").lexically_normal();
-    if (!service || ::stat(parent.c_str(), &found) != 0 || found.st_uid != service->pw_uid) return;
-  }
+  const bool is_there =
+      ::stat((path + "/member").c_str(), &found) == 0 || ::stat(path.c_str(), &found) == 0;
+  if (!is_there && ::stat(fs::path(path + "/..").lexically_normal().c_str(), &found) != 0) return;
+  if (found.st_uid == 0) return;
+  // A new directory also goes to its parent's owner only if that is the user of the systemd unit.
+  const passwd* service = ::getpwnam("conclave");  // NOLINT(concurrency-mt-unsafe): at the start
+  if (!(is_there && is_repair) && (!service || found.st_uid != service->pw_uid)) return;
   // Through a link, the owner could have root make a file anywhere, and would then own that file.
-  if (found.st_uid == 0 || may_contain_link(path)) return;
+  if (may_contain_link(path)) return;
   // Without this bit, root would lose its right to read keys and snapshots that only root may read.
   const int bits = ::prctl(PR_GET_SECUREBITS);
   if (::prctl(PR_SET_SECUREBITS, bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
   former_securebits_ = bits;
+  int parent_death_signal = 0;  // the kernel clears this signal when the ids change
+  ::prctl(PR_GET_PDEATHSIG, &parent_death_signal);
   ::setfsgid(found.st_gid);
   ::setfsuid(found.st_uid);
+  ::prctl(PR_SET_PDEATHSIG, parent_death_signal);
 }
 
 AsDataOwner::~AsDataOwner() {

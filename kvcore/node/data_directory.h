@@ -126,9 +126,10 @@ class DataDirectory {
 // While this object lives, the files that root makes in this thread and in new ones belong to the
 // owner of the data at `path`, whose server must open them later. Root keeps its rights. It does
 // nothing for other users, where the system forbids it, or if it finds a symbolic link in `path`.
+// Unless `is_repair` (a force or a restore), it acts only if the owner is the systemd unit's user.
 class AsDataOwner {
  public:
-  explicit AsDataOwner(const std::string& path);
+  AsDataOwner(const std::string& path, bool is_repair);
   AsDataOwner(const AsDataOwner&) = delete;
   ~AsDataOwner();
 

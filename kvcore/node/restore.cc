@@ -132,7 +132,7 @@ void remove_what_was_made(const DataDirectory& directory, const std::vector<fs::
 Result<SnapshotSummary> restore_with(const std::string& file, const NodeOptions& options,
                                      const BumpRule& bump_for, const ReadOptions& reading) {
   if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
-  const AsDataOwner as_owner(options.data_dir);
+  const AsDataOwner as_owner(options.data_dir, /*is_repair=*/true);
   const DataDirectory directory(options.data_dir);
   std::error_code error;
   std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);

@@ -25,6 +25,15 @@ class RootServer(Rig):
             self.serve_once("--revocation-file", "revoked", "--log-outputs", "server.log")
         self.assertEqual((self.folder / "server.log").read_text().count("ready to serve"), 2)
 
+    def test_its_socket_and_its_log_stay_roots(self) -> None:
+        (self.folder / "data").mkdir()
+        os.chown(self.folder / "data", 65534, 65534)
+        port = self.port()
+        self.start(BIN / "conclaved", "--data-dir", "data", "--log-outputs", "server.log",
+                   "--listen-client-urls", f"http://127.0.0.1:{port},unix://socket:1")
+        self.until("the server", lambda: get(port, "/readyz")[0] == 200)
+        self.assertEqual({(self.folder / name).stat().st_uid for name in ("socket:1", "server.log")}, {0})
+
     def test_data_that_are_roots_stay_roots(self) -> None:
         self.serve_once()
         os.chown(self.folder / "data", 65534, 65534)

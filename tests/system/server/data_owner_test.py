@@ -16,9 +16,13 @@ class RootInAnotherUsersDirectory(Rig):
         return self.folder / name
 
     def serve(self, *flags: object) -> Process:
+        """The server sees a machine on which OWNER is the user of the systemd unit, unless it is told to force."""
+        users = self.folder / "passwd"
+        users.write_text("" if "--force-new-cluster" in flags else f"conclave:x:{OWNER[0]}:{OWNER[1]}::/:/bin/false\n")
+        wrapper = "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', users
         port = self.port()
         self.endpoints = f"127.0.0.1:{port}"
-        server = self.start(BIN / "conclaved", "--listen-client-urls", f"http://{self.endpoints}", *flags)
+        server = self.start(*wrapper, BIN / "conclaved", "--listen-client-urls", f"http://{self.endpoints}", *flags)
         self.until("the server", lambda: get(port, "/readyz")[0] == 200)
         return server
 
