@@ -249,7 +249,7 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                                                   {"data_dir", config.node.data_dir},
                                                   {"version", CONCLAVE_VERSION}});
     }
-    if (!ready && Clock::now() >= patient_until) {
+    if (!ready && Clock::now() >= patient_until && !(node.is_learner() && node.has_leader())) {
       patient_until = Clock::time_point::max();
       log.warn("not ready yet: there is no leader; a majority of the members has to run",
                {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});

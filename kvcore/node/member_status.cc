@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/replica/membership/promotion.h"
+
 namespace conclave::server {
 
 void MemberStatus::update(const replica::Replica& replica, bool has_failed, Instant now) {
@@ -12,7 +14,8 @@ void MemberStatus::update(const replica::Replica& replica, bool has_failed, Inst
     why_not_joined_ = replica.readiness().obstacle();
   }
   needs_credentials.store(replica.needs_credentials(), std::memory_order_release);
-  is_ready.store(!has_failed && replica.may_serve(), std::memory_order_release);
+  const bool awaits_vote = replica.is_learner() && replica::has_late_vote(replica.raft().id());
+  is_ready.store(!has_failed && !awaits_vote && replica.may_serve(), std::memory_order_release);
   has_leader.store(replica.accepts_leader_calls(now), std::memory_order_release);
   is_cut_off.store(replica.is_cut_off(now), std::memory_order_release);
   is_learner.store(replica.is_learner(), std::memory_order_release);

@@ -130,7 +130,8 @@ class Node : public RequestHandler, public Driven {
   // it.
   virtual void stop() = 0;
 
-  // True once this member knows a leader and has applied an entry of that leader's term.
+  // True once this member knows a leader and has applied an entry of that leader's term. A learner
+  // that the leader will promote by itself is ready only after that promotion.
   virtual bool is_ready() const = 0;
 };
 

@@ -65,6 +65,18 @@ class Replacing(ForcedSite):
         self.members["c"] = self.start_member("c")
         self.await_healthy(3)
 
+    def test_the_second_member_has_its_vote_when_it_reports_that_it_is_ready(self) -> None:
+        def reports() -> int:
+            return (self.folder / "log").read_text().count("ready to serve")
+
+        self.lose_the_majority()
+        self.replace("b")
+        self.until("the reports of the three founders, and of two starts of a", lambda: reports() == 5)
+        self.start_member("b")
+        self.until("the report of b", lambda: reports() == 6)
+        self.admin(f"--endpoints https://127.0.0.1:{self.ports['b']} put greeting hello")
+        self.assertNotIn("true", self.admin("member list"))
+
     def test_both_are_added_first_beside_another_learner(self) -> None:
         self.lose_the_majority()
         self.admin(f"member add standby --learner --peer-urls https://127.0.0.1:{self.port()}")
