@@ -27,7 +27,7 @@ using tasks::Keys;
 using tasks::Record;
 using Change = Txn (*)(const Keys&, const KeyValue&);
 
-constexpr std::int64_t kChangesPerTxn = 100;
+constexpr std::int64_t kChangesPerTxn = 99;  // remove_tasks() adds one operation
 constexpr std::int64_t kKeysPerRead = 1000;
 constexpr Duration kStatusInterval = std::chrono::milliseconds(500);
 

@@ -238,6 +238,14 @@ TEST_F(LeftoversTest, AddingTasksFitsTheDocumentedMinimumOfMaxTxnOps) {
   EXPECT_EQ(TaskQueue(client, "q").add(full_batch(), {.skip_done = true}).error, std::nullopt);
 }
 
+TEST_F(LeftoversTest, RemovingManyTasksNeedsNoHigherMaxTxnOpsThanInRelease09) {
+  start({"--max-txn-ops", "104"});
+  Client client = connect(address());
+  const TaskQueue queue(client, "q");
+  for (int i = 0; i < 120; ++i) ASSERT_TRUE(queue.add(std::to_string(i), ""));
+  EXPECT_EQ(queue.remove_all(TaskState::waiting).value(), 120);
+}
+
 TEST_F(LeftoversTest, TheLargestTransactionFitsTheDefaultMaxTxnOps) {
   start();
   Client client = connect(address());
