@@ -39,7 +39,7 @@ class Protocol(PythonRig):
         connection = self.connect()
         changes = 30
         with connection.election("e").campaign("me") as term:
-            self.write(b'{"id":1,"op":"copy_leader","name":"e","as":"e"}\n{"id":2,"op":"view","name":"e"}')
+            self.write(b'{"id":1,"op":"copy_leader","name":"e","as":"e"}\n{"id":2,"op":"leader_view","name":"e"}')
             for number in range(changes):
                 term.publish(f"{number:06}" * 50_000)
                 # A tick comes every 0.2 s. If it comes later, this test only proves less.

@@ -1,6 +1,7 @@
 """What root's programs make in another user's data directory belongs to that user."""
 import os
 import pathlib
+import subprocess
 import unittest
 
 from rig import BIN, Process, Rig, get
@@ -17,6 +18,8 @@ class RootInAnotherUsersDirectory(Rig):
 
     def serve(self, *flags: object) -> Process:
         """The server sees a machine on which OWNER is the user of the systemd unit, unless it is told to force."""
+        if subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
+            self.skipTest("no namespaces may be made here")
         users = self.folder / "passwd"
         users.write_text("" if "--force-new-cluster" in flags else f"conclave:x:{OWNER[0]}:{OWNER[1]}::/:/bin/false\n")
         wrapper = "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', users
