@@ -14,9 +14,8 @@ namespace conclave {
 // If `bytes` begin with a control character, or with one that changes the direction of writing or
 // breaks the line, returns its number in Unicode.
 inline std::optional<char32_t> steering_character(std::string_view bytes) {
-  if (bytes.empty()) return std::nullopt;
-  // A terminal that expects Latin-1 obeys single bytes too.
-  const std::size_t size = std::max<std::size_t>(utf8_character_bytes(bytes), 1);
+  const std::size_t size = utf8_character_bytes(bytes);
+  if (size == 0) return std::nullopt;  // other encodings, such as Shift JIS, pass unchanged
   char32_t code = static_cast<unsigned char>(bytes.front());
   if (size > 1) code &= 0x7fU >> size;
   for (const char byte : bytes.substr(1, size - 1))

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/base/digest.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 
@@ -40,6 +41,11 @@ TEST(Split, TakesTheRestIfThereIsNoSeparator) {
   EXPECT_EQ(take_until(text, '\n'), "a");
   EXPECT_EQ(take_until(text, '\n'), "b");
   EXPECT_TRUE(text.empty());
+}
+
+TEST(Printable, ReplacesSteeringCharactersButKeepsTheBytesOfOtherEncodings) {
+  EXPECT_EQ(printable("a\x1b\xc2\x9b\xff\xe2\x80\xaez"), "a??\xff?z");
+  EXPECT_EQ(printable("\x93\xfa\x96\x7b"), "\x93\xfa\x96\x7b");  // Shift JIS
 }
 
 TEST(Digest, HasThePublishedValues) {
