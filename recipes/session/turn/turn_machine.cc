@@ -24,6 +24,7 @@
 #include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/store/expected_refusal.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::session {
 
@@ -168,10 +169,7 @@ void TurnMachine::on_election_read(Instant now, const Result<TxnResult>& answer)
   if (!answer && is_transient(answer.error().code)) return retry(now, answer.error());
   if (!answer) expect_refusal();
   const std::string& name = keys_[checked_names_++].name;
-  const auto* records = answer && !answer->results.empty()
-                            ? std::get_if<GetResult>(&answer->results.front())
-                            : nullptr;
-  if (records == nullptr || records->kvs.empty()) return reread_queue(now);
+  if (!answer || read_at(*answer, 0).kvs.empty()) return reread_queue(now);
   leave({Errc::refused, name + " is an election with hooks, and a lock in its queue would block a "
                                "failover; give the lock another name"});
 }
