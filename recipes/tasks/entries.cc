@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"

@@ -7,7 +7,6 @@
 #include <utility>
 #include <variant>
 
-#include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rules/capacity.h"
