@@ -16,14 +16,18 @@
 namespace conclave::setup {
 namespace {
 
-// The cluster refuses a change until its members have been connected for five seconds.
+// The cluster refuses a change until its members have been connected for five seconds. With
+// `awaits_vote`, this also waits for the promotion of a learner that the change depends on.
 template <class Call>
 Result<typename Call::Response> change_members(Client& client,
-                                               const typename Call::Request& request) {
+                                               const typename Call::Request& request,
+                                               bool awaits_vote = false) {
   for (int attempts_left = 15;; --attempts_left) {
     auto reply = client::call<Call>(client, request);
-    if (reply || reply.error().reason != ErrorReason::cluster_unhealthy || attempts_left == 0)
-      return reply;
+    const ErrorReason why = reply ? ErrorReason::none : reply.error().reason;
+    const bool is_transient = why == ErrorReason::cluster_unhealthy ||
+                              (awaits_vote && why == ErrorReason::quorum_at_risk);
+    if (!is_transient || attempts_left == 0) return reply;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }
@@ -36,7 +40,7 @@ Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& m
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(found->id);
   if (issuer.is_dry_run) return {};
-  const auto removed = change_members<api::MemberRemoveCall>(client, removal);
+  const auto removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
   return removed ? Result<void>() : removed.error();
 }
 

@@ -77,6 +77,13 @@ class Replacing(ForcedSite):
         self.admin(f"--endpoints https://127.0.0.1:{self.ports['b']} put greeting hello")
         self.assertNotIn("true", self.admin("member list"))
 
+    def test_the_survivor_can_be_removed_as_soon_as_the_second_member_has_started(self) -> None:
+        self.lose_the_majority()
+        self.replace("b")
+        self.start_member("b")
+        self.until("the start of b", lambda: "unstarted" not in self.admin("member list"))
+        self.assertIn("remove the member a", self.run_line("conclave setup remove a --command-timeout 60s"))
+
     def test_both_are_added_first_beside_another_learner(self) -> None:
         self.lose_the_majority()
         self.admin(f"member add standby --learner --peer-urls https://127.0.0.1:{self.port()}")
