@@ -234,6 +234,17 @@ class WithAReader(TableRig):
         steps: list[Step] = ["steps '$LOCK persist | tee log'", "?holding", "^C", "?output is discarded", "^C", "$"]
         self.check(Row(steps, "130"), "bash", CONCLAVE)
 
+    @unittest.skipUnless(os.geteuid() == 0, "this needs root")
+    def test_a_reader_that_conclave_may_not_inspect_gets_all_output(self) -> None:
+        self.folder.chmod(0o755)
+        rollback = '$LOCK deploy "sleep 3; seq 200"'
+        count: list[Step] = [lambda t: t.until("the last line", lambda: (t.folder / "log").read_text().endswith("200\n")), "wc -l < log >> notes", "."]
+        self.launcher = ["setpriv", "--bounding-set=-sys_ptrace"]
+        self.check(Row([f"steps '{rollback} | {AS_ANN} tee -i log > /dev/null'", *CTRL_C, *count], "0 undone next 200"), "bash", CONCLAVE)
+        self.launcher = ()
+        logger = ["mkfifo -m 666 pipe; setsid -f sh -c 'cat pipe > log'; install -m 666 /dev/null notes", "."]
+        self.check(Row([*logger, f"{AS_ANN} steps '{rollback} > pipe'", *CTRL_C, *count], "130 undone 200"), "bash", CONCLAVE)
+
     def test_a_rollback_outlasts_two_quick_keys(self) -> None:
         self.check(Row(["steps '$LOCK deploy \"sleep 3; echo\" | tee log'", "?holding", "^C", "^C", "$"], "130 undone"), "bash", CONCLAVE)
 

@@ -191,7 +191,10 @@ bool may_have_reader(int pipe, pid_t job) {
     if (process.zombie) continue;
     const std::string folder = "/proc/" + std::to_string(process.pid) + "/fd/";
     const auto descriptors = numbers_in(folder);
-    if (!descriptors && process.pid != job && ::getpgid(process.pid) == job) return true;
+    // Root without CAP_SYS_PTRACE may list another user's descriptors, but may read no link.
+    const bool is_hidden = !descriptors || target_of(folder + "../cwd").empty();
+    const bool may_read = name.is_absolute() || ::getpgid(process.pid) == job;  // a FIFO has a path
+    if (is_hidden && may_read && process.pid != job) return true;
     for (const int descriptor : descriptors.value_or(std::vector<int>())) {
       const std::string link = folder + std::to_string(descriptor);
       // The link's own mode tells how the file was opened.
