@@ -9,6 +9,7 @@
 #include "conclave/machine/driver.h"
 #include "conclave/session/fields.h"
 #include "conclave/store/expected_refusal.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::election {
 namespace {
@@ -37,16 +38,14 @@ class StateRemoval {
 
  private:
   void on_read(Instant now, const TxnResult& answer) {
-    const std::vector<KeyValue>& own = std::get<GetResult>(answer.results.at(0)).kvs;
-    const std::vector<KeyValue>& state = std::get<GetResult>(answer.results.at(1)).kvs;
+    const KeyValue& own = key_at(answer, 0);
+    const KeyValue& state = key_at(answer, 1);
     // If the leader's key is still on our lease, wait for its deletion. If it is on another lease,
     // the election has been paused and the term continues, so keep the state.
-    if (!own.empty()) return own.front().lease == lease_ ? try_later(now) : finish();
-    if (state.empty() || session::Fields::of(state.front().value).text("key") != key_) {
-      return finish();
-    }
-    send(now, {.compares = {modified_at(state_key_, state.front().mod_revision),
-                            value_is(state_key_, state.front().value)},
+    if (own.version != 0) return own.lease == lease_ ? try_later(now) : finish();
+    if (session::Fields::of(state.value).text("key") != key_) return finish();
+    send(now, {.compares = {modified_at(state_key_, state.mod_revision),
+                            value_is(state_key_, state.value)},
                .success = {Delete{state_key_}}});
   }
 

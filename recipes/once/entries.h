@@ -37,9 +37,6 @@ std::string encode(const JobRun& run);
 // decodes as `running`; check its lock to learn whether it has died.
 std::optional<JobRun> decode(const KeyValue& kv);
 
-// What cannot be read counts as 0.
-LaterAsks decode_asks(std::string_view value);
-
 // A machine began no run, because of a run that had another period.
 struct SkippedStart {
   HolderInfo info{};  // since_ms: when it asked
@@ -50,8 +47,9 @@ struct SkippedStart {
   void describe(session::FieldCodec& codec);
 };
 std::string encode(const SkippedStart& start);
-// What cannot be read counts as 0.
+// In these two records, a number that cannot be read counts as 0.
 SkippedStart decode_skipped(std::string_view value);
+LaterAsks decode_asks(std::string_view value);
 // Whether `run` is known to have another period than `every_ms`.
 inline bool has_other_period(const JobRun& run, std::int64_t every_ms) {
   return run.every_ms != 0 && run.every_ms != every_ms;

@@ -24,10 +24,9 @@ Result<typename Call::Response> change_members(Client& client,
                                                bool awaits_vote = false) {
   for (int attempts_left = 15;; --attempts_left) {
     auto reply = client::call<Call>(client, request);
-    const ErrorReason why = reply ? ErrorReason::none : reply.error().reason;
-    const bool is_transient = why == ErrorReason::cluster_unhealthy ||
-                              (awaits_vote && why == ErrorReason::quorum_at_risk);
-    if (!is_transient || attempts_left == 0) return reply;
+    if (reply || attempts_left == 0) return reply;
+    const bool lacks_vote = awaits_vote && reply.error().reason == ErrorReason::quorum_at_risk;
+    if (!lacks_vote && reply.error().reason != ErrorReason::cluster_unhealthy) return reply;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }

@@ -5,6 +5,7 @@ import pathlib
 import signal
 import socket
 import subprocess
+import unittest
 from collections.abc import Sequence
 
 from processes import working_in
