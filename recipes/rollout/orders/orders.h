@@ -10,7 +10,6 @@ namespace conclave::rollout {
 
 Result<void> check_order(const RolloutOrder& order, std::int64_t now_ms);
 
-// Whether the command carries a plan.
 inline bool has_plan(const RolloutOrder& order) {
   return order.kind == RolloutOrder::Kind::start || order.kind == RolloutOrder::Kind::set;
 }
