@@ -54,7 +54,7 @@ class PretendNode final : public Node {
 }  // namespace
 
 // The pretend node writes no files.
-AsDataOwner::AsDataOwner(const std::string& /*path*/) {}
+AsDataOwner::AsDataOwner(const std::string& /*path*/, bool /*is_repair*/) {}
 AsDataOwner::~AsDataOwner() = default;
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_failure) {
