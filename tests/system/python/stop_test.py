@@ -39,6 +39,8 @@ class Stop(PythonRig):
     def test_an_exception_that_looks_its_attributes_up_in_a_dict_reaches_the_caller(self) -> None:
         class ApiError(Exception):
             def __getattr__(self, name: str) -> object:
+                if name.startswith("_"):
+                    raise AttributeError(name)
                 return {"status": 503}[name]
 
         c = self.connect()

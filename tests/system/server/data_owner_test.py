@@ -1,6 +1,7 @@
 """What root's programs make in another user's data directory belongs to that user."""
 import os
 import pathlib
+import shutil
 import subprocess
 import unittest
 
@@ -22,7 +23,7 @@ class RootInAnotherUsersDirectory(Rig):
             self.skipTest("no namespaces may be made here")
         users = self.folder / "passwd"
         users.write_text("" if "--force-new-cluster" in flags else f"conclave:x:{OWNER[0]}:{OWNER[1]}::/:/bin/false\n")
-        wrapper = "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', users
+        wrapper = shutil.which("unshare"), "--mount", "sh", "-c", 'mount --bind "$0" /etc/passwd && exec "$@"', users
         port = self.port()
         self.endpoints = f"127.0.0.1:{port}"
         server = self.start(*wrapper, BIN / "conclaved", "--listen-client-urls", f"http://{self.endpoints}", *flags)
