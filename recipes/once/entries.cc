@@ -48,10 +48,6 @@ SkippedStart decode_skipped(std::string_view value) {
   return session::decode_record(Fields::of(value), start);
 }
 
-LaterAsks decode_asks(std::string_view value) {
-  return session::decode_record<LaterAsks>(Fields::of(value));
-}
-
 std::string skipped_text(const SkippedStart& start) {
   const auto flag = [](std::int64_t ms) {
     for (const auto& [unit_ms, unit] :
@@ -146,7 +142,7 @@ JobList job_list(const GetResult& read, std::int64_t now_ms) {
     const std::string asks = Keys(name).asks(run->number);
     const auto later = std::ranges::lower_bound(read.kvs, asks, {}, &KeyValue::key);
     if (later != read.kvs.end() && later->key == asks) {
-      const LaterAsks asked = decode_asks(later->value);
+      const auto asked = session::decode_record<LaterAsks>(Fields::of(later->value));
       run->left_out = asked.left_out;
       run->left_out_ms = asked.tick_ms;
     }

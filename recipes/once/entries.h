@@ -47,9 +47,8 @@ struct SkippedStart {
   void describe(session::FieldCodec& codec);
 };
 std::string encode(const SkippedStart& start);
-// In these two records, a number that cannot be read counts as 0.
+// A number that cannot be read counts as 0.
 SkippedStart decode_skipped(std::string_view value);
-LaterAsks decode_asks(std::string_view value);
 // Whether `run` is known to have another period than `every_ms`.
 inline bool has_other_period(const JobRun& run, std::int64_t every_ms) {
   return run.every_ms != 0 && run.every_ms != every_ms;

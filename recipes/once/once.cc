@@ -66,7 +66,8 @@ Result<Newest> read_newest(Store& store, const Keys& keys) {
   if (!asks) return asks.error();
   Newest newest{.run = std::move(run), .stored = std::move(stored)};
   if (!asks->kvs.empty()) {
-    newest.later = once::decode_asks(asks->kvs.front().value);
+    newest.later =
+        session::decode_record<once::LaterAsks>(session::Fields::of(asks->kvs.front().value));
     newest.later_revision = asks->kvs.front().mod_revision;
   }
   return newest;
