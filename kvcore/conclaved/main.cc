@@ -249,11 +249,16 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
                                                   {"data_dir", config.node.data_dir},
                                                   {"version", CONCLAVE_VERSION}});
     }
-    if (!ready && Clock::now() >= patient_until && !(node.is_learner() && node.has_leader())) {
+    if (!ready && Clock::now() >= patient_until) {
       patient_until = Clock::time_point::max();
-      log.warn("not ready yet: there is no leader; a majority of the members has to run",
+      const bool awaits_vote = node.is_learner() && node.has_leader();
+      log.warn(awaits_vote
+                   ? "not ready yet: this learner has to catch up, and to be promoted"
+                   : "not ready yet: there is no leader; a majority of the members has to run",
                {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});
-      manager.tell("STATUS=there is no leader; waiting for a majority of the members");
+      manager.tell(awaits_vote
+                       ? "STATUS=this learner has to catch up, and to be promoted"
+                       : "STATUS=there is no leader; waiting for a majority of the members");
     }
     if (ready) revocations.check(&node, certificates.own_certificates());
     constexpr int kReadyPoll_ms = 10;

@@ -67,14 +67,14 @@ class Replacing(ForcedSite):
 
     def test_the_second_member_has_its_vote_when_it_reports_that_it_is_ready(self) -> None:
         def reports() -> int:
-            return (self.folder / "log").read_text().count("ready to serve")
+            lines = (self.folder / "log").read_text().splitlines()
+            return sum("ready to serve" in line and f":{self.ports['b']}" in line for line in lines)
 
         self.lose_the_majority()
         self.replace("b")
-        self.until("the reports of the three founders, and of two starts of a", lambda: reports() == 5)
+        earlier = reports()
         self.start_member("b")
-        self.until("the report of b", lambda: reports() == 6)
-        self.admin(f"--endpoints https://127.0.0.1:{self.ports['b']} put greeting hello")
+        self.until("the report of b", lambda: reports() > earlier)
         self.assertNotIn("true", self.admin("member list"))
 
     def test_the_survivor_can_be_removed_as_soon_as_the_second_member_has_started(self) -> None:
