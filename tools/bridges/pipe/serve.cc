@@ -224,8 +224,8 @@ class Server {
     // Ticks must not pile up without bound behind a reader that has stopped.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
       registrations_.report_states();
-      services_.tick();
       leaders_.send_copies();
+      services_.tick();
       Json event{{"event", "tick"}, {"valid_until_ns", holds_.valid_until_ns()}};
       if (const std::optional<Error> refusal = holds_.refusal())
         event["refusal"] = refusal->message;
