@@ -251,14 +251,13 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
     }
     if (!ready && Clock::now() >= patient_until) {
       patient_until = Clock::time_point::max();
-      const bool awaits_vote = node.is_learner() && node.has_leader();
-      log.warn(awaits_vote
-                   ? "not ready yet: this learner has to catch up, and to be promoted"
+      const bool is_learner = node.is_learner() && node.has_leader();
+      log.warn(is_learner
+                   ? "not ready yet: this learner is not promoted"
                    : "not ready yet: there is no leader; a majority of the members has to run",
                {{"name", config.node.name}, {"members", std::to_string(members_of(config))}});
-      manager.tell(awaits_vote
-                       ? "STATUS=this learner has to catch up, and to be promoted"
-                       : "STATUS=there is no leader; waiting for a majority of the members");
+      manager.tell(is_learner ? "STATUS=waiting to be promoted"
+                              : "STATUS=there is no leader; waiting for a majority of the members");
     }
     if (ready) revocations.check(&node, certificates.own_certificates());
     constexpr int kReadyPoll_ms = 10;

@@ -265,7 +265,8 @@ class Restores(WithMonitor):
         server.append("postgresql.conf", f"port = {server.port}")
         server.start()
         self.assertEqual([self.warnings_of_promotion(server) for _ in range(2)], ["", ""])
-        subprocess.run(["chmod", "-R", "go-rwx", server.data], check=True)
+        if int(subprocess.check_output(["stat", "-c", "%W", server.data])) != 0:  # the file system keeps times of creation
+            subprocess.run(["chmod", "-R", "go-rwx", server.data], check=True)
         self.assertEqual(self.warnings_of_promotion(server), "")
         self.follow(replica, server)
         self.assertTrue(replica.pg_ctl("promote"), self.recent())
