@@ -86,7 +86,7 @@ class Picture(BrowserRig):
         add_rollout(self, "os-upgrade", 3, 14)
         add_services_and_jobs(self)
         self.start_console("--title", "production")
-        self.browser.look(1280, 706)
+        self.browser.look(1440, 718)
         self.visit("rollout?name=os-upgrade")
         self.sees("web-42")
         self.browser.save_screenshot(PICTURE)
