@@ -362,7 +362,7 @@ class Visits(Acting):
             self.sees(f"No {view}")
             self.conclave(*shlex.split(self.browser.text(".empty code"))[1:])
             self.misses(f"No {view}")
-        self.assertEqual([len(self.status()[1][view]) for view in VIEWS[1:-1]], [1] * 6)
+        self.assertEqual([len(self.status()[1][view]) for view in VIEWS[1:-1]], [1] * 7)
 
     def test_every_command_on_a_page_names_the_namespace(self) -> None:
         self.do("lock", "outside", "--detach", "--ttl=600")
