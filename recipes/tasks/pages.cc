@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <utility>
 
 #include "conclave/base/bytes.h"
 #include "conclave/session/store_calls.h"

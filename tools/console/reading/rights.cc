@@ -1,6 +1,5 @@
 #include "conclave/console/reading/rights.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "conclave/base/bytes.h"

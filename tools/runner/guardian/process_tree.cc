@@ -14,7 +14,6 @@
 #include <string_view>
 #include <system_error>
 #include <unordered_set>
-#include <utility>
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -6,7 +6,6 @@
 #include <condition_variable>
 #include <csignal>
 #include <thread>
-#include <utility>
 
 #include <sys/eventfd.h>
 
