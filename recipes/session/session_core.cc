@@ -223,6 +223,13 @@ void SessionCore::enlist(std::shared_ptr<SessionMember> member) {
 }
 
 void SessionCore::dismiss(const std::shared_ptr<SessionMember>& member) {
+  constexpr std::size_t kRememberedQueues = 50'000;  // bounds memory if the names keep changing
+  if (left_queues_.size() >= kRememberedQueues) older_queues_ = std::exchange(left_queues_, {});
+  KeySet keys;
+  member->list_keys(keys);
+  for (const std::string& key : keys) {
+    if (!key.starts_with('+')) left_queues_.insert(key.substr(0, key.rfind('/') + 1));
+  }
   std::erase(members_, member);
   note_release();
 }
@@ -282,17 +289,14 @@ void SessionCore::remove_returned_keys(const Result<LeaseInfo>& lease, std::int6
   for (const auto& member : members_) member->list_keys(in_use);
   // A release may have more to do than to delete its key.
   for (const auto& [id, remover] : removers_) in_use.insert(remover->key());
-  // A user may name a key after one that is held, as in "notes/" + lock.key().
-  const auto is_spared = [&in_use](const std::string& key) {
-    for (std::size_t start = 0; start < key.size(); ++start) {
-      if (in_use.contains(key.substr(start))) return true;
-    }
-    return false;
-  };
   for (const std::string& key : lease->keys) {
     const auto covers = [&key](const std::string& prefix) { return key.starts_with(prefix); };
-    const bool is_ours = is_claim_key(key, lease_) || std::ranges::any_of(member_prefixes_, covers);
-    if (!is_ours || is_spared(key)) continue;
+    // A user's key such as "notes/" + lock.key() looks like a lock's key, so check its queue too.
+    const std::string queue = key.substr(0, key.rfind('/') + 1);
+    const bool has_left = left_queues_.contains(queue) || older_queues_.contains(queue);
+    const bool was_claimed = is_claim_key(key, lease_) && (has_left || key.starts_with('+'));
+    const bool is_ours = was_claimed || std::ranges::any_of(member_prefixes_, covers);
+    if (!is_ours || in_use.contains(key)) continue;
     remove_key({.key = key, .written_by_revision = revision, .lease = lease_}, nullptr);
   }
 }

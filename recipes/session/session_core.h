@@ -216,6 +216,8 @@ class SessionCore : public machine::Driver<SessionCore> {
   std::map<std::string, RemoveKey> possible_strays_;
   Instant looked_at_renewal_{};  // renewed_until() at the last look_for_strays()
   std::vector<std::string> member_prefixes_;
+  KeySet left_queues_;   // the prefixes of the locks and elections that members have left
+  KeySet older_queues_;  // what left_queues_ held when it was last full
   bool is_listing_refused_ = false;
 };
 

@@ -55,6 +55,8 @@ class Force(Rig):
         self.until("the holder", (self.folder / "held").exists)
         lease = self.keys("kept/").difference(self.keys("+sem/"), self.keys("+svc/")).pop().removeprefix("kept/").split("+")[0]
         self.do("put", "--lease", lease, "kept-by-user", "1")
+        # This key has the form of a lock's key, and is named after one that will be released.
+        self.do("put", "--lease", lease, "kept-note/" + self.keys("gone/").difference(self.keys("+sem/"), self.keys("+svc/")).pop().split("/")[1], "1")
         self.until("the instances", lambda: len(self.keys("+svc/")) == 2)
         self.kept = self.keys("kept")
         self.kill_server()
@@ -66,7 +68,7 @@ class Force(Rig):
         self.serve("survivor", "--force-new-cluster")
 
     def expect_holder_to_go_on(self) -> None:
-        self.assertEqual((self.keys("kept"), len(self.kept)), (self.kept, 5))
+        self.assertEqual((self.keys("kept"), len(self.kept)), (self.kept, 6))
         (self.folder / "write").touch()
         self.assertEqual(self.program.wait(), 0, self.recent())
 

@@ -23,6 +23,15 @@ namespace {
 using namespace std::chrono_literals;
 using ClaimPtr = std::shared_ptr<session::Claim>;
 
+// Stands for claims in many different queues, without the time that they would take.
+struct ManyClaims final : session::SessionMember {
+  void on_session_lost(const Error&) override {}
+  void list_keys(session::KeySet& keys) const override {
+    for (int i = first; i < first + 1000; ++i) keys.insert(std::to_string(i) + "/key");
+  }
+  int first = 0;
+};
+
 // The keys with "gone" in their names are released while the survivor is away. Those with "kept"
 // are in use throughout.
 class Emergency {
@@ -37,14 +46,16 @@ class Emergency {
   }
 
   // Returns the broken promises.
-  std::vector<std::string> play(bool may_list = true) {
+  std::vector<std::string> play(bool may_list = true, int names_before = 0, int names_after = 0) {
     store_.refuses_listings = !may_list;
     store_.member = survivor_ % 3 + 1;
     take_all();
     cluster_.run_for(world_.between(1s, 6s));
     cluster_.stop(survivor_);
     cluster_.run_for(3s);
+    use_other_names(names_before);
     release_gone();
+    use_other_names(names_after);
     cluster_.run_for(world_.between(1s, kTtl));
     // This holder has the key of an earlier one, and loses it in the force.
     if (world_.chance(1, 4)) lock({"gone-a", "gone-b"});
@@ -122,17 +133,31 @@ class Emergency {
       registry_->announce(instance_);
       attempt_ = take_task(name);
     }
-    const std::string note = "kept-note/" + kept_.front()->key();
-    for (const char* key : {"kept-by-user", "kept-queue/1+lock-1", note.c_str()}) {
+    std::vector<std::string> users_keys{"kept-by-user", "kept-queue/1+lock-1"};
+    for (const ClaimPtr& claim : {kept_[0], gone_[0], gone_[1]}) {
+      users_keys.push_back("kept-note/" + claim->key());
+    }
+    for (const std::string& key : users_keys) {
       store_.put({.key = key, .lease = session_->lease()}, Instant::max(), [](const auto&) {});
     }
+    // The session has left this queue, so only the key's lease shows that the key is not its own.
+    const ClaimPtr moved = lock({"kept-moved"});
+    moved->release(world_.now() + 10s, [](const Result<void>&) {});
+    run_until([&] { return moved->is_released(); });
     store_.stale_key =
         session::contender_key("kept-moved", session_->lease(), session::TurnKind::lock, 1);
     store_.put({.key = store_.stale_key, .lease = registry_->lease()}, Instant::max(),
                [](const auto&) {});
     cluster_.run_for(1s);
     kept_keys_ = leased_keys("kept", store_.member);
-    expect(kept_keys_.size() == kGoneKeys + 4, "not all keys were created");
+    expect(kept_keys_.size() == kGoneKeys + 6, "not all keys were created");
+  }
+
+  void use_other_names(int count) {
+    for (int used = 0; used < count; used += 1000) {
+      session_->dismiss(many_claims_);
+      many_claims_->first += 1000;
+    }
   }
 
   void release_gone() {
@@ -211,6 +236,7 @@ class Emergency {
     std::set<std::string> keys;
     for (const auto& kv : found->kvs()) {
       if (kv.key().ends_with("-worker") || kv.key().ends_with("/timer")) continue;
+      if (word == "gone" && kv.key().starts_with("kept-note/")) continue;
       if (kv.lease() != 0 && kv.key().find(word) != std::string::npos) keys.insert(kv.key());
     }
     return keys;
@@ -231,6 +257,7 @@ class Emergency {
   std::vector<ClaimPtr> gone_;
   std::shared_ptr<registry::RegistrationCore> instance_;  // of "gone"
   std::shared_ptr<tasks::Attempt> attempt_;               // likewise
+  std::shared_ptr<ManyClaims> many_claims_ = std::make_shared<ManyClaims>();
   std::set<std::string> kept_keys_;
   Instant forced_at_;
   std::vector<std::string> problems_;
@@ -245,6 +272,14 @@ TEST(ReturnedKeys, SeedsDeleteWhatWasReleasedAndNothingElse) {
 TEST(ReturnedKeys, AUserWhoMayNotListKeysKeepsItsClaimsAndStopsAsking) {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     EXPECT_EQ(Emergency(seed).play(/*may_list=*/false), std::vector<std::string>()) << seed;
+  }
+}
+
+TEST(ReturnedKeys, ASessionRemembersALockFor50000OtherNames) {
+  for (const int names_before : {0, 25'000, 49'000, 50'000}) {
+    EXPECT_EQ(Emergency(1).play(/*may_list=*/true, names_before, /*names_after=*/50'000),
+              std::vector<std::string>())
+        << names_before;
   }
 }
 
