@@ -291,7 +291,7 @@ void SessionCore::remove_returned_keys(const Result<LeaseInfo>& lease, std::int6
   for (const auto& [id, remover] : removers_) in_use.insert(remover->key());
   for (const std::string& key : lease->keys) {
     const auto covers = [&key](const std::string& prefix) { return key.starts_with(prefix); };
-    // A user's key such as "notes/" + lock.key() looks like a lock's key, so check its queue too.
+    // Check the queue too, to spare a user's "notes/" + lock.key(). Only our keys begin with "+".
     const std::string queue = key.substr(0, key.rfind('/') + 1);
     const bool has_left = left_queues_.contains(queue) || older_queues_.contains(queue);
     const bool was_claimed = is_claim_key(key, lease_) && (has_left || key.starts_with('+'));

@@ -38,7 +38,7 @@ std::optional<TurnKind> kind_of_key(std::string_view prefix, std::string_view ke
 bool is_claim_key(const std::string& key, LeaseId lease) {
   const std::string folder = key.substr(0, key.rfind('/') + 1);
   const bool names_lease = key.starts_with(folder + hex(static_cast<std::uint64_t>(lease)));
-  if (has_our_tag(folder, key)) return names_lease;
+  if (has_our_tag(folder, key)) return names_lease && !folder.empty();
   if (key.starts_with(roots::kTasks)) return names_lease && folder.ends_with("/claim/");
   return key.starts_with(roots::kSemaphores);
 }

@@ -58,7 +58,7 @@ class Emergency {
     use_other_names(names_after);
     cluster_.run_for(world_.between(1s, kTtl));
     // This holder has the key of an earlier one, and loses it in the force.
-    if (world_.chance(1, 4)) lock({"gone-a", "gone-b"});
+    if (world_.chance(1, 4)) lock({"gone-a", "+gone"});
     cluster_.run_for(100ms);  // until it has opened its watches, which the force ends
     force();
     expect(leased_keys("gone").size() == kGoneKeys, "not all keys have come back");
@@ -128,7 +128,7 @@ class Emergency {
           hold(session::make_turn(
               session_,
               {.name = name + "-leader", .kind = session::TurnKind::election, .value = name})),
-          hold(semaphore::make_permit(session_, permit.value())), lock({name + "-a", name + "-b"})};
+          hold(semaphore::make_permit(session_, permit.value())), lock({name + "-a", "+" + name})};
       instance_ = registry_->make_registration({name, "one", "10.0.0.7:80"}, 1);
       registry_->announce(instance_);
       attempt_ = take_task(name);
@@ -281,6 +281,10 @@ TEST(ReturnedKeys, ASessionRemembersALockFor50000OtherNames) {
               std::vector<std::string>())
         << names_before;
   }
+}
+
+TEST(ReturnedKeys, ASessionDoesNotRememberEveryName) {
+  EXPECT_FALSE(Emergency(1).play(/*may_list=*/true, 0, /*names_after=*/101'000).empty());
 }
 
 TEST(ReturnedKeys, FindsEachPlantedBug) {
