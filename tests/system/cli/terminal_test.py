@@ -75,7 +75,8 @@ TABLE = {
         ["$LOCK env --ignore-signal=QUIT sh -c 'work; exit 3'", "?holding", "^\\"], ["$", T.go], "131 worked", [T.go, "$"], "3 worked"),
     "Ctrl-\\ while waiting": Row([T.occupy, "$LOCK hold", T.waits, "^\\", "$", T.release, "!holding"], "131"),
 
-    "Ctrl-Z": differs(["steps '$LOCK ask'", "?Name? ", "^Z"], ["$", T.foreground, *ANSWER], "148 0 ann next",
+    # The prompt can come before `ask` has stopped, and `ask` would then read the start of the next line.
+    "Ctrl-Z": differs(["steps '$LOCK ask'", "?Name? ", "^Z"], ["$", T.job_stops, T.foreground, *ANSWER], "148 0 ann next",
                       [REFUSED, *ANSWER], "0 ann next"),
     "Ctrl-Z with redirected input": differs(["$LOCK work < /dev/null", "?holding", "^Z"], ["$", T.foreground, T.go, "$"],
                                             "148 0 worked", [REFUSED, T.go, "$"], "0 worked"),
@@ -241,7 +242,9 @@ class WithAReader(TableRig):
         rollback = '$LOCK deploy "sleep 3; seq 200"'
         count: list[Step] = [lambda t: t.until("the last line", lambda: (t.folder / "log").read_text().endswith("200\n")), "wc -l < log >> notes", "."]
         self.launcher = ["setpriv", "--bounding-set=-sys_ptrace"]
-        self.check(Row([f"steps '{rollback} | {AS_ANN} tee -i log > /dev/null'", *CTRL_C, *count], "0 undone next 200"), "bash", CONCLAVE)
+        # The script's status is left open. bash dies of the key only if conclave ends after tee, and both end together.
+        piped = f"steps '{rollback} | {AS_ANN} tee -i log > /dev/null; exit'"
+        self.check(Row([piped, "?holding", "^C", ".", *count], "undone 200"), "bash", CONCLAVE)
         self.launcher = ()
         logger = ["mkfifo -m 666 pipe; setsid -f sh -c 'cat pipe > log'; install -m 666 /dev/null notes", "."]
         self.check(Row([*logger, f"{AS_ANN} steps '{rollback} > pipe'", *CTRL_C, *count], "130 undone 200"), "bash", CONCLAVE)
