@@ -109,6 +109,14 @@ void RegistryChecker::check_erase(const KeyValue& before) {
   if (!leaving_.contains(announcer_of(before).nonce)) {
     return fail(before.key + " was deleted by somebody else");
   }
+  // The session deletes a key that a restore has brought back after its withdrawal.
+  const Keys& restored = histories_.back().begin()->second;
+  const auto in_backup = restored.find(before.key);
+  if (was_restored() && in_backup != restored.end() &&
+      in_backup->second.mod_revision == before.mod_revision &&
+      leaving_.at(announcer_of(before).nonce)()) {
+    return simulation_.count("withdrawn again");
+  }
   simulation_.count("withdrawn");
   const auto instance = registry::decode_instance(*parse_key(before.key), before);
   if (instance && instance->status == InstanceStatus::up) {

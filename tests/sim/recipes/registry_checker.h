@@ -31,7 +31,8 @@ struct Shown {
 // Checks the store's history, and what directories show, against the promises.
 //
 // - Nobody overwrites or deletes what a process that began later has announced.
-// - A process that withdraws an instance that gets requests announces first that it leaves.
+// - A process that withdraws an instance that gets requests announces first that it leaves. That does
+//   not hold for a key that a restore brings back after the withdrawal.
 // - Each view is the store's registry at the view's revision, but for instances that are missing
 //   and marked so. No view is of an earlier revision or cluster than the one before.
 // - A service does not become empty unless its instances said that they left.
@@ -50,8 +51,10 @@ class RegistryChecker {
   // Takes what one revision has changed; revisions come in order, from the first on.
   void changed(const std::vector<Event>& events);
   void restored();
-  // The registration with this nonce is being withdrawn.
-  void leaving(std::uint64_t nonce) { leaving_.insert(nonce); }
+  // The registration with this nonce is being withdrawn. `has_left` tells whether that is over.
+  void leaving(std::uint64_t nonce, std::function<bool()> has_left) {
+    leaving_.emplace(nonce, std::move(has_left));
+  }
   // The operator deletes the key.
   void erase(const std::string& key);
   void shows(Shown& shown, std::shared_ptr<const DirectoryView> view);
@@ -104,7 +107,7 @@ class RegistryChecker {
   std::map<std::string, Address> addresses_;
   std::int64_t former_revision_ = 0;                  // the highest of the former clusters
   std::set<std::pair<std::uint64_t, LeaseId>> left_;  // the process and lease of each deleted key
-  std::set<std::uint64_t> leaving_;
+  std::map<std::uint64_t, std::function<bool()>> leaving_;
   bool operator_acts_ = false;
 };
 

@@ -71,7 +71,11 @@ void AnnouncingProcess::act() {
   const auto offer =
       offers_.begin() + static_cast<std::ptrdiff_t>(world_.random().below(offers_.size()));
   if (world_.chance(1, 4)) {
-    setting_.checker.leaving(offer->registration->announcer().nonce);
+    const auto has_left = [weak = std::weak_ptr(offer->registration)] {
+      const auto registration = weak.lock();
+      return !registration || registration->standing().state == RegistrationState::withdrawn;
+    };
+    setting_.checker.leaving(offer->registration->announcer().nonce, has_left);
     offer->registration->withdraw();
     offers_.erase(offer);
     return;

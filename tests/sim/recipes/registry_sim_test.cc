@@ -333,7 +333,7 @@ SimReport run_registry(std::uint64_t seed) {
 TEST(RegistrySimulation, HoldsUnderFaults) {
   expect_no_violation(200, run_registry,
                       {"announced", "taken over", "withdrawn", "views", "kept", "resumed",
-                       "restored", "wiped", "filled", "reused"});
+                       "restored", "wiped", "filled", "reused", "withdrawn again"});
 }
 
 TEST(RegistrySimulation, FindsEachPlantedBug) {
