@@ -250,6 +250,7 @@ void ElectionChecker::on_request(const Signal& request) {
     return;
   }
   count("preemptions");
+  preempted_at_ = server_.world().now();
   if (chosen_.contains(request.key)) fail("a preemption undoes an operator's hand-over");
   const Place* asker = snapshot_.find(request.to);
   if (asker == nullptr || !asker->entry || !asker->entry->settings.preempts) {
@@ -286,6 +287,7 @@ void ElectionChecker::on_new_head(const Snapshot& before) {
   if (request->by_operator) {
     chosen_.insert(key);
   } else if (head.entry && former.entry) {
+    preempted_at_ = head_since_;
     preemptions_in_a_row_ =
         in_a_row +
         (head.entry->settings.rank_changes || former.entry->settings.rank_changes ? 1 : 0);
@@ -325,12 +327,12 @@ void ElectionChecker::check_registry() {
   }
 }
 
-void ElectionChecker::check_settled() {
+void ElectionChecker::check_settled(Duration rest) {
   if (snapshot_.queue.empty()) return fail("nobody stands any more");
   const std::string& key = snapshot_.queue.front().kv.key;
   const ServiceState* leader = in_term(key);
   if (leader == nullptr || !leader->promoted || leader->stop) return fail("nobody leads any more");
-  if (server_.world().now() - head_since_ < 5s) return fail("the turn does not come to rest");
+  if (server_.world().now() - head_since_ < rest) return fail("the turn does not come to rest");
   if (snapshot_.pending_request() != nullptr) fail("a request is never answered");
   std::size_t alive = 0;
   for (const ServiceState& service : services_) {

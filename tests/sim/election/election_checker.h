@@ -72,8 +72,10 @@ class ElectionChecker {
   void on_restore(const ModelStore& backup);
   // After each event of the world.
   void check();
-  // Long after the last fault.
-  void check_settled();
+  // Long after the last fault. The leader must not have changed for the time `rest`.
+  void check_settled(Duration rest);
+  static constexpr Duration kRest = std::chrono::seconds(5);
+  bool has_just_seen_preemption() const { return server_.world().now() - preempted_at_ < kRest; }
   void fail(const std::string& what) { simulation_.fail(what); }
   void count(const std::string& what) { simulation_.count(what); }
 
@@ -124,6 +126,7 @@ class ElectionChecker {
   std::map<const ServiceState*, Instant> requeue_at_;
   int preemptions_in_a_row_ = 0;  // in which a changing rank took part
   Instant head_since_{};
+  Instant preempted_at_{};
   std::set<LeaseId> expired_;  // the store ends them within a second
 };
 

@@ -105,7 +105,12 @@ class ElectionSimulation final : public Simulation {
     weather_ = {};
     for (const auto& process : processes_) process->client().set_weather({});
     advance(kElectionSettling);
-    if (!failed()) checker_.check_settled();
+    // A preemptor's penalty can end just now. Its takeover must then be the last one.
+    if (!failed() && checker_.has_just_seen_preemption()) {
+      advance(kElectionSettling);
+      if (!failed()) checker_.check_settled(kElectionSettling - ElectionChecker::kRest);
+    }
+    if (!failed()) checker_.check_settled(ElectionChecker::kRest);
     return report;
   }
 
