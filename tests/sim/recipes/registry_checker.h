@@ -31,8 +31,8 @@ struct Shown {
 // Checks the store's history, and what directories show, against the promises.
 //
 // - Nobody overwrites or deletes what a process that began later has announced.
-// - A process that withdraws an instance that gets requests announces first that it leaves. That does
-//   not hold for a key that a restore brings back after the withdrawal.
+// - A process that withdraws an instance that gets requests announces first that it leaves. That
+//   does not hold for a key that a restore brings back after the withdrawal.
 // - Each view is the store's registry at the view's revision, but for instances that are missing
 //   and marked so. No view is of an earlier revision or cluster than the one before.
 // - A service does not become empty unless its instances said that they left.
