@@ -3,6 +3,7 @@ import json
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -15,11 +16,15 @@ from rig import BIN, PEERS, Process, get
 JAR, GO, LIBRARIES = PEERS / "consul-spring.jar", PEERS / "consul-go", PEERS / "consul-python"
 
 
+def manual_file(name: str) -> str:
+    [text] = re.findall(rf"<!-- file: {re.escape(name)} -->\n```\w+\n(.*?)```",
+                        (HERE / "../../../docs/agent.md").read_text(), re.S)
+    return str(text)
+
+
 class Clients(EnvoyRig):
     def start_spring(self, port: int) -> Process:
-        [properties] = re.findall(r"<!-- file: application.properties -->\n```\w+\n(.*?)```",
-                                  (HERE / "../../../docs/agent.md").read_text(), re.S)
-        (self.folder / "application.properties").write_text(properties)
+        (self.folder / "application.properties").write_text(manual_file("application.properties"))
         process = self.start(shutil.which("java") or "java", "-XX:TieredStopAtLevel=1", "-jar", JAR,
                              "--spring.application.name=web", "--server.address=127.0.0.1", f"--server.port={port}",
                              f"--spring.cloud.consul.port={self.bridge_ports['8500']}", *(
@@ -30,6 +35,14 @@ class Clients(EnvoyRig):
             self.assertTrue(process.poll() is None and time.monotonic() < deadline, self.recent())
             time.sleep(0.5)
         return process
+
+    def stop_spring(self, process: Process, port: int) -> None:
+        """Does what systemd does with the manual's ExecStop line."""
+        line = manual_file("stop.conf").removeprefix("ExecStop=-").replace("web-8080", f"web-{port}")
+        words = line.replace(":8500/", f":{self.bridge_ports['8500']}/").split()
+        subprocess.run([*words, "--noproxy", "*"], check=True, timeout=60)
+        process.terminate()
+        process.wait()
 
     def comes_to(self, names: set[str]) -> None:
         for port in self.gateways:
@@ -101,8 +114,7 @@ class Clients(EnvoyRig):
         store.send_signal(signal.SIGCONT)
         self.comes_to(set(ports))
 
-        spring.terminate()
-        spring.wait()
+        self.stop_spring(spring, ports["spring"])
         self.assertEqual(get(ports["go"], "/leave", "POST")[0], 200, self.recent())
         self.comes_to({"python"})
         stop.set()
