@@ -38,9 +38,11 @@ class Clients(EnvoyRig):
 
     def stop_spring(self, process: Process, port: int) -> None:
         """Does what systemd does with the manual's ExecStop line."""
-        line = manual_file("stop.conf").removeprefix("ExecStop=-").replace("web-8080", f"web-{port}")
-        words = line.replace(":8500/", f":{self.bridge_ports['8500']}/").split()
-        subprocess.run([*words, "--noproxy", "*"], check=True, timeout=60)
+        agent_port = self.bridge_ports["8500"]
+        line = manual_file("stop.conf").partition("ExecStop=-")[2]
+        self.assertIn(f"web-{port}", json.loads(get(agent_port, "/v1/agent/services")[1]))
+        subprocess.run(line.replace("web-8080", f"web-{port}").replace(":8500/", f":{agent_port}/").split(), check=True)
+        self.assertNotIn(f"web-{port}", json.loads(get(agent_port, "/v1/agent/services")[1]))
         process.terminate()
         process.wait()
 
@@ -121,5 +123,11 @@ class Clients(EnvoyRig):
         thread.join()
         print(f"{len(answers)} requests", file=sys.stderr)
         self.assertEqual([each for each in answers if each[0] != 200], [], self.recent())
+
+        # Without the manual's line, Spring deregisters by itself.
+        spring = self.start_spring(ports["spring"])
+        self.comes_to({"python", "spring"})
+        spring.terminate()
+        spring.wait()
         self.assertEqual(get(ports["python"], "/leave", "POST")[0], 200, self.recent())
         self.until("an empty service", lambda: self.output("get", "--prefix", "+svc/") == "")
