@@ -1,6 +1,5 @@
 """Consul's real clients register with `conclave catalog --agent`, and get requests through Traefik and Envoy."""
 import json
-import re
 import shutil
 import signal
 import subprocess
@@ -10,21 +9,15 @@ import time
 import urllib.request
 
 from envoy_rig import EnvoyRig
-from manual_gateways import HERE
+from manual_gateways import HERE, manual_file
 from rig import BIN, PEERS, Process, get
 
 JAR, GO, LIBRARIES = PEERS / "consul-spring.jar", PEERS / "consul-go", PEERS / "consul-python"
 
 
-def manual_file(name: str) -> str:
-    [text] = re.findall(rf"<!-- file: {re.escape(name)} -->\n```\w+\n(.*?)```",
-                        (HERE / "../../../docs/agent.md").read_text(), re.S)
-    return str(text)
-
-
 class Clients(EnvoyRig):
     def start_spring(self, port: int) -> Process:
-        (self.folder / "application.properties").write_text(manual_file("application.properties"))
+        (self.folder / "application.properties").write_text(manual_file("application.properties", "agent.md"))
         process = self.start(shutil.which("java") or "java", "-XX:TieredStopAtLevel=1", "-jar", JAR,
                              "--spring.application.name=web", "--server.address=127.0.0.1", f"--server.port={port}",
                              f"--spring.cloud.consul.port={self.bridge_ports['8500']}", *(
@@ -39,9 +32,9 @@ class Clients(EnvoyRig):
     def stop_spring(self, process: Process, port: int) -> None:
         """Does what systemd does with the manual's ExecStop line."""
         agent_port = self.bridge_ports["8500"]
-        line = manual_file("stop.conf").partition("ExecStop=-")[2]
+        line = self.localized(manual_file("stop.conf", "agent.md")).partition("ExecStop=-")[2]
         self.assertIn(f"web-{port}", json.loads(get(agent_port, "/v1/agent/services")[1]))
-        subprocess.run(line.replace("web-8080", f"web-{port}").replace(":8500/", f":{agent_port}/").split(), check=True)
+        subprocess.run(line.replace("web-8080", f"web-{port}").split(), check=True)
         self.assertNotIn(f"web-{port}", json.loads(get(agent_port, "/v1/agent/services")[1]))
         process.terminate()
         process.wait()

@@ -1,13 +1,8 @@
 """Starts real Envoy behind `conclave xds`, with the generated bootstrap file or with the file of docs/xds.md."""
 import re
 
-from manual_gateways import HERE, ManualGateways
+from manual_gateways import ManualGateways, manual_file
 from rig import PEERS, Process
-
-
-def manual_file(name: str) -> str:
-    [text] = re.findall(rf"<!-- file: {name} -->\n```yaml\n(.*?)```", (HERE / "../../../docs/xds.md").read_text(), re.S)
-    return str(text)
 
 
 class EnvoyRig(ManualGateways):
@@ -40,4 +35,4 @@ class EnvoyRig(ManualGateways):
         port = self.port()
         ports = {"8080": port, "18000": self.xds_ports[0]}
         return self.start_envoy(port, "yaml", re.sub(r"(?<=port_value: )\d+", lambda number: str(ports[number[0]]),
-                                                     text or manual_file("envoy.yaml")))
+                                                     text or manual_file("envoy.yaml", "xds.md")))

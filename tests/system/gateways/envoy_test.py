@@ -6,8 +6,8 @@ import re
 import socket
 import sys
 
-from envoy_rig import EnvoyRig, manual_file
-from manual_gateways import HERE
+from envoy_rig import EnvoyRig
+from manual_gateways import HERE, manual_file
 from promise_test import WAYS, Promise
 from rig import BIN, Process, get
 
@@ -28,7 +28,7 @@ def ask(port: int, host: str = "web", path: str = "/", **headers: str) -> str:
 class Envoy(EnvoyRig, Promise):
     def own_file_with_envoys_defaults(self) -> int:
         """Such a cluster keeps an endpoint that is only left out, and panics when its last one is unhealthy."""
-        text = manual_file("envoy.yaml")
+        text = manual_file("envoy.yaml", "xds.md")
         self.assertIn("ignore_health_on_host_removal: true", text)
         return self.own_file(text.replace("ignore_health_on_host_removal: true", ""))
 
@@ -115,8 +115,8 @@ class Envoy(EnvoyRig, Promise):
         self.start_store(BIN / "conclaved")
         self.instance("web", "a", "--version", 1, "--meta", "team=shop")
         self.instance("web", "b", "--version", 2, "--tag", "new", "--tag", "canary")
-        text = re.sub(r" +- match: .*\n.*\n", manual_file("routes.yaml"), manual_file("envoy.yaml"))
-        own_cluster = text + manual_file("subsets.yaml")
+        text = re.sub(r" +- match: .*\n.*\n", manual_file("routes.yaml", "xds.md"), manual_file("envoy.yaml", "xds.md"))
+        own_cluster = text + manual_file("subsets.yaml", "xds.md")
         generated_cluster = (text.split("  - name: web\n")[0]
                              .replace("dynamic_resources:\n", "dynamic_resources:\n  cds_config: {ads: {}}\n")
                              .replace("route_config:\n", "route_config:\n            validate_clusters: false\n"))

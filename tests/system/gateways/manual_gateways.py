@@ -14,6 +14,11 @@ CONDA = (PEERS / "../../conda/bin").resolve()
 NGINX_PATHS = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
 
 
+def manual_file(name: str, page: str) -> str:
+    [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
+    return str(text)
+
+
 class ManualGateways(Rig):
     """Each method that is named after a configuration starts it, and returns the gateway's port."""
 
@@ -39,9 +44,8 @@ class ManualGateways(Rig):
 
     def configure(self, name: str, folder: str = ".", before: str = "", page: str = "gateways.md") -> int:
         """Writes the manual's file with this test's ports, and returns that of the gateway."""
-        [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
         port = self.port()
-        (self.folder / folder / name).write_text(before + self.localized(text, port))
+        (self.folder / folder / name).write_text(before + self.localized(manual_file(name, page), port))
         return port
 
     def command(self, verb: str, page: str) -> tuple[str, ...]:
