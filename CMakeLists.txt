@@ -3,7 +3,7 @@ if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   # Only a default, which has to be set before project() sets -O3. CONCLAVE_CHECK stays on in every build.
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG" CACHE STRING "Flags used by the CXX compiler during RELEASE builds.")
 endif()
-project(conclave VERSION 0.10.0 LANGUAGES CXX)
+project(conclave VERSION 0.11.0 LANGUAGES CXX)
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"

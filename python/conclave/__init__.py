@@ -33,7 +33,7 @@ from ._registry import Instance, Registration, Service
 from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, Work
 from ._views import Changes
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 __all__ = [
     "AddOutcome",
