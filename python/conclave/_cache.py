@@ -26,7 +26,6 @@ _MASK = 15
 
 _RETRY_PAUSE_S = 1.0
 _REFUSAL_PAUSE_MAX_S = 30.0
-_POLL_PAUSE_S = 0.1
 _CATCH_UP_MAX_S = 1.5
 _OUTAGE_MEMORY_S = 1  # how long a forked process trusts that its parent's outage still lasts
 _forked_at = -math.inf
@@ -164,7 +163,6 @@ class _Follower:
         self._request = {"op": "cache", "name": self._name, **keys}
         self._child: Child | None = None
         self._closed = Flag()
-        self._polls = False
         write_listeners.add(self._note_write)
         threading.Thread(target=self._run, name="conclave-cache", daemon=True).start()
 
@@ -226,13 +224,8 @@ class _Follower:
 
     def _next_answer(self) -> Message:
         request: Message = {**self._request, "seen": self.view._version}
-        if self._polls:
-            self._closed.wait(_POLL_PAUSE_S)
-        elif self.view._version:
-            wait = {"wait": True, "while_current" if self.view.current else "while_stale": True}
-            with suppress(InvalidArgument):
-                return self.link.call({**request, **wait}, self._note_child).answer
-            self._polls = True  # The child of release 0.7 cannot wait for an outage.
+        if self.view._version:
+            request |= {"wait": True, "while_current" if self.view.current else "while_stale": True}
         return self.link.call(request, self._note_child).answer
 
     def _note_child(self, ticket: Ticket) -> None:

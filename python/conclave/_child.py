@@ -12,6 +12,7 @@ import io
 import itertools
 import json
 import os
+import re
 import select
 import subprocess
 import sys
@@ -29,6 +30,7 @@ from ._programs import HOW_TO_GET
 Message = dict[str, Any]
 
 _PROTOCOL = 1
+_OLDEST_RELEASE = (0, 10)
 _LINE_MAX_BYTES = 4 << 20
 _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
@@ -165,7 +167,6 @@ class Child:
             raise
         # Unlike a bare descriptor, a file knows when another thread has closed it.
         self._wake = io.FileIO(wake, "w", closefd=False)
-        # An earlier `conclave` refuses these requests, and works without them.
         self.send(self.ticket(), {"op": "log"})
         self.send(self.ticket(), {"op": "report_changes"})
         _children.add(self)
@@ -236,8 +237,7 @@ class Child:
         release = self.ticket()
         release.ends = ticket
         ticket.over._set()
-        # An earlier `conclave` refuses the fields that it does not know.
-        ending = {"outcome": outcome} if outcome else {}
+        ending = {"outcome": outcome}
         if outcome == "failed":
             ending["reason"] = reason[:1000].encode(errors="backslashreplace").decode()
         self.send(release, {"op": "release", "of": ticket.id, **ending})
@@ -341,7 +341,7 @@ class Child:
         for fd in (self._output, self._errors, self._woken):
             poll.register(fd, select.POLLIN)
         while not self._ended and not self.is_unused:
-            poll.register(self._input, select.POLLOUT if self._unsent else 0)
+            poll.register(self._input, select.POLLOUT if self._may_write() else 0)
             left_ms = (self._valid_until_ns - _now_ns()) / 1e6 if self._holds else 1000
             ready = dict(poll.poll(min(max(left_ms, 0), 1000)))
             if self._ended:
@@ -421,9 +421,13 @@ class Child:
                     self._handle(line)
         return count
 
+    def _may_write(self) -> bool:
+        """A program that we refuse must not have carried out a request."""
+        return self._has_greeted and bool(self._unsent)
+
     def _write(self) -> None:
         with suppress(BlockingIOError):
-            while self._unsent:
+            while self._may_write():
                 del self._unsent[: os.write(self._input, self._unsent)]
 
     def _handle(self, line: bytearray) -> None:
@@ -463,6 +467,9 @@ class Child:
     def _greet(self, line: bytearray) -> None:
         with suppress(ValueError, KeyError, TypeError):
             hello = json.loads(line)
+            if refusal := self._refusal_of(hello["release"]):
+                self._end("program", refusal)
+                return
             if hello["protocol"] == _PROTOCOL:
                 self._silence_max_ns = max(hello["ttl_ms"], 5000) * 10**6
                 self._has_greeted = True
@@ -478,12 +485,16 @@ class Child:
             return "child_ended", f"the child process conclave {how}" + (said and f": {said}")
         if status not in (1, _USAGE_STATUS):
             return "program", f"{self._program} does not start: {said}"
-        asked = subprocess.run(
-            [self._program, "pipe", "--help"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
-        if asked.returncode != 0:
-            return "program", f"{self._program} is too old for this package. {HOW_TO_GET}"
-        return "settings", said
+        version = subprocess.run([self._program, "version"], capture_output=True).stdout
+        refusal = self._refusal_of(version.decode(errors="replace"))
+        return ("program", refusal) if refusal else ("settings", said)
+
+    def _refusal_of(self, version: str) -> str | None:
+        release = re.search(r"(\d+)\.(\d+)", version)
+        if not release or (int(release[1]), int(release[2])) >= _OLDEST_RELEASE:
+            return None
+        needed = ".".join(map(str, _OLDEST_RELEASE))
+        return f"{self._program} is release {release[0]}. Upgrade it to {needed} or later first."
 
     def _reap(self) -> int:
         try:

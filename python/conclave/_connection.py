@@ -69,7 +69,6 @@ def connect(
         if path := path or environment.get(f"CONCLAVE_{name}"):
             environment[f"CONCLAVE_{name}"] = os.path.abspath(path)
     command = [_programs.find("conclave", program), "pipe", f"--ttl={milliseconds('ttl', ttl)}ms"]
-    # An earlier `conclave` refuses the flag, but would ignore the variable and use the wrong keys.
     if namespace := environment.get("CONCLAVE_NAMESPACE") or namespace:
         command.append(f"--namespace={namespace}")
     elif namespace == "":
@@ -152,14 +151,10 @@ class Connection(Transactions):
             "limit": limit,
             "weight": weight,
             "label": label,
+            "initial_limit": initial_limit,
+            "transient": transient,
+            "run": id,
         }
-        # An earlier `conclave` refuses the fields that it does not know.
-        if initial_limit is not None:
-            request["initial_limit"] = initial_limit
-        if transient:
-            request["transient"] = True
-        if id is not None:
-            request["run"] = id
         return Semaphore(self._link, f"a permit of {name}", request, timeout, heartbeat, stop)
 
     def tasks(
@@ -247,7 +242,6 @@ class Connection(Transactions):
             "tags": _tags_of(tags),
             "metadata": dict(metadata or {}),
         }
-        # An earlier `conclave` refuses the field.
         if keep_missing is not None:
             # min() turns math.inf into a number. Without a number, the default would apply.
             selector["keep_missing_ms"] = milliseconds("keep_missing", min(keep_missing, 2**62))

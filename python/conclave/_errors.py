@@ -96,26 +96,6 @@ def error_of(op: str, code: str, message: str) -> Error:
         return NoInstance(message)
     if op in ("take", "retry_tasks") and code == "not_found":
         return NoTask(message)
-    if op in ("take", "add_tasks") and message.startswith("op must name"):
-        return ProgramError("a task queue needs release 0.9 or later of the program conclave")
-    if op in ("queue_status", "retry_tasks") and message.startswith("op must name"):
-        return ProgramError(
-            "status(), wait() and retry() need release 0.10 or later of the program conclave"
-        )
-    if (op, code) == ("counters", "invalid_argument"):
-        return ProgramError("counters need release 0.6 or later of the program conclave")
-    if (op, code) == ("cache", "invalid_argument") and message.startswith("op must name"):
-        return ProgramError("a cache needs release 0.7 or later of the program conclave")
-    if op == "commit_and_release" and message.startswith("op must name"):
-        return ProgramError("commit_and_release needs release 0.8 or later of the program conclave")
-    if op in ("publish", "leader_view") and message.startswith("op must name"):
-        return ProgramError(
-            "publish() and view() need release 0.9 or later of the program conclave"
-        )
-    if message.endswith('has no field "keep_missing_ms"'):
-        return ProgramError("keep_missing needs release 0.10 or later of the program conclave")
-    if op in ("read", "commit", "await_change") and message.startswith("op must name"):
-        return ProgramError("transactions need release 0.10 or later of the program conclave")
     is_write = op in WRITES
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)

@@ -346,7 +346,6 @@ class Contender(Generic[H]):
     """
 
     _hold_type: type[H]
-    _stop: Stop | None = None  # Release 0.9 has pickled none.
 
     def __init__(
         self,
@@ -370,9 +369,6 @@ class Contender(Generic[H]):
 
     def __getstate__(self) -> Message:
         return {**self.__dict__, "_blocks": [], "_acquired": {}}
-
-    def __setstate__(self, state: Message) -> None:
-        self.__dict__.update(state, _acquired={})  # Release 0.4 has pickled none.
 
     def _labelled_request(self) -> Message:
         if self._request.get("label", "") is not None:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, NamedTuple, Optional
 
 from ._child import Child, Message, Ticket, may_wait
-from ._errors import Error, InvalidArgument, ProgramError
+from ._errors import Error, InvalidArgument
 from ._flag import Flag, Stop
 from ._link import Link, answer_of
 from ._monitoring import log
@@ -49,12 +49,6 @@ def _instances_of(answer: Message) -> tuple[Instance, ...]:
     return tuple(_instance_of(each) for each in answer["instances"])
 
 
-def _currency_of(answer: Message) -> bool:
-    if "current" not in answer:
-        raise ProgramError("is_current() needs release 0.10 or later of the program conclave")
-    return bool(answer["current"])
-
-
 class Service(Viewer):
     """The instances of a service that get requests.
 
@@ -79,10 +73,10 @@ class Service(Viewer):
 
         A forked process that cannot reach the cluster inherits the instances that its parent knew.
         """
-        return _currency_of(self._call({"op": "instances"}, self._selector))
+        return bool(self._call({"op": "instances"}, self._selector)["current"])
 
     async def is_current_async(self) -> bool:
-        return _currency_of(await self._call_async({"op": "instances"}, self._selector))
+        return bool((await self._call_async({"op": "instances"}, self._selector))["current"])
 
     def pick(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
         """One instance, at random by weight, or the same one for the same `key`.
@@ -104,11 +98,7 @@ class Service(Viewer):
         return [self._selector]
 
     def _pick_request(self, key: str | None, tried: Iterable[str]) -> Message:
-        request: Message = {"op": "pick", "key": key}
-        # An earlier `conclave` refuses the field, even if the list is empty.
-        if ids := [tried] if isinstance(tried, str) else list(tried):
-            request["tried"] = ids
-        return request
+        return {"op": "pick", "key": key, "tried": [tried] if isinstance(tried, str) else [*tried]}
 
 
 class Registration:
@@ -251,9 +241,7 @@ class Registration:
         request = {"op": "announced", "service": self._request["service"], "instance": self._id}
         child.send(ticket, request)
         yield ticket.answered, self._drain
-        # An earlier `conclave` refuses the operation, and the takeover then has to be believed.
-        is_refused = ticket.answer.get("error", {}).get("code") == "invalid_argument"
-        if not ticket.answer.get("announced") and not is_refused:
+        if not ticket.answer.get("announced"):
             yield Flag(), drained_at - time.monotonic()
 
     def _check(self, ticket: Ticket, op: str) -> None:

@@ -119,7 +119,6 @@ class Viewer:
                 child.view_users[name] = child.view_users.get(name, 0) + 1
             if name not in child.copied_views:
                 child.copied_views.add(name)
-                # An earlier `conclave` refuses this request, and works without it.
                 request = {"op": f"copy_{self._kind}", "as": name, **view}
                 try:
                     child.send(child.ticket(), {**request, **child.copies.get(name, {})})

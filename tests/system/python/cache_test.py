@@ -307,28 +307,12 @@ class Cost(Caching):
             """))
         self.succeed(program)
 
-    def test_a_burst_of_an_earlier_package_gets_no_key_again(self) -> None:
+    def test_a_burst_of_reads_that_do_not_wait_gets_no_key_again(self) -> None:
         request = {"op": "cache", "name": "n", "key": "config/", "prefix": True}
         request["seen"] = self.c._link.call(request).answer["version"]
         self.assertEqual([self.c._link.call(request).answer["changes"] for _ in range(200)], [{}] * 200)
-
-    def test_a_program_that_cannot_wait_for_an_outage_is_polled(self) -> None:
-        script = self.folder / "old"
-        script.write_text(f"#!/bin/sh\nsed -u s/while_/unknown_/ | {BIN}/conclave \"$@\"\n")
-        script.chmod(0o755)
-        self.cache = self.connect(program=script).cache("config/", prefix=True)
-        self.catch_up(self.keys)
-        self.c.put("config/a", "2")
-        self.catch_up({**self.keys, "config/a": b"2"})
 
     def test_a_dropped_cache_leaves_no_thread(self) -> None:
         self.cache.view()
         del self.cache
         self.until("its end", lambda: all(thread.name != "conclave-cache" for thread in threading.enumerate()))
-
-    def test_an_old_program_is_named(self) -> None:
-        script = self.folder / "old"
-        script.write_text(f"#!/bin/sh\nsed -u 's/\"op\": \"cache\"/\"op\": \"unknown\"/' | {BIN}/conclave \"$@\"\n")
-        script.chmod(0o755)
-        with self.assertRaisesRegex(conclave.ProgramError, "release 0.7"):
-            self.connect(program=script).cache("k").view()

@@ -19,13 +19,6 @@ class Connection(PythonRig):
                 self.assertEqual(cache.view()["key"], f"in {prefix}".encode())
         del os.environ["CONCLAVE_NAMESPACE"]
 
-    def test_a_program_that_knows_no_namespace_is_not_used(self) -> None:
-        earlier = self.folder / "earlier"
-        earlier.write_text(f"#!/bin/sh\ncase $* in *--namespace*) echo 'Error: unknown flag --namespace' >&2; exit 123; esac\n"
-                           f"unset CONCLAVE_NAMESPACE; exec {BIN}/conclave \"$@\"\n")
-        earlier.chmod(0o755)
-        self.assertRaisesRegex(conclave.Error, "--namespace", self.connect(program=earlier, namespace="/a/").put, "key", "value")
-
     def test_a_dropped_namespace_is_logged(self) -> None:
         (self.folder / "settings").write_text("CONCLAVE_NAMESPACE=/a/\n")
         os.environ["CONCLAVE_SETTINGS_FILE"] = str(self.folder / "settings")

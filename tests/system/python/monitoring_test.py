@@ -76,7 +76,7 @@ class StandIn(PythonRig):
         self.script = self.folder / "conclave"
         self.script.write_text(f"""#!{PYTHON} -u
 import json, sys
-print('{{"event":"hello","protocol":1,"ttl_ms":600000}}')
+print('{{"event":"hello","protocol":1,"release":"0.10.0","ttl_ms":600000}}')
 for request in map(json.loads, sys.stdin):
     answer = {{"error": {{"code": "invalid_argument", "message": "no such operation"}}}}
     if request["op"] == "get":
@@ -127,6 +127,5 @@ for request in map(json.loads, sys.stdin):
         # Each of at most two threads had taken one event before the main thread ended.
         self.assertLessEqual(said.count("an event"), 2)
 
-    def test_counters_name_an_old_program_or_a_wrong_setting(self) -> None:
-        self.assertRaisesRegex(conclave.ProgramError, "0.6 or later", self.connect(program=self.script).counters)
+    def test_counters_name_a_wrong_setting(self) -> None:
         self.assertRaisesRegex(conclave.InvalidArgument, "ttl", self.connect(ttl=0).counters)

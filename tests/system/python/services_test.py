@@ -27,17 +27,3 @@ class MissingInstances(PythonRig):
     def test_a_wrong_time_is_named(self) -> None:
         for time in -1, math.nan:
             self.assertRaisesRegex(conclave.InvalidArgument, "keep_missing", self.connect().service, "web", keep_missing=time)
-
-    def earlier_program(self) -> pathlib.Path:
-        """Refuses the field in the words of release 0.9, because it gets the field under another name."""
-        script = self.folder / "earlier"
-        script.write_text(f"#!/bin/sh\nsed -u s/keep_missing_ms/unknown_ms/ | {BIN}/conclave \"$@\" | sed -u s/unknown_ms/keep_missing_ms/\n")
-        script.chmod(0o755)
-        return script
-
-    def test_a_program_that_cannot_honour_the_time_is_named(self) -> None:
-        c = self.connect(program=self.earlier_program())
-        self.assertEqual(c.service("web").instances(), ())
-        web = c.service("web", keep_missing=0)
-        for call in web.instances, web.pick, iter(web.follow()).__next__:
-            self.assertRaisesRegex(conclave.ProgramError, "keep_missing needs release 0.10", call)

@@ -171,14 +171,6 @@ class Tasks(PythonRig):
             self.tasks.take(timeout=60).finish()
             self.assertEqual(end.result().finished, 1)
 
-    def test_an_old_program_is_named(self) -> None:
-        script = self.folder / "old"
-        script.write_text(f"#!/bin/sh\nsed -uE 's/queue_status|retry_tasks/unknown/' | {BIN}/conclave \"$@\"\n")
-        script.chmod(0o755)
-        tasks = self.connect(program=script).tasks("q")
-        for call in (tasks.status, tasks.wait, tasks.retry):
-            self.assertRaisesRegex(conclave.ProgramError, "release 0.10", call)
-
     def test_a_task_that_is_always_put_back_lets_the_others_finish(self) -> None:
         self.tasks.add_many(["stuck", "b", "c"])
         others, deadline = [], time.monotonic() + 60

@@ -87,11 +87,6 @@ class Transactions(PythonRig):
         (self.folder / "wrapped").chmod(0o755)
         return self.folder / "wrapped"
 
-    def test_an_earlier_program_is_named(self) -> None:
-        c = self.connect(program=self.wrapped(f"""sed -uE 's/"(read|commit)"/"unknown"/' | {BIN}/conclave "$@" """))
-        self.assertRaisesRegex(conclave.ProgramError, "release 0.10", c.read, "k")
-        self.assertRaisesRegex(conclave.ProgramError, "release 0.10", c.commit, {"k": "v"})
-
     def test_a_commit_is_not_repeated_if_the_child_dies_with_its_answer(self) -> None:
         c = self.connect(program=self.wrapped(f'exec {BIN}/conclave "$@" > >(sed -u /committed/d)'))
         with concurrent.futures.ThreadPoolExecutor() as pool:
