@@ -350,6 +350,26 @@ store_recipes_of_0_9() {
   "${on_machine[@]}" staged conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --id rebooting --reboot -- true
 }
 
+# shellcheck disable=SC2016  # the inner shells have the variables
+store_recipes_of_0_10() {
+  # A second batch of four tasks, of which one has finished, one was removed, one has failed with a kept error, and one waits.
+  local work=(conclave tasks work photos --ttl 24h --until-empty --retries 0 --keep-errors)
+  conclave tasks add photos old-1.jpg old-2.jpg
+  "${work[@]}" -- true
+  conclave tasks add photos good.jpg corrupt.jpg unwanted.jpg put-back.jpg
+  conclave tasks remove photos unwanted.jpg
+  "${work[@]}" -- sh -c '[ "$CONCLAVE_TASK_ID" = good.jpg ] && exit; conclave tasks pause photos; echo "no JPEG: é" >&2; exit 3' &
+  await shows corrupt.jpg tasks list photos --state failed
+  kill $!
+  wait $! || true
+  conclave tasks resume photos
+  # A missing command puts its task back. The record counts how often that has happened in a row.
+  for _ in 1 2 3 4; do "${work[@]}" -- ./missing 2> /dev/null || true; done
+  await shows quick_put_backs=4 get +tasks/photos/task/put-back.jpg
+  conclave silence add queue photos failed --duration 365d --reason 'the camera is broken'
+  await shows origin.0= get --prefix +silence/
+}
+
 store_accounts() {
   conclave user add root:secret
   conclave user add ann:secret
@@ -454,6 +474,10 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record discover web --namespace /staging/
     record tasks list videos --namespace /staging/
     record rollout status upgrades --namespace /staging/
+  fi
+  if ((minor >= 10)); then
+    record tasks list photos
+    record tasks show photos corrupt.jpg
   fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.

@@ -237,6 +237,7 @@ class SamplesSince06 : public Samples {};
 class SamplesSince07 : public Samples {};
 class SamplesSince08 : public Samples {};
 class SamplesSince09 : public Samples {};
+class SamplesSince010 : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -267,6 +268,8 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince07, Combine(since("0.7"), Values("kille
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince08, Combine(since("0.8"), Values("killed")),
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince09, Combine(since("0.9"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince010, Combine(since("0.10"), Values("killed")),
                          name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
@@ -656,6 +659,28 @@ TEST_P(SamplesSince09, AHostFindsTheStateFileOfItsNamespace) {
   EXPECT_EQ(rebooted.status, 0) << rebooted.output;
   EXPECT_THAT(run("rollout status upgrades --namespace /staging/ -w json").output,
               HasSubstr(R"("outcome":"succeeded")"));
+}
+
+TEST_P(SamplesSince010, ABatchGoesOnCountingAndKeepsItsErrorUntilTheRetrySucceeds) {
+  EXPECT_THAT(run("tasks show photos corrupt.jpg").output, HasSubstr("no JPEG: é"));
+  ASSERT_EQ(run("tasks retry photos --all").status, 0);
+  const Ended worked = run("tasks work photos --until-empty", "true");
+  EXPECT_EQ(worked.status, 0) << worked.output;
+  EXPECT_EQ(json::parse(run("tasks list photos -w json").output).at("finished"), 3);
+  EXPECT_EQ(run("get --prefix +tasks/photos/output/").output, "");
+}
+
+TEST_P(SamplesSince010, ASilenceCoversOnlyTheTaskThatHadFailed) {
+  EXPECT_THAT(run("status --all").output, HasSubstr("the camera is broken"));
+  const auto reports_photos = [this] {
+    const json problems = json::parse(run("status -w json").output).at("attention");
+    return std::ranges::any_of(problems, [](const json& each) {
+      return each.at("name") == "photos" && each.at("kind") == "failed" && each.at("problem");
+    });
+  };
+  EXPECT_FALSE(reports_photos());
+  run("tasks work photos --until-empty --retries 0", "false");
+  EXPECT_TRUE(reports_photos());
 }
 
 }  // namespace
