@@ -24,7 +24,7 @@ help:
 	@echo "make bench       build, then measure against etcd (an hour on a quiet machine)"
 	@echo "make bench-failover  measure PostgreSQL's failovers beside Patroni's (a quiet machine; needs root)"
 	@echo "make check-long  the tests that take longer; PART=… runs one of those that scripts/check_long.sh lists"
-	@echo "make check-releases  the last release's own tests on today's programs (needs root); RELEASE=COMMIT, ONLY=PATTERN"
+	@echo "make check-releases  the examples of the last release's manual on today's product (needs root)"
 	@echo "make check-platforms  build and test elsewhere; PART=… runs one of: $(PLATFORMS)"
 	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
 
@@ -134,11 +134,10 @@ check-long: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS)
 	@scripts/check_long.sh $(BUILD) $(PART)
 
-# Some of the tests: make check-releases ONLY=rollout_drains, or ONLY=manual_examples/lock.md for some of a test's cases
 check-releases: build
-	@scripts/setup.sh releases
+	@scripts/setup.sh test
 	@test -e $(BUILD)/peers || ln -s $(CURDIR)/build/peers $(BUILD)/peers
-	@JOBS=$(JOBS) tests/releases/own_tests.py $(BUILD) $(or $(RELEASE),$(LAST_RELEASE)) '$(value ONLY)'
+	@tests/releases/last_manual.py $(BUILD) $(LAST_RELEASE)
 
 check-platforms: build
 	@failed=; for part in $(or $(PART),$(PLATFORMS)); do \

@@ -8,7 +8,6 @@
 #   scripts/setup.sh quick    packages for the build and `make test`
 #   scripts/setup.sh test     also those for `make test-all`, and the system's etcd
 #   scripts/setup.sh chaos    what the tests need, and Envoy
-#   scripts/setup.sh releases   what the tests need, and Gunicorn for those of the last release
 #   scripts/setup.sh package  packages for the build and `make package`
 #   scripts/setup.sh wheel    packages for the build and `make wheel`
 #   scripts/setup.sh bench    packages for the build and the benchmarks, every etcd, with Go River, and with Java and Maven ZooKeeper
@@ -47,8 +46,7 @@ case "$what" in
   demo)
     peers=(nginx:sbin/nginx "${redis[@]}")
     ;;
-  test | chaos | releases)
-    if [ "$what" = releases ]; then packages+=(gunicorn); fi
+  test | chaos)
     peers+=(nginx:sbin/nginx haproxy:sbin/haproxy socat:bin/socat prometheus:bin/prometheus "${redis[@]}")
     peers+=(promtool:bin/promtool) # since Debian 13, it is not in the package prometheus
     peers+=(openssh-server:sbin/sshd sudo:bin/sudo) # for the test at a terminal, which also needs the next two
@@ -61,7 +59,6 @@ case "$what" in
     packages+=(python3-pip python3-venv python3-pytest) # for the Python package
     optional+=(python3-etcd3gw) # for the manual
     packages+=(shellcheck) # for the test of scripts/lint.sh
-    packages+=(universal-ctags) # to compare the public headers with those of the releases
     command -v node >/dev/null || optional+=(nodejs)
     optional+=(chromium chromium-driver fonts-inter) # for the console
     ;;
@@ -110,7 +107,7 @@ case "$what" in
     wants_current_etcd=true
     ;;
   *)
-    echo "setup: '$what' is neither build, quick, demo, test, chaos, releases, bench, bench-failover, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
+    echo "setup: '$what' is neither build, quick, demo, test, chaos, bench, bench-failover, package, wheel, lint, tidy, fuzz, arm64, platforms, peers nor long" >&2
     exit 2
     ;;
 esac

@@ -6,9 +6,10 @@ endif()
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS releases/releases.txt)
 file(STRINGS releases/releases.txt release_lines REGEX "^[0-9]")
-list(TRANSFORM release_lines REPLACE " .*" "" OUTPUT_VARIABLE CONCLAVE_RELEASE_VERSIONS)
-list(TRANSFORM release_lines REPLACE "^[^ ]+ +([^ ]+).*" "\\1" OUTPUT_VARIABLE CONCLAVE_RELEASE_COMMITS)
-list(GET CONCLAVE_RELEASE_COMMITS -1 CONCLAVE_LAST_RELEASE)
+list(GET release_lines -1 last_release)
+separate_arguments(last_release)
+list(GET last_release 0 CONCLAVE_LAST_VERSION)
+list(GET last_release 1 CONCLAVE_LAST_COMMIT)
 
 # Every folder below that has a CMakeLists.txt holds tests of one kind; see ARCHITECTURE.md.
 file(GLOB test_lists CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*/CMakeLists.txt

@@ -29,7 +29,7 @@ chaos_test(chaos_week_42 long 2400 --week now --seed 42 --seeds 2)
 chaos_test(chaos_hour long 5400 --week now --seed 41 --minutes 60)
 # A running site of the last release is upgraded, and goes back. Each release has to do all three jobs.
 set(jobs hand_over:replica,kill_service:primary,roll_out:webs,deploy:webs)
-chaos_test(release_mixed_there_and_back long 2400 --release ${CONCLAVE_LAST_RELEASE} --upgrade
+chaos_test(release_mixed_there_and_back long 2400 --release ${CONCLAVE_LAST_COMMIT} --upgrade
   --set database=postgresql,replication=synchronous --event upgrade_conclave,${jobs},upgrade_conclave,${jobs})
 set_tests_properties(release_mixed_chaos release_mixed_planned_work release_mixed_there_and_back PROPERTIES FIXTURES_REQUIRED release)
 

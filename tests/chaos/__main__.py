@@ -11,7 +11,7 @@ import signal
 import subprocess
 import sys
 
-from ..support.release_list import COMMITS, VERSIONS
+from ..support.release_list import COMMITS, LAST_COMMIT
 from . import checks, disks, growth, plan, steady, timeline, weekly
 from .census import Census
 from .events import EVENTS
@@ -56,7 +56,7 @@ def other_release(commit: str, build: pathlib.Path) -> Release:
         (folder / "tree").mkdir(exist_ok=True)
         files = subprocess.run(["git", "archive", commit], cwd=TREE, stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "-x", "-C", folder / "tree"], input=files, check=True)
-    return Release(folder, folder / "tree", is_earlier=True)
+    return Release(folder, folder / "tree")
 
 
 def find_programs(flags: argparse.Namespace) -> Programs:
@@ -70,7 +70,7 @@ def find_programs(flags: argparse.Namespace) -> Programs:
 def with_earlier_release(programs: Programs, settings: dict[str, str], build: pathlib.Path) -> Programs:
     if settings["earlier-release"] == "none":
         return programs
-    earlier = other_release(COMMITS[VERSIONS[-1]], build)
+    earlier = other_release(LAST_COMMIT, build)
     if settings["earlier-release"] == "hooks":
         earlier = dataclasses.replace(earlier, programs=programs.release.programs)
     return dataclasses.replace(programs, earlier=earlier)
@@ -82,12 +82,12 @@ def make_plan(flags: argparse.Namespace, release: Release) -> tuple[dict[str, st
         if flags.event or flags.store == "etcd" or not steady.SETTINGS.items() <= (steady.SETTINGS | given).items():
             raise ValueError("a steady run has its own events, and needs conclaved and " + ",".join(map("=".join, steady.SETTINGS.items())))
         seed = 100 * weekly.number_of(flags.week) + flags.seed if flags.week else flags.seed
-        settings = plan.pick_settings(seed, steady.SETTINGS | given, release.manual)
+        settings = plan.pick_settings(seed, steady.SETTINGS | given)
         steps = steady.pick_steps(seed, flags.ttl, 60 * flags.minutes)
     elif flags.week:
-        settings, steps = weekly.pick_run(flags.week, flags.seed, given, release.manual, flags.ttl, 60 * flags.minutes)
+        settings, steps = weekly.pick_run(flags.week, flags.seed, given, flags.ttl, 60 * flags.minutes)
     else:
-        settings = plan.pick_settings(flags.seed, given, release.manual)
+        settings = plan.pick_settings(flags.seed, given)
         if flags.event:
             return settings, plan.named_steps(flags.event, settings, flags.ttl)
         steps = plan.pick_steps(flags.seed, settings, flags.ttl, 60 * flags.minutes)

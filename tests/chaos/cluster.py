@@ -15,7 +15,7 @@ AS_SERVICE = "exec setpriv --reuid conclave --regid conclave --clear-groups"
 ETCD_SETTINGS = """eval "$(sed -e /CORS/d -e 's/^CONCLAVE_/export ETCD_/' /etc/default/conclaved)"
 export ETCD_ADVERTISE_CLIENT_URLS=$ETCD_LISTEN_CLIENT_URLS ETCD_LOG_LEVEL=error ETCD_LOGGER=zap
 """
-# For etcd, and for releases without `setup restore`.
+# For etcd.
 RESTORE_BY_HAND = """(. /etc/default/conclaved; {} /var/backups/restore.db --name $CONCLAVE_NAME --data-dir $CONCLAVE_DATA_DIR \\
   --initial-cluster $CONCLAVE_INITIAL_CLUSTER --initial-advertise-peer-urls $CONCLAVE_INITIAL_ADVERTISE_PEER_URLS)
 chown -R conclave: /var/lib/conclave/data
@@ -115,8 +115,6 @@ class Cluster:
             if self.etcd:
                 self.replace_data(RESTORE_BY_HAND.format(f"etcdutl snapshot restore {self.restore_flags} "
                                                          f"--initial-cluster-token restored-{time.monotonic_ns()}"))
-            elif not self.manual.offers("conclave setup restore"):
-                self.replace_data(RESTORE_BY_HAND.format("conclave snapshot restore"))
             else:
                 check = self.manual.command("recovery.md", "restore.db --dry-run") + " --force"  # after a wipe, it may lack users
                 is_good, printed = self.members[0].run(check)

@@ -51,8 +51,7 @@ def boot(hosts: list[Host]) -> None:
 def slow_replay(site) -> Iterator[Host]:
     """One replica receives all WAL, but is far behind with the replay. It is the one that has waited longest, and so would win a tie."""
     database, queue = site.database, site.operator.ask(f"elect {site.database.name} --list")[1]
-    # An earlier release does not report its lag.
-    host = min(set(site.replicas()) - set(site.earlier_hosts), key=lambda host: queue.find(database.value(host)))
+    host = min(site.replicas(), key=lambda host: queue.find(database.value(host)))
     replayers = [pid for pid in site.service_of(host) if b"startup" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()]
     # To the checks, this is like a long query on the replica: it excuses the replica's lag, and no stop of the writes.
     slowness = Event("a slow replay", Kind.ROUTINE, [host.name], set(), site.history.now())
@@ -124,14 +123,8 @@ def crash_before_replicas_return(site, primary: Host, replicas: list[Host]) -> N
     primary.boot()
 
 
-def require_go_alone(site) -> None:
-    if not site.manual.offers("--go-alone"):
-        raise Missed("this release cannot go on alone")
-
-
 @drill(Kind.SILENT, "databases", Effect.RESTARTS, **COPIES)
 def go_alone(site, act):
-    require_go_alone(site)
     replicas = site.replicas()
     with site.demanding(Promise.PRIMARY_STAYS, "going on alone"):
         power_off(replicas)
@@ -145,7 +138,6 @@ def go_alone(site, act):
 
 @drill(Kind.SILENT, "databases", Effect.RESTARTS, **COPIES)
 def go_alone_and_crash(site, act):
-    require_go_alone(site)
     primary, replicas = site.primary(), site.replicas()
     with site.demanding(Promise.PRIMARY_STAYS, "the crash of a primary that is alone"):
         power_off(replicas)

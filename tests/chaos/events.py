@@ -5,7 +5,6 @@ import itertools
 import os
 import pathlib
 import random
-import re
 import shutil
 import signal
 import subprocess
@@ -197,8 +196,6 @@ def take_out(site, act):
         mark.touch()
         act.hold()
         mark.unlink()
-    # Release 0.5's `--clear` also ends a rollout's drain, so a careful operator lets the host's upgrade finish.
-    site.wait_until(lambda: not re.search(rf"^\s*running\s+{act.host.name}\b", site.operator.ask("rollout status upgrades")[1], re.M), ttls=5)
     site.operator.insist(f"override --host {act.host.address} --clear")
 
 

@@ -111,7 +111,7 @@ class Host:
                 shutil.copy(release.programs / name, staged)
             (self.folder / "usr/local/bin" / name).unlink(missing_ok=True)
             os.link(staged, self.folder / "usr/local/bin" / name)
-        shutil.copytree(release.hooks or release.source / "packaging/hooks", self.folder / "usr/share/conclave/hooks.new")
+        shutil.copytree(release.hooks or release.source / "hooks", self.folder / "usr/share/conclave/hooks.new")
         shutil.rmtree(self.folder / "usr/share/conclave/hooks", ignore_errors=True)
         (self.folder / "usr/share/conclave/hooks.new").rename(self.folder / "usr/share/conclave/hooks")
 

@@ -13,20 +13,13 @@ class NotInManual(Exception):
 
 
 class Manual:
-    def __init__(self, folder: pathlib.Path, is_earlier: bool = False) -> None:
-        self.is_earlier = is_earlier
+    def __init__(self, folder: pathlib.Path) -> None:
         self.pages = {path.name: path.read_text().replace("15/main", f"{VERSION}/main")
                       for path in [*sorted(folder.glob("*.md")), *folder.parent.glob("recipes/rollout/CASES.md"),
                                    *folder.parent.glob("hooks/README.md")]}
 
     def says(self, words: str) -> bool:
         return any(words in " ".join(text.split()) for text in self.pages.values())
-
-    def offers(self, words: str) -> bool:
-        """Whether the release has the feature that these words describe. Only an earlier release may lack one."""
-        if not (is_offered := self.says(words)) and not self.is_earlier:
-            raise NotInManual(f"the manual has lost the words {words!r}, by which tests/chaos recognizes a feature")
-        return is_offered
 
     def block(self, page: str, words: str) -> str:
         """The first example that has these words or this mark. Of a terminal's session, it gives only the commands."""
@@ -47,9 +40,8 @@ class Manual:
 class Release:
     programs: pathlib.Path
     source: pathlib.Path
-    is_earlier: bool = False
     hooks: pathlib.Path | None = None  # if they are not those of `source`
 
     @functools.cached_property
     def manual(self) -> Manual:
-        return Manual(self.source / "docs", self.is_earlier)
+        return Manual(self.source / "docs")

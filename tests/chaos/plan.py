@@ -5,7 +5,6 @@ import random
 from . import drills, planned_work
 from .events import EVENTS
 from .history import Kind
-from .manual import Manual
 
 # A single named event takes the first value of each setting.
 SETTINGS = {
@@ -55,12 +54,6 @@ SETTINGS = {
         "timeouts": ("none", "strict"),
     },
 }
-# An earlier release gets a value only if its manual has these words. This checkout's manual must have them.
-OFFERED_BY = {("servers", "two"): "--go-alone", ("address", "virtual"): "--hooks $hooks/virtual-ip",
-              ("registration", "agent"): "catalog --agent",
-              ("failsafe", "on"): "--failsafe", ("slots", "physical"): "give each machine its own name",
-              ("login", "user"): "REDIS_CLI_ARGS", ("login", "tls"): "REDIS_CLI_ARGS",
-              ("restart", "always"): "--database", ("clocks", "minutes-apart"): "--database"}
 # No seed picks these, because their speed is that of the machine, they have to build a release, or they have weekly seeds of their own.
 ON_REQUEST = {("disk", "real"),
               *((name, value) for name in ("earlier-release", "timers", "nat", "round-trip") for value in SETTINGS[""][name][1:])}
@@ -89,7 +82,7 @@ class Step:
         return f"{self.name}:{self.target}"
 
 
-def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> dict[str, str]:
+def pick_settings(seed: int | None, given: dict[str, str]) -> dict[str, str]:
     """Each setting has its own random numbers, so a given or a new one changes no other."""
     settings: dict[str, str] = {}
     implied: dict[str, str] = {}
@@ -101,8 +94,7 @@ def pick_settings(seed: int | None, given: dict[str, str], manual: Manual) -> di
         for name, values in choices.items():
             if name in given and given[name] not in values:
                 raise ValueError(f"{name} must be one of {', '.join(dict.fromkeys(values))}")
-            offered = [value for value in values if manual.offers(OFFERED_BY.get((name, value), "")) and (name, value) not in ON_REQUEST
-                       and is_possible(name, value)]
+            offered = [value for value in values if (name, value) not in ON_REQUEST and is_possible(name, value)]
             value = settings[name] = (implied | given).get(name, offered[0] if seed is None else random.Random(f"{seed} {name}").choice(offered))
             if not is_possible(name, value):
                 raise ValueError(f"{name}={value} needs " + ",".join(map("=".join, IMPLIES[name, value].items())))

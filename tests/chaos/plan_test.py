@@ -10,7 +10,7 @@ from . import checks, plan, steady, weekly
 from .checks_test import COPIES, SERVERS
 from .events import EVENTS
 from .history import Event, History, Kind, Write
-from .manual import Manual, NotInManual, Release
+from .manual import Release
 from .packaged_units import unit_of, variables_in
 from .rollout import packaged_units
 
@@ -18,15 +18,8 @@ TREE = pathlib.Path(__file__).resolve().parents[2]
 WEEKS = [weekly.week_of(datetime.date(2026, 1, 1) + datetime.timedelta(weeks=7 * number)) for number in range(100)]
 
 
-class WholeManual:
-    """It saves searching the pages for each of many seeds."""
-
-    def offers(self, words):
-        return True
-
-
 def run_of(week, seed, **given):
-    return weekly.pick_run(week, seed, given, WholeManual(), 8, 120)
+    return weekly.pick_run(week, seed, given, 8, 120)
 
 
 def seeds_on_conclaved():
@@ -123,30 +116,17 @@ class SteadyRun(unittest.TestCase):
         steps, count = steady.pick_steps(1, 8, 3600), len(steady.ROUND)
         self.assertEqual([(str(step), step.start_s % 240) for step in steps], [(str(step), step.start_s) for step in steps[:count]] * 15)
         for seed in range(50):
-            settings = plan.pick_settings(seed, steady.SETTINGS, WholeManual())
+            settings = plan.pick_settings(seed, steady.SETTINGS)
             self.assertEqual(len(plan.named_steps(",".join(steady.ROUND), settings, 8)), count)
 
 
 class Settings(unittest.TestCase):
-    def test_the_manual_has_all_words_by_which_features_are_recognized(self):
-        manual = Manual(TREE / "docs")
-        sources = "".join(path.read_text() for path in (TREE / "tests/chaos").glob("*.py"))
-        for words in *plan.OFFERED_BY.values(), *re.findall(r'manual\.offers\("(.*?)"\)', sources):
-            self.assertTrue(manual.offers(words))
-
     def test_a_site_of_two_machines_can_always_go_on_alone(self):
-        sites = [plan.pick_settings(seed, {}, WholeManual()) for seed in range(100)]
+        sites = [plan.pick_settings(seed, {}) for seed in range(100)]
         self.assertEqual({(each["replication"], each["members"]) for each in sites if each["servers"] == "two"}, {("synchronous", "apart")})
         given = {"replication": "asynchronous"}
-        self.assertEqual({plan.pick_settings(seed, given, WholeManual())["servers"] for seed in range(100)}, {"three"})
-        self.assertRaisesRegex(ValueError, "needs replication=synchronous", plan.pick_settings, 1, given | {"servers": "two"}, WholeManual())
-
-    def test_only_an_earlier_release_may_lack_them(self):
-        ours, earlier = Manual(TREE / "docs"), Manual(TREE / "docs", is_earlier=True)
-        for manual in ours, earlier:
-            manual.pages = {name: text.replace("--failsafe", "--outlast") for name, text in manual.pages.items()}
-        self.assertRaisesRegex(NotInManual, "--failsafe", plan.pick_settings, 1, {}, ours)
-        self.assertEqual({plan.pick_settings(seed, {}, earlier)["failsafe"] for seed in range(5)}, {"off"})
+        self.assertEqual({plan.pick_settings(seed, given)["servers"] for seed in range(100)}, {"three"})
+        self.assertRaisesRegex(ValueError, "needs replication=synchronous", plan.pick_settings, 1, given | {"servers": "two"})
 
 
 class PackagedUnits(unittest.TestCase):

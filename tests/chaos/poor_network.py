@@ -36,7 +36,7 @@ def harmless_at_raft_leader(site, act: Act, fault: str) -> Iterator[tuple[Host, 
         raise Missed("there is no Raft leader")
     site.history.events[-1].hosts = [leader.name]
     with contextlib.ExitStack() as demands:
-        # Nothing is promised of etcd, or of an earlier release.
+        # Nothing is promised of etcd.
         for promise in (Promise.SESSIONS_LAST, Promise.PRIMARY_STAYS, Promise.WRITES_GO_ON) if is_ours(site) else ():
             demands.enter_context(site.demanding(promise, f"{fault} at {leader.name}"))
         site.operator.note_cluster_state()
@@ -46,7 +46,7 @@ def harmless_at_raft_leader(site, act: Act, fault: str) -> Iterator[tuple[Host, 
 
 
 def is_ours(site) -> bool:
-    return not site.cluster.etcd and site.manual.offers("loses only large packets")
+    return not site.cluster.etcd
 
 
 def expect_progress(site, act: Act, member: Host) -> None:

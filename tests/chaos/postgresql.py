@@ -89,7 +89,7 @@ class PostgreSQL(Database):
     def __init__(self, *arguments) -> None:
         super().__init__(*arguments)
         self.is_synchronous = self.settings["replication"] == "synchronous"
-        if self.is_synchronous and self.manual.offers("--copies 2"):
+        if self.is_synchronous:
             self.flags = "--copies 2"
         elif "--max-lag" not in self.manual.command(PAGE, "conclave elect db 10.0.0.7:5432"):
             self.flags = "--max-lag 1048576"

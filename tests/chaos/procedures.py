@@ -9,7 +9,7 @@ import random
 import re
 import sys
 
-from ..support.release_list import COMMITS, built_since
+from ..support.release_list import LAST_COMMIT
 from ..support.system_postgresql import VERSION
 from . import events, plan
 from .__main__ import TREE, other_release
@@ -64,11 +64,10 @@ class Procedures:
 
     def mix_releases(self) -> None:
         ours = self.site.programs.release
-        for version in reversed(built_since("0.4")):
-            self.share_election(ours, other_release(COMMITS[version], ours.programs.parent))
+        self.share_election(ours, other_release(LAST_COMMIT, ours.programs.parent))
 
     def share_election(self, ours: Release, earlier: Release) -> None:
-        """An earlier release takes part: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""
+        """The last release takes part: alone, as copied hooks, and as a process that has outlasted the package's upgrade."""
         for releases in (earlier, Release(ours.programs, earlier.source), ours), (Release(earlier.programs, TREE), earlier, earlier):
             with self.site.paused():
                 for host, release in zip(self.database.hosts, releases, strict=True):
@@ -198,7 +197,7 @@ def main(build: pathlib.Path, database: str, *names: str) -> None:
     output.mkdir(parents=True, exist_ok=True)
     given = {"database": database, "replication": "synchronous", "failsafe": "on", "address": "virtual"}
     given |= {"archive": "on", "slots": "physical"} if database == "postgresql" else {}
-    site = Site(Programs(release, release, build / "peers/usr", None), plan.pick_settings(None, given, release.manual), 10, output)
+    site = Site(Programs(release, release, build / "peers/usr", None), plan.pick_settings(None, given), 10, output)
     procedures = (PostgreSQLProcedures if database == "postgresql" else Procedures)(site)
     try:
         site.set_up()

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 
 from ..support.system_postgresql import VERSION
 from .drills import COPIES, drill, writes_again
-from .events import Act, Missed
+from .events import Act
 from .history import Effect, Kind, Promise
 from .network import dropping, one_way
 
@@ -19,8 +19,6 @@ def quiet_damage(**needs: str) -> Callable:
     """The decorated generator does the damage, yields a pattern for the problem that `status` must report, and repairs the damage."""
     def add(damage: Callable) -> Callable:
         def play(site, act: Act) -> None:
-            if not site.manual.offers("What a clean status means"):
-                raise Missed("this release does not test a failover in advance")
             with site.demanding(Promise.PRIMARY_STAYS, "quiet damage"), site.demanding(Promise.WRITES_GO_ON, "quiet damage"):
                 with contextlib.contextmanager(damage)(site, act) as pattern:
                     await_status(site, act, "naming the damage", NOTICE_S, lambda problems: re.search(pattern, problems))
@@ -98,8 +96,6 @@ def break_archive(site, act: Act) -> Iterator[str]:
 
 @quiet_damage(database="postgresql")
 def break_restore_command(site, act: Act) -> Iterator[str]:
-    if not site.manual.offers("PG_TEST_RESTORE"):
-        raise Missed("this release does not try restore_command")
     host = act.chance.choice(site.replicas())
     site.database.sql(host, "ALTER SYSTEM SET restore_command = 'exit 255'")
     host.reload(site.database.unit)

@@ -60,7 +60,7 @@ class Redis(Database):
         self.key_and_certificate = subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=redis -keyout -".split(),
                                                   env=slow, capture_output=True, text=True, check=True).stdout
         self.is_durable = self.settings["persistence"] == "append-only"
-        self.page = "redis.md" if "redis.md" in self.manual.pages else "postgresql.md"
+        self.page = "redis.md"
         self.variables, self.login = f"REDISCLI_AUTH={PASSWORD}", {"password": PASSWORD}
         if self.settings["login"] == "user":
             self.variables += " REDIS_CLI_ARGS='--user failover'"
@@ -93,13 +93,8 @@ class Redis(Database):
                                      f"{' '.join(self.clock_variables(host))} "
                                      "exec setpriv --reuid redis --regid redis --clear-groups redis-server /etc/redis/redis.conf $flags",
                                      restart_s=0.1, restarts_after_success=True)
-        if self.page == "redis.md":
-            listens = "* -::*" if self.has_virtual_address else f"127.0.0.1 {host.address}"
-            host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("127.0.0.1 10.0.0.7", listens))
-        else:
-            # Release 0.3 describes these lines, but shows no file.
-            host.do(f"printf '%s\\n' 'replicaof 127.0.0.1 0' {{requirepass,masterauth}}' {PASSWORD}' >> /etc/redis/redis.conf")
-            host.start(self.unit)
+        listens = "* -::*" if self.has_virtual_address else f"127.0.0.1 {host.address}"
+        host.do(self.manual.block(self.page, "replicaof 127.0.0.1 0").replace("127.0.0.1 10.0.0.7", listens))
 
     def replicate_by_hand(self) -> None:
         master, *replicas = self.hosts

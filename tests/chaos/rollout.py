@@ -45,7 +45,7 @@ class Rollout:
 
     def has_no_zones(self) -> bool:
         """Then only Conclave's own judgement keeps the members, and the database's machines, apart."""
-        return self.site.settings["plan"] == "half-of-all" and self.manual.offers("--ignore-groups")
+        return self.site.settings["plan"] == "half-of-all"
 
     def may_reboot(self, host: Host) -> bool:
         """The gateway's machine has no twin, so a reboot would be an outage."""

@@ -153,8 +153,7 @@ class Run:
             except Missed as reason:
                 # What has not happened excuses nothing.
                 self.history.events.remove(event)
-                # An earlier release may lack the process that the event is for.
-                self.report(step, str(reason), is_finding=is_alone and not site.manual.is_earlier, is_last=is_alone)
+                self.report(step, str(reason), is_finding=is_alone, is_last=is_alone)
                 return
             finally:
                 event.ended = self.history.now()

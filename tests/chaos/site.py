@@ -13,7 +13,6 @@ from . import disks, network
 from .checks import Rules, impairments
 from .clients import Clients
 from .cluster import Cluster, on_all
-from .hand_made_cluster import HandMadeCluster
 from .history import Boot, Demand, History, Promise, Remark
 from .host import ROOT, Host, SetUpError, mount
 from .manual import Release
@@ -81,8 +80,7 @@ class Site:
             # The outside address is a public one, as in a cloud.
             backends[0].address = "203.0.113.11"
         self.round_trip = None if settings["round-trip"] == "none" else RoundTrip(settings["round-trip"], self.hosts, members)
-        cluster_kind = Cluster if self.manual.offers("conclave setup cluster") else HandMadeCluster
-        self.cluster = cluster_kind(self.manual, members, self.workstation, programs.etcd)
+        self.cluster = Cluster(self.manual, members, self.workstation, programs.etcd)
         self.cluster.keeps_history = settings["history"] == "long"
         kind = {"postgresql": PostgreSQL, "redis": Redis}[settings["database"]]
         self.database = kind(self.manual, servers, settings, ttl_s, programs.peers)
@@ -93,9 +91,9 @@ class Site:
             tuple(host.name for host in self.web.bridges), self.database.is_durable, self.database.is_synchronous,
             members=tuple(host.name for host in members), has_failsafe=settings["failsafe"] == "on",
             counts_copies="--copies" in self.database.flags,
-            closes_connections=settings["gateway"] == "nginx" and self.manual.offers("When nginx reloads, it closes the idle connections"),
+            closes_connections=settings["gateway"] == "nginx",
             new_id_grace_s=(ttl_s / 2 if settings["upgrade"] == "reboot" else 1)
-            if settings["ids"] == "new-at-each-start" and self.manual.offers("An instance with a new id gets requests") else 0)
+            if settings["ids"] == "new-at-each-start" else 0)
 
     def add_host(self, name: str, number: int) -> Host:
         self.hosts.append(Host(name, f"10.0.0.{number}", self.log))

@@ -18,7 +18,7 @@ class Web:
         # A longer TTL is for a loaded machine, on which a gateway also needs longer.
         self.drain_s = max(3, ttl_s // 3)
         self.idle_s = IDLE_S[settings["keep-alive"]]
-        if self.idle_s and (manual.says("closes it sooner than 2 s") or manual.offers("keep-alive timeout to at least 2 s")):
+        if self.idle_s:
             self.idle_s = max(2, self.idle_s)
         self.has_agents = settings["registration"] == "agent"
         self.ports = {server: PORT for server in servers}

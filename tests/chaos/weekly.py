@@ -10,7 +10,6 @@ from .checks import PATIENCE_S
 from .drills import COPIES
 from .events import EVENTS
 from .history import Effect, Kind
-from .manual import Manual
 from .plan import DURATIONS_TTLS, GAPS_TTLS, SETTINGS, Step, named_steps, pick_settings, pick_steps
 
 DEALT_SEEDS = range(1, 21)
@@ -137,29 +136,29 @@ def drill_steps(names: str, chance: random.Random, ttl_s: int) -> list[Step]:
             for number, (name, target) in enumerate(chance.sample(cases, len(cases)), 1)]
 
 
-def pick_run(week: str, seed: int, given: dict[str, str], manual: Manual, ttl_s: int, length_s: float) -> tuple[dict[str, str], list[Step]]:
+def pick_run(week: str, seed: int, given: dict[str, str], ttl_s: int, length_s: float) -> tuple[dict[str, str], list[Step]]:
     own_seed = 100 * number_of(week) + seed
     if seed == LOAD_SEED:
         names = [name for name, event in EVENTS.items() if not event.weight]
-        return pick_settings(own_seed, LOAD_SETTINGS | given, manual), [
+        return pick_settings(own_seed, LOAD_SETTINGS | given), [
             Step(number, number, name, EVENTS[name].targets[0], 9 * ttl_s, number) for number, name in enumerate(names, 1)]
     if seed in DRILL_SEEDS:
         wanted, names = DRILL_SEEDS[seed]
-        return pick_settings(own_seed, own_settings(wanted) | given, manual), drill_steps(names, random.Random(own_seed), ttl_s)
+        return pick_settings(own_seed, own_settings(wanted) | given), drill_steps(names, random.Random(own_seed), ttl_s)
     if seed in MIXED_SEEDS:
         parts = ("programs-and-hooks", "hooks")[(number_of(week) + seed) % 2]
-        settings = pick_settings(own_seed, own_settings({"database": MIXED_SEEDS[seed], "earlier-release": parts, **COPIES}) | given, manual)
+        settings = pick_settings(own_seed, own_settings({"database": MIXED_SEEDS[seed], "earlier-release": parts, **COPIES}) | given)
         return settings, named_steps(MIXED_EVENTS, settings, ttl_s)
     if seed in PLANNED_SEEDS:
         turns = {name: values[(number_of(week) + seed) % len(values)] for name, values in SETTINGS[""].items() if name in ("database", "gateway")}
-        settings = pick_settings(own_seed, PLANNED_SETTINGS | turns | {"earlier-release": PLANNED_SEEDS[seed]} | given, manual)
+        settings = pick_settings(own_seed, PLANNED_SETTINGS | turns | {"earlier-release": PLANNED_SEEDS[seed]} | given)
         names = [name for name, event in EVENTS.items() if "timers" in event.needs and event.fits(settings)]
         return settings, drill_steps(" ".join(names), random.Random(own_seed), ttl_s)
     if seed not in DEALT_SEEDS:
-        settings = pick_settings(own_seed, DELAY_SEEDS.get(seed, {}) | given, manual)
+        settings = pick_settings(own_seed, DELAY_SEEDS.get(seed, {}) | given)
         return settings, pick_steps(own_seed, settings, ttl_s, length_s)
     hand, chance = deal(week)[seed], random.Random(own_seed)
-    settings = pick_settings(own_seed, hand.needs | given, manual)
+    settings = pick_settings(own_seed, hand.needs | given)
     if not hand.needs.items() <= settings.items():
         raise ValueError(f"seed {seed} of {week} needs " + ",".join(f"{name}={value}" for name, value in hand.needs.items()))
     # Faults also have to meet routine work.

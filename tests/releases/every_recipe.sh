@@ -46,6 +46,9 @@ run_residents() {
   echo 'round={{value.round}}' > template
   "$old" render template rendered --prefix config/ &
   "$old" mirror config/ --to ./mirrored/ &
+  for program in "$old" "$new"; do
+    "$program" tasks work jobs --ttl 60 -q -- sh -c 'sleep 0.05; printenv CONCLAVE_TASK_ID >> finished' &
+  done
   candidate "$old" "$old_value"
   candidate "$new" "$new_value"
   "$old" elect db --hand-over "$old_value"
@@ -120,6 +123,14 @@ use_two_plans() {
   [ "$("$old" discover web -w addr | wc -l)" = 2 ]
 }
 
+# The next restart of a member falls into the work on these tasks. Those of the earlier rounds have each run once.
+use_tasks() {
+  "$other" tasks wait jobs --timeout 120
+  touch finished
+  [ "$(sort -n finished)" = "$(seq $((200 * (round - 1))))" ]
+  seq $((200 * round - 199)) $((200 * round)) | "$one" tasks add jobs
+}
+
 use_bridges() {
   "$one" put config/round "$round"
   await grep -x "round=$round" rendered
@@ -138,3 +149,4 @@ use_rollout
 use_permit_of_machine
 use_two_plans
 use_bridges
+use_tasks

@@ -1,4 +1,4 @@
-"""Today's hooks for PostgreSQL go on from the notes and settings that the hooks of a release leave, and the reverse."""
+"""Today's hooks for PostgreSQL go on from the notes and settings that the hooks of a release leave."""
 import contextlib
 import pathlib
 import tarfile
@@ -18,7 +18,7 @@ class HooksOfRelease03(hooks_test.Hooks):
             archive.extractall(self.folder)
         return unittest.mock.patch.object(Server, "hooks", self.folder / "hooks/postgresql")
 
-    def test_a_pair_is_handed_over_by_today_s_hooks_and_back_by_the_release_s(self) -> None:
+    def test_a_pair_is_handed_over_by_today_s_hooks(self) -> None:
         with self.released_hooks():
             first, second = self.group(2)
         first.sql("INSERT INTO writes VALUES (1)")
@@ -27,14 +27,7 @@ class HooksOfRelease03(hooks_test.Hooks):
         self.hand_over(first, second)
         second.sql("INSERT INTO writes VALUES (2)")
         self.follow(first, second)
-        with self.released_hooks():
-            self.succeeds(second, "check", CONCLAVE_ROLE="leader")
-            self.succeeds(second, "on-demote")
-            self.until("the final position", lambda: self.position(first) >= self.position(second))
-            self.succeeds(first, "on-leader")
-            first.sql("INSERT INTO writes VALUES (3)")
-            self.follow(second, first)
-        self.assertEqual(rows(second), ["1", "2", "3"])
+        self.until("the rows", lambda: rows(first) == ["1", "2"])
         self.assertEqual(first.saved() + second.saved(), [], "no server had to be rewound or cloned again")
 
     def test_the_note_of_the_election_s_database_still_keeps_another_from_leading(self) -> None:

@@ -1,9 +1,9 @@
 """Threads that share one session, and take permits of the semaphore `jobs` until the file `end` exists.
 
-    semaphore_contenders.py NAME PROGRAM THREADS LIMIT [REFUSAL...]
+    semaphore_contenders.py NAME PROGRAM THREADS LIMIT
 
-PROGRAM is the `conclave` of any release from 0.4 on. Each turn appends `in NAME WEIGHT SLOT` to the file `turns`, and
-then `out NAME WEIGHT SLOT`. A wait that is denied with the text of a REFUSAL is tried again.
+PROGRAM is the `conclave` of either release. Each turn appends `in NAME WEIGHT SLOT` to the file `turns`, and
+then `out NAME WEIGHT SLOT`.
 """
 import os
 import random
@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 import conclave
 
 
-def contend(connection: conclave.Connection, name: str, limit: int, turns: int, refusals: list[str]) -> None:
+def contend(connection: conclave.Connection, name: str, limit: int, turns: int) -> None:
     while not os.path.exists("end"):
         weight = random.choice([1, 1, 1, 2])
         # Some give up, perhaps just while another waiter admits them.
@@ -26,21 +26,17 @@ def contend(connection: conclave.Connection, name: str, limit: int, turns: int, 
                 os.write(turns, f"out {name} {weight} {permit.slot}\n".encode())
         except (conclave.Timeout, conclave.Unavailable, conclave.UnknownOutcome):
             pass
-        except conclave.PermissionDenied as error:
-            if not any(text in str(error) for text in refusals):
-                raise
-            print(f"{name}: {error}", file=sys.stderr)
 
 
 def main() -> None:
-    name, program, threads, limit, *refusals = sys.argv[1:]
+    name, program, threads, limit = sys.argv[1:]
     turns = os.open("turns", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     with conclave.connect(ttl=120, program=program, user=name, password="secret", command_timeout=30) as connection:
         # The session's lease then has a key that other users may not write, so they cannot admit its waiters.
         if name == "private":
             connection.lock("private").acquire()
         with ThreadPoolExecutor(int(threads)) as pool:
-            for contender in [pool.submit(contend, connection, name, int(limit), turns, refusals) for _ in range(int(threads))]:
+            for contender in [pool.submit(contend, connection, name, int(limit), turns) for _ in range(int(threads))]:
                 contender.result()
         # The session stays open, so that its end does not remove what it has left behind.
         with open(f"{name}.done", "w", encoding="utf-8"):

@@ -1,24 +1,23 @@
-"""Programs of former releases share a semaphore with today's, with the manual's roles, while members are killed."""
+"""Programs of the last release share a semaphore with today's, with the manual's roles, while members are killed."""
 import base64
 import collections
 import json
 import os
 import pathlib
+import subprocess
 import sys
 
-from release_list import built_since
+from release_list import LAST_COMMIT
 from rig import BIN, PEERS, Rig
 
 HERE = pathlib.Path(__file__).resolve().parent
-RELEASES = pathlib.Path(os.environ["CONCLAVE_RELEASES"])
-FORMER = built_since("0.4")
+FORMER = pathlib.Path(os.environ["CONCLAVE_LAST_RELEASE"])
 LIMIT = 8
 ROOT = ("--user", "root:secret")
 
 
 class OnConclaved(Rig):
     server = BIN / "conclaved"
-    refusals_of_former_releases = ()
 
     def make_roles(self, users):
         self.do("user", "add", "root:secret")
@@ -33,9 +32,8 @@ class OnConclaved(Rig):
         self.do("auth", "enable")
 
     def start_contenders(self, name, folder, package, threads):
-        refusals = () if folder == BIN else self.refusals_of_former_releases
         return self.start("/usr/bin/env", f"CONCLAVE_ENDPOINTS={self.endpoints}", f"PYTHONPATH={package}", sys.executable, "-B",
-                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT, *refusals)
+                          HERE / "semaphore_contenders.py", name, folder / "conclave", threads, LIMIT)
 
     def turns(self):
         path = self.folder / "turns"
@@ -81,11 +79,11 @@ class OnConclaved(Rig):
         self.assertEqual({first for first, other in admissions if other == "private"}, {"private"})
 
     def test_nobody_starves_and_the_limit_holds(self):
-        for release in FORMER:
-            self.assertTrue((RELEASES / release / "conclave").exists(), f"build {release} with build_release.sh")
+        package = self.folder / "package.zip"
+        subprocess.run(["git", "archive", "-o", package, f"{LAST_COMMIT}:python"], cwd=HERE.parents[1], check=True)
         members = self.start_store(self.server, 3)
         programs = {name: (BIN, HERE.parents[1] / "python", 8) for name in ("first", "second", "private")}
-        programs |= {f"former-{release}": (RELEASES / release, HERE / release / "python/package.zip", 3) for release in FORMER}
+        programs["former"] = (FORMER, package, 8)
         self.make_roles(programs)
         contenders = {name: self.start_contenders(name, *program) for name, program in programs.items()}
         self.await_turns_of_all(contenders)
@@ -112,8 +110,6 @@ class OnConclaved(Rig):
 
 class OnEtcd(OnConclaved):
     server = PEERS / "etcd"
-    # While members of etcd restart, a client up to 0.6 gives up on these if they come again after a new login.
-    refusals_of_former_releases = ("invalid auth token", "user name is empty")
 
     def check_rights_on_leases(self, admissions):
         """Not every version of etcd checks them in a nested transaction."""

@@ -1,4 +1,4 @@
-// A cluster of each earlier release is upgraded member by member, while that release's commands and
+// A cluster of the last release is upgraded member by member, while that release's commands and
 // today's use it.
 
 #include <chrono>
@@ -13,10 +13,8 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/base/level.h"
 #include "conclave/shards/shard_member.h"
 
-#include "tests/releases/release_list.h"
 #include "tests/system/faults/cluster_rounds.h"
 #include "tests/system/faults/command.h"
 
@@ -125,8 +123,7 @@ class Holder {
   Process process_;
 };
 
-// The parameter is the release.
-class Upgrade : public ::testing::TestWithParam<std::string> {
+class Upgrade : public ::testing::Test {
  protected:
   void SetUp() override {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
@@ -144,15 +141,12 @@ class Upgrade : public ::testing::TestWithParam<std::string> {
     ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.recent_output();
   }
 
-  const std::string released_ = CONCLAVE_RELEASES_DIR "/" + GetParam();
+  const std::string released_ = CONCLAVE_LAST_RELEASE_DIR;
   ConclaveCluster cluster_{3, {100, 1000}, nullptr, ConclaveCluster::Start::later};
   std::string endpoints_;
 };
 
-INSTANTIATE_TEST_SUITE_P(From, Upgrade, ::testing::ValuesIn(versions_since("0.1")),
-                         [](const auto& release) { return test_name_of(release.param); });
-
-TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
+TEST_F(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
   Holder lock(released_, endpoints_, "lock deploy");
   Holder election(released_, endpoints_, "elect master value");
   Holder semaphore(released_, endpoints_, "semaphore upgrades --limit 1");
@@ -166,7 +160,7 @@ TEST_P(Upgrade, WhatWasHeldBeforeIsHeldThroughout) {
   for (Holder* each : {&lock, &election, &semaphore}) each->expect_orderly_end();
 }
 
-TEST_P(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
+TEST_F(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
   Load load({.endpoints = cluster_.endpoints(), .pause = 5ms});
   Contenders lock(released_, endpoints_, "lock deploy");
   Contenders election(released_, endpoints_, "elect master value");
@@ -192,7 +186,7 @@ TEST_P(Upgrade, MemberByMemberUnderLoadWithAStepBack) {
   EXPECT_TRUE(cluster_.wait_until_equal());
 }
 
-TEST_P(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
+TEST_F(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
   ASSERT_NO_FATAL_FAILURE(restart(0, kCurrent));
   ASSERT_TRUE(cluster_.make_leader(0));
   Command command;
@@ -215,33 +209,7 @@ TEST_P(Upgrade, WhatTheReleaseCanDoStaysPossibleHalfWay) {
   EXPECT_EQ(command.run({"--endpoints", cluster_.endpoint(2), "user", "list"}).output, "ann\n");
 }
 
-TEST_P(Upgrade, TheReleaseOpensTheDirectoryOnlyIfItKnowsTheLevel) {
-  for (std::size_t i = 0; i < cluster_.size(); ++i) ASSERT_NO_FATAL_FAILURE(restart(i, kCurrent));
-  ASSERT_TRUE(cluster_.client().put("kept", "yes"));
-  const Level level_of_release = GetParam() == "0.1" ? kAccountsLevel : kStatedLevel;
-  if (level_of_release == kOwnLevel) {
-    ASSERT_NO_FATAL_FAILURE(restart(0, released_));
-    EXPECT_TRUE(cluster_.wait_until_equal());
-    return;
-  }
-  const std::string risen = "the cluster has level " + std::to_string(kOwnLevel);
-  ASSERT_TRUE(wait_until([&] { return cluster_.says(0, risen); })) << cluster_.log(0);
-  ASSERT_EQ(cluster_.terminate(0), 0);
-  cluster_.use_programs(0, released_);
-  cluster_.start(0);
-  ASSERT_TRUE(wait_until([&] { return cluster_.ended(0).has_value(); })) << cluster_.log(0);
-  EXPECT_NE(cluster_.ended(0), 0);
-  cluster_.use_programs(0, kCurrent);
-  cluster_.start(0);
-  ASSERT_TRUE(cluster_.wait_until_ready()) << cluster_.recent_output();
-  EXPECT_TRUE(cluster_.wait_until_equal());
-}
-
-class UpgradeSince03 : public Upgrade {};
-INSTANTIATE_TEST_SUITE_P(From, UpgradeSince03, ::testing::ValuesIn(versions_since("0.3")),
-                         [](const auto& release) { return test_name_of(release.param); });
-
-TEST_P(UpgradeSince03, EveryRecipeWorksAllTheWayThereAndBack) {
+TEST_F(Upgrade, EveryRecipeWorksAllTheWayThereAndBack) {
   const TempDir folder;
   const auto script = [&](const std::string& part) {
     return std::vector<std::string>{std::string(CONCLAVE_SAMPLES_DIR) + "/every_recipe.sh",

@@ -1,5 +1,4 @@
 """The releases that tests/releases/releases.txt names."""
-import os
 import pathlib
 import string
 import sys
@@ -8,15 +7,11 @@ from typing import Any
 LIST = pathlib.Path(__file__).resolve().parents[1] / "releases/releases.txt"
 COMMITS = {line.split()[0]: line.split()[1] for line in LIST.read_text(encoding="utf-8").splitlines() if line[:1].isdigit()}
 VERSIONS = list(COMMITS)
+LAST_COMMIT = COMMITS[VERSIONS[-1]]
 
 
 def since(first: str) -> list[str]:
     return VERSIONS[VERSIONS.index(first):]
-
-
-def built_since(first: str) -> list[str]:
-    """For tests that need the releases' programs. Each takes minutes to build, so a variable can name fewer."""
-    return os.environ.get("CONCLAVE_FORMER_RELEASES", "").split() or since(first)
 
 
 def repeat_for_later_releases(case: Any) -> None:

@@ -23,7 +23,7 @@ from .forwarder import Forwarder
 from .image import build_image
 from .node import Node
 from .pod import CORE, NAMESPACE, Pod, get, unschedulable
-from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, in_background, run, say, throughout, unpack_from_release, until
+from .support import BUILD, LOGS, ROOT, TOOLS, expect, fail, in_background, run, say, throughout, until
 
 APPS = f"/apis/apps/v1/namespaces/{NAMESPACE}"
 HOME = ROOT / "home"
@@ -119,14 +119,10 @@ class Story:
     # The chapters
 
     def start(self) -> None:
-        say("The manifest of 0.6 is applied with a mistake in the image's name, and then today's under the usual policies")
-        manifest = HOME / "packaging/kubernetes/members.yaml"
-        # It is the last release whose StatefulSet had Kubernetes' rolling update.
-        unpack_from_release("0.6", "packaging/kubernetes/members.yaml")
+        say("The manifest is applied with a mistake in the image's name, and then mended under the usual policies")
         self.do("sed -i 's/newName: conclave/newName: mistyped/' packaging/kubernetes/kustomization.yaml")
         self.follow("setup certificate", ("packaging/kubernetes/update.sh", ""))
         until("the pods exist", lambda: len(self.node.pods) == 3)
-        shutil.copy(TREE / "packaging/kubernetes/members.yaml", manifest)
         self.do(f"kubectl -n conclave apply -f - <<< '{json.dumps(policies.USUAL)}'")
         until("the quota is in force", lambda: self.api.get(f"{CORE}/resourcequotas/usual")["status"].get("used"))
         self.follow("network-policy")

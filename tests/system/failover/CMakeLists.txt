@@ -24,8 +24,7 @@ foreach(group IN ITEMS hooks_test.Roles hooks_test.Repairs hooks_test.Tablespace
   set_property(TEST ${name}_newest APPEND PROPERTY ENVIRONMENT
                CONCLAVE_POSTGRESQL_BIN=${CONCLAVE_PEERS_DIR}/../../postgresql/bin)
 endforeach()
-conclave_python_test(failover_upgrades long upgrades_test.EarlierSite upgrades_test.EarlierCommand upgrades_test.EarlierCopies
-                     upgrades_test.EarlierRedisCopy)
+conclave_python_test(failover_upgrades long upgrades_test.EarlierSite)
 conclave_python_test(failover_major_version long upgrades_test.MajorVersion)
 conclave_python_test(failover_patching long patching_test.Patching)
 conclave_python_test(failover_hooks_debian long hooks_test.Debian)

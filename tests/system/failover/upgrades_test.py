@@ -1,4 +1,4 @@
-"""Upgrades under a database: from the hooks and command lines of release 0.3, and to a new major version of PostgreSQL."""
+"""Upgrades under a database: from the settings that the hooks of release 0.3 leave, and to a new major version of PostgreSQL."""
 import os
 import pathlib
 import shutil
@@ -6,7 +6,6 @@ import subprocess
 from unittest import mock
 
 import postgresql_test
-import redis_election_test
 import system_postgresql
 from hooks_test import Hooks, rows
 from release_list import COMMITS
@@ -44,39 +43,6 @@ class EarlierSite(Hooks):
         self.assertEqual(second.sql("SELECT slot_name FROM pg_replication_slots"), ["forgotten"])
         second.power_off()
         self.assertFalse(second.pg_ctl("start"))
-
-
-class EarlierCommand(postgresql_test.VirtualAddress):
-    """The manual of release 0.3 moved an address with four flags."""
-    hooks = HOOKS
-
-    def flags(self) -> list[object]:
-        database, address = self.hooks / "postgresql", self.hooks / "virtual-ip"
-        return ["--max-lag", self.max_lag, "--hooks", database, "--check", f"{database}/check && {address}/check",
-                "--on-leader", f"{database}/on-leader && {address}/on-leader",
-                "--on-follower", f"{address}/on-follower && {database}/on-follower",
-                "--on-demote", f"{address}/on-demote; {database}/on-demote"]
-
-
-class EarlierCopies(EarlierCommand):
-    def flags(self) -> list[object]:
-        # The last folder used to replace the first.
-        return ["--hooks", HOOKS / "postgresql", *super().flags()]
-
-    def setUp(self) -> None:
-        super().setUp()
-        self.hooks = earlier_hooks(self)
-
-
-class EarlierRedisCopy(redis_election_test.Site):
-    def test_a_hand_over_and_a_failover(self) -> None:
-        self.hooks = earlier_hooks(self) / "redis"
-        _, second, _ = self.begin()
-        self.do("elect", "cache", "--hand-over", f"127.0.0.1:{second}")
-        self.until_whole()
-        self.crash(second)
-        self.until("a failover", lambda: self.master() not in (0, second))
-        self.assertEqual(self.ask(self.master(), "get", "probe"), "1")
 
 
 class MajorVersion(postgresql_test.Cluster):

@@ -2,6 +2,7 @@
 conclave_python_test(gateways_catalog processes catalog_test)
 conclave_python_test(gateways_fleetlock processes fleetlock_test)
 conclave_python_test(gateways_render processes render_test)
+conclave_python_test(gateways_render_retries processes render_retries_test)
 conclave_python_test(gateways_selection processes selection_test)
 conclave_python_test(gateways_serving processes serving_test)
 conclave_python_test(gateways_revocation processes revoked_clients_test)

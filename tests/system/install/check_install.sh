@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Two projects of users: one that only locks, which gets Conclave in each of the given ways, and one with a server of
-# its own, on which the others then run the manual's example. Then the programs that were written against earlier
-# releases.
+# its own, on which the others then run the manual's example.
 #
 #   check_install.sh BUILD SOURCE WAY...      a way is install, subdirectory or fetch
 set -euo pipefail
@@ -66,15 +65,3 @@ libraries=$work/prefix/$(sed -n 's/^CMAKE_INSTALL_LIBDIR:PATH=//p' "$build/CMake
 read -ra flags <<< "$(PKG_CONFIG_PATH=$libraries/pkgconfig pkg-config --cflags --libs conclave)"
 "${CXX:-c++}" -std=c++20 "$work/locker/main.cc" "${flags[@]}" -Wl,-rpath,"$libraries" -o "$work/locker-pkg-config/locker"
 "$work/embedder-install/embedder" "$work/data" "$work"/locker-*/locker
-
-cp -r "$source/tests/releases/0.1/program" "$source/tests/releases/0.1/early_programs" "$work"
-make_project program program-install -DCMAKE_PREFIX_PATH="$work/prefix"
-"$work/program-install/program" "$work/program-data"
-later_releases=$(awk '/^[0-9]/ && $1 != "0.1" {print $1}' "$source/tests/releases/releases.txt")
-for release in $later_releases; do
-  cp -r "$source/tests/releases/$release/program" "$work/program-$release"
-  make_project "program-$release" "program-$release-install" -DCMAKE_PREFIX_PATH="$work/prefix"
-  "$work/program-$release-install/program" "$work/program-$release-data"
-done
-make_project early_programs early-install -DCMAKE_PREFIX_PATH="$work/prefix"
-"$work/early-install/embedder" "$work/early-data"

@@ -11,7 +11,7 @@ import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from python_rig import BIN, PythonRig, conclave
+from python_rig import PythonRig, conclave
 from rig import PEERS
 
 

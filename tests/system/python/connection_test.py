@@ -4,7 +4,7 @@ import os
 import pickle
 import signal
 
-from python_rig import BIN, PythonRig, conclave
+from python_rig import PythonRig, conclave
 
 
 class Connection(PythonRig):

@@ -1,8 +1,7 @@
 """How long a service keeps instances that have vanished without draining."""
 import math
-import pathlib
 
-from python_rig import BIN, PythonRig, conclave
+from python_rig import PythonRig, conclave
 
 
 class MissingInstances(PythonRig):

@@ -10,7 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from python_rig import PYTHON, SOURCE, PythonRig, conclave
-from rig import BIN, PEERS
+from rig import PEERS
 
 WORKER = """
 import conclave, signal, sys, time

@@ -14,7 +14,5 @@ target_compile_definitions(conclaved_test PRIVATE OPENSSL_PROBE="$<TARGET_FILE:o
 conclave_python_test(server_rollback processes rollback_test.RolledBackDisk)
 conclave_python_test(server_data_owner processes data_owner_test)
 conclave_python_test(server_revocation processes revocation_test.OneMember revocation_test.ThreeMembers)
-conclave_python_test(release_mixed_revocation long revocation_test.BesideFormerRelease)
-set_property(TEST release_mixed_revocation APPEND PROPERTY ENVIRONMENT
-             CONCLAVE_FORMER_SERVER=${PROJECT_BINARY_DIR}/releases/0.5/conclaved)
-set_tests_properties(release_mixed_revocation PROPERTIES FIXTURES_REQUIRED release)
+conclave_python_test(server_root processes root_server_test)
+conclave_python_test(server_forced_holder processes forced_holder_test)

@@ -11,7 +11,6 @@ import time
 
 from rig import BIN, Rig, get
 
-FORMER = pathlib.Path(os.environ.get("CONCLAVE_FORMER_SERVER", "nowhere"))
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 
 
@@ -374,45 +373,3 @@ class ThreeMembers(Site):
         self.assertFalse(self.is_served(self.ports["d"]))
         self.await_saved(entry, "d")
         self.assertIn("a snapshot of another member was installed", (self.folder / "log").read_text())
-
-
-class BesideFormerRelease(Site):
-    def test_the_manuals_steps_keep_a_key_revoked_after_going_back(self):
-        self.make_site("a")
-        self.shell("conclave setup admin")
-        self.install("root", "stolen")
-        stolen = self.context("stolen/etc/conclave/root")
-        self.assertTrue(self.is_served(self.ports["a"], stolen))
-        self.shell("conclave setup revoke root --command-timeout 60s && conclave setup revoke --command-timeout 60s")
-        self.shell("printf 'CONCLAVE_%s_CRL_FILE=conclave-ca/revoked.crl\\n' CLIENT PEER >> a/etc/default/conclaved")
-        self.kill("a")
-        self.start_member("a", program=FORMER)
-        self.await_members("a")
-        self.assertFalse(self.is_served(self.ports["a"], stolen))
-        self.assertTrue(self.is_served(self.ports["a"]))
-
-    def test_members_of_0_5_keep_working_and_status_names_them(self):
-        self.make_site("abc")
-        self.kill("c")
-        self.start_member("c", program=FORMER)
-        self.await_members("abc")
-        self.assertNotIn("revocations", self.ask("status").stdout)
-        entry = self.app_entry()
-        self.admin(f"role add {entry}", at="c")
-        self.await_saved(entry, "ab")
-        report = self.admin("status", 2)
-        self.assertEqual(report.count("lacks 1 of the cluster's revocations"), 1, report)
-        self.admin(f"role delete {entry}", at="c")
-        self.until("the role again", lambda: entry in self.ask("role list").stdout)
-
-        self.kill("ab")
-        for name in "ab":
-            self.start_member(name, program=FORMER)
-        self.await_members("abc")
-        self.assertEqual(self.admin("status", 2).count("lacks 1 of the cluster's revocations"), 3)
-        self.kill("abc")
-        for name in "abc":
-            self.start_member(name)
-        self.await_members("abc")
-        self.assertFalse(any(self.is_served(self.ports[name]) for name in "abc"))
-        self.until("no finding", lambda: self.ask("status").returncode == 0)

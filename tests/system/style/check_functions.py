@@ -18,7 +18,6 @@ from pages import files_of  # noqa: E402
 EXCEPTIONS = "tests/system/style/long_functions.txt"
 LINES_MAX = 69
 # The samples of a release never change.
-SAMPLES = re.compile(r"tests/releases/\d")
 
 # Text whose brackets do not count: comments, raw strings, strings, characters and the preprocessor's lines.
 NOT_CODE = re.compile(r"""//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|'(?:\\\w+|\\.|[^'\\\n])'|^\#(?:\\\n|[^\n])*""",
@@ -104,7 +103,7 @@ def main() -> int:
     findings = []
     for name in files_of(ROOT):
         path = ROOT / name
-        if path.suffix in readers and not SAMPLES.match(name):
+        if path.suffix in readers:
             try:
                 functions[name] = readers[path.suffix](path.read_text(encoding="utf-8"))
             except SyntaxError as error:

@@ -222,7 +222,7 @@ def check_named_files(findings: list[str], files: list[pathlib.Path]) -> None:
     endings = {"/".join(path.parts[depth:]) for path in paths for depth in range(len(path.parts))}
     for path in paths:
         # The samples of a release name the files of their time.
-        if path.suffix not in {".h", ".cc", ".proto"} or re.match(r"tests/releases/\d", str(path)):
+        if path.suffix not in {".h", ".cc", ".proto"}:
             continue
         for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):
             findings += [f"{path}:{number}: there is no {name}" for name in re.findall(FILE_IN_COMMENT, line.partition("//")[2])
@@ -258,8 +258,7 @@ def check_version(findings, files):
     package = re.search(r'^__version__ = "(\d+\.\d+)\.\d+"', (ROOT / "python/conclave/__init__.py").read_text(), re.M)
     copies = [("CHANGELOG.md", changelog[1]), ("python/conclave/__init__.py", package[1])]
     for path in files:
-        # The programs of earlier releases ask for the version that they were written against.
-        if path.suffix in {".md", ".txt", ".cmake"} and ROOT / "tests/releases" not in path.parents:
+        if path.suffix in {".md", ".txt", ".cmake"}:
             found = re.findall(r"find_package\(Conclave (\d+\.\d+) REQUIRED", path.read_text())
             copies += [(path.relative_to(ROOT), each) for each in found]
     for path, copy in copies:

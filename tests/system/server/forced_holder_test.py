@@ -5,7 +5,7 @@ import sys
 
 from rig import BIN, Rig, get
 
-PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "python"
+PACKAGE = pathlib.Path(__file__).resolve().parents[3] / "python"
 PROGRAM = """
 import contextlib, pathlib, sys, time
 sys.path.insert(0, sys.argv[1])
@@ -73,7 +73,6 @@ class Force(Rig):
         self.assertEqual(self.program.wait(), 0, self.recent())
 
     def test_the_holder_goes_on(self) -> None:
-        """This case also passes with the programs of 0.9."""
         self.expect_holder_to_go_on()
 
     def test_what_was_released_ends(self) -> None:

@@ -1,4 +1,4 @@
-"""Sites of release 0.9 whose checks and reloads fail for a while. These cases also pass with that release's programs."""
+"""Checks and reloads of `render` that fail for a while."""
 from rig import BIN, Rig
 
 # Those of shells, systemctl, curl, apt, timeout and ssh, and the neighbours of 118.

@@ -1,8 +1,0 @@
-# A project that was written against release 0.7. It does not change: see ../../README.md.
-cmake_minimum_required(VERSION 3.25)
-project(program LANGUAGES CXX)
-find_package(Conclave 0.7 REQUIRED COMPONENTS embedded)
-add_executable(program main.cc)
-target_link_libraries(program PRIVATE
-  Conclave::client Conclave::cache Conclave::lock Conclave::semaphore Conclave::plain_election Conclave::failover
-  Conclave::registry Conclave::embedded)
