@@ -154,15 +154,6 @@ front::Hooks hooks_of(const CertificateMonitor& certificates, const RevocationKe
                       const std::string& fingerprint, Log& log) {
   return {.warnings = [&certificates] { return certificates.warnings(); },
           .metrics = [&certificates] { return certificates.metrics(); },
-          .on_lenient_json =
-              [&log, once = std::make_shared<std::once_flag>()](const std::string& method) {
-                std::call_once(*once, [&] {
-                  log.warn(
-                      "a client sends JSON that etcd would refuse, such as a trailing comma or a "
-                      "quoted boolean; it is accepted, and not logged again",
-                      {{"method", method}});
-                });
-              },
           .on_shortage = [&log](const std::string& text) { log.warn(text); },
           .describe =
               [&certificates, &revocations, fingerprint](etcdserverpb::StatusResponse& status) {

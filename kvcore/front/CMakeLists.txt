@@ -3,7 +3,7 @@ conclave_room(front
           grpc/grpc_routes.cc connections/handshakes.cc http/head_rules.cc calls/health_call.cc pages/health_page.cc http/http1_session.cc http/http2_memory.cc http/http2_session.cc
           grpc/inflate.cc json/json_call.cc json/json_message.cc json/json_values.cc calls/keep_alive_call.cc connections/liveness.cc connections/loop.cc connections/mailbox.cc pages/metrics_page.cc
           calls/observe_call.cc calls/pacer.cc calls/range_stream_call.cc http/router.cc calls/snapshot_call.cc calls/watch_call.cc pages/web_answer.cc pages/web_routes.cc
-          memory/evictions.cc json/json_request.cc json/lenient_json.cc json/json_responses.cc memory/memory_budget.cc grpc/packed_ranges.cc memory/request_cost.cc
+          memory/evictions.cc json/json_request.cc json/json_responses.cc memory/memory_budget.cc grpc/packed_ranges.cc memory/request_cost.cc
           memory/response_bounds.cc memory/call_room.cc calls/unary_call.cc http/web_access.cc calls/renewal_rounds.cc calls/txn_batch_call.cc calls/txn_stream_call.cc
           connections/cut_log.cc http/idle_stream_filter.cc
   DEPENDS base api tls

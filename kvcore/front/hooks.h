@@ -15,8 +15,6 @@ struct Hooks {
   std::function<std::vector<std::string>()> warnings{};
   // Lines to add to /metrics.
   std::function<std::string()> metrics{};
-  // Gets the name of the method for each JSON request that is accepted although etcd refuses it.
-  std::function<void(const std::string& method)> on_lenient_json{};
   // Gets a sentence for the log, at a limited rate, while new connections wait or are closed for
   // lack of room, and when the front closes a connection because of what its client does.
   std::function<void(const std::string& text)> on_shortage{};

@@ -185,11 +185,8 @@ void JsonCall::translate_requests() {
 JsonCall::Requests JsonCall::read_requests(std::string_view text, bool is_last) {
   Requests read;
   const auto add = [&](std::string_view json) {
-    bool is_lenient = false;
     const Result<std::string> message =
-        message_of_json(json, *method_.input_type(), calls_->limits.fields_max, &is_lenient);
-    if (is_lenient && calls_->hooks.on_lenient_json)
-      calls_->hooks.on_lenient_json(std::string(method_.name()));
+        message_of_json(json, *method_.input_type(), calls_->limits.fields_max);
     if (message) {
       read.frames.append(frame_head(message->size())).append(*message);
     } else {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <initializer_list>
 #include <optional>
 #include <utility>
 
@@ -14,7 +13,6 @@
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/front/grpc/unknown_fields.h"
-#include "conclave/front/json/lenient_json.h"
 
 namespace conclave::front {
 namespace {
@@ -99,16 +97,6 @@ std::string in_capitals(std::string text) {
   return text;
 }
 
-std::optional<bool> boolean_in(const std::string& text) {
-  const std::string word = in_capitals(text);
-  const auto is_among = [&word](std::initializer_list<std::string_view> words) {
-    return std::ranges::find(words, word) != words.end();
-  };
-  if (is_among({"TRUE", "T", "YES", "Y", "1"})) return true;
-  if (is_among({"FALSE", "F", "NO", "N", "0"})) return false;
-  return std::nullopt;
-}
-
 // Gets the parts of a JSON text from the parser, and encodes the message. A function that returns
 // false stops the parser.
 class RequestEncoder final : public nlohmann::json::json_sax_t {
@@ -118,15 +106,10 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
 
   std::string take_message() { return std::move(message_); }
   const std::string& error() const { return error_; }
-  bool has_syntax_error() const { return has_syntax_error_; }
-  bool is_lenient() const { return is_lenient_; }
 
   bool null() override {
     if (is_ignored()) return true;
-    if (levels_.empty()) return wrong_value();
-    if (levels_.back().open_lists == 0) return true;
-    is_lenient_ = true;
-    return levels_.back().field->name() != "compare" || wrong_value();
+    return (!levels_.empty() && !levels_.back().is_in_list) || wrong_value();
   }
   bool boolean(bool value) override {
     if (is_ignored()) return true;
@@ -150,10 +133,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     if (expects(FieldDescriptor::TYPE_STRING)) return add_bytes(std::move(text));
     if (expects(FieldDescriptor::TYPE_BYTES)) return add_base64(std::move(text));
     if (expects(FieldDescriptor::TYPE_ENUM)) return add_constant(text);
-    if (!expects(FieldDescriptor::TYPE_BOOL)) return add_quoted_number(text);
-    is_lenient_ = true;
-    const std::optional<bool> value = boolean_in(text);
-    return value ? boolean(*value) : wrong_value();
+    return add_number(whole_number_in(text));
   }
 
   bool start_object(std::size_t) override {
@@ -177,11 +157,10 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     if (!descend()) return false;
     if (is_ignored()) return ignore_level();
     if (levels_.empty() || !levels_.back().field->is_repeated()) return wrong_value();
-    if (++levels_.back().open_lists > 1) is_lenient_ = true;
-    return true;
+    return !std::exchange(levels_.back().is_in_list, true) || wrong_value();
   }
   bool end_array() override {
-    if (!ascend()) --levels_.back().open_lists;
+    if (!ascend()) levels_.back().is_in_list = false;
     return true;
   }
 
@@ -193,15 +172,13 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
       const FieldDescriptor* field = level.type->field(i);
       if (field->name() == name || field->json_name() == name) level.field = field;
     }
-    // The decoder of the message takes the last value, and joins lists.
-    if (level.field != nullptr && !is_first(level.named, level.field->index())) is_lenient_ = true;
-    return true;
+    return level.field == nullptr || is_first(level.named, level.field->index()) ||
+           fail("the field \"" + std::string(level.field->name()) + "\" is given twice");
   }
 
   // The parser's own text would quote any amount of the request.
   bool parse_error(std::size_t position, const std::string&,
                    const nlohmann::json::exception&) override {
-    has_syntax_error_ = true;
     return fail("the request is not valid JSON, at byte " + std::to_string(position));
   }
 
@@ -211,7 +188,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     const Descriptor* type = nullptr;
     google::protobuf::UnknownFieldSet values;
     const FieldDescriptor* field = nullptr;  // of the next value; null: an unknown one
-    std::size_t open_lists = 0;
+    bool is_in_list = false;
     std::uint64_t named = 0;   // a bit for each field
     std::uint64_t chosen = 0;  // a bit for each oneof
   };
@@ -240,41 +217,24 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   }
 
   bool expects(FieldDescriptor::Type type) const {
-    return !levels_.empty() && levels_.back().field->type() == type;
+    if (levels_.empty()) return false;
+    const Level& level = levels_.back();
+    return level.field->type() == type && level.field->is_repeated() == level.is_in_list;
   }
 
   bool add_base64(std::string text) {
-    if (text.find_first_of(" \t\v\f.") != std::string::npos) {
-      is_lenient_ = true;
-      std::erase_if(text, [](char each) { return each == ' ' || (each >= '\t' && each <= '\r'); });
-      std::ranges::replace(text, '.', '=');
-    }
     std::optional<std::string> bytes = bytes_in_base64(std::move(text));
     return bytes ? add_bytes(*std::move(bytes)) : wrong_value();
   }
   bool add_constant(const std::string& name) {
-    if (name.empty() && levels_.back().type->name() != "Compare") {
-      is_lenient_ = true;
-      return true;
-    }
-    std::string full_name = in_capitals(name);
-    if (full_name == "ASC" || full_name == "DESC") full_name += "END";
-    const auto* value = levels_.back().field->enum_type()->FindValueByName(full_name);
+    const auto* value = levels_.back().field->enum_type()->FindValueByName(in_capitals(name));
     if (value == nullptr) {
       const auto number = parse_integer<std::uint32_t>(name);
       return number ? add_number(WholeNumber{false, *number}) : wrong_value();
     }
     // etcd reads every unknown name as the first value, so it gets "none" right, too.
-    if (value->name() != name && value->index() != 0) is_lenient_ = true;
+    if (value->name() != name && value->index() != 0) return wrong_value();
     return add_varint(static_cast<std::uint64_t>(value->number()));
-  }
-  bool add_quoted_number(const std::string& text) {
-    const std::size_t first = text.find_first_not_of("\t\r\n");
-    if (first == std::string::npos) return wrong_value();
-    std::string_view number(text.data() + first, text.find_last_not_of("\t\r\n") + 1 - first);
-    if (number.starts_with('+') && !number.starts_with("+-")) number.remove_prefix(1);
-    if (number.size() != text.size()) is_lenient_ = true;
-    return add_number(whole_number_in(number));
   }
 
   bool add_number(std::optional<WholeNumber> number) {
@@ -293,7 +253,6 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   }
   bool count_value() {
     Level& level = levels_.back();
-    if (level.field->is_repeated() && level.open_lists == 0) is_lenient_ = true;
     const auto* choice = level.field->containing_oneof();
     if (choice != nullptr && !is_first(level.chosen, choice->index())) {
       return fail("the field \"" + std::string(level.field->name()) +
@@ -327,26 +286,17 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   std::size_t fields_ = 0;
   std::string message_;
   std::string error_;
-  bool has_syntax_error_ = false;
-  bool is_lenient_ = false;
 };
 
 }  // namespace
 
 Result<std::string> message_of_json(std::string_view json, const Descriptor& type,
-                                    std::size_t fields_max, bool* is_lenient) {
-  std::optional<RequestEncoder> encoder(std::in_place, type, fields_max);
-  bool is_read = nlohmann::json::sax_parse(json, &*encoder);
-  std::string error = encoder->error();
-  const bool is_rewritten = encoder->has_syntax_error();
-  if (is_rewritten) {
-    is_read = nlohmann::json::sax_parse(as_standard_json(json), &encoder.emplace(type, fields_max));
-    // A position in the rewritten text would mislead.
-    if (!encoder->has_syntax_error()) error = encoder->error();
+                                    std::size_t fields_max) {
+  RequestEncoder encoder(type, fields_max);
+  if (!nlohmann::json::sax_parse(json, &encoder)) {
+    return Error{Errc::invalid_argument, encoder.error()};
   }
-  if (!is_read) return Error{Errc::invalid_argument, std::move(error)};
-  if (is_lenient != nullptr) *is_lenient = is_rewritten || encoder->is_lenient();
-  return encoder->take_message();
+  return encoder.take_message();
 }
 
 }  // namespace conclave::front

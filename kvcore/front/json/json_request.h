@@ -19,24 +19,13 @@ inline constexpr std::size_t kJsonDepthMax = 152;
 // base64 in either alphabet, with or without padding and line breaks. Fields that the type does not
 // have are ignored, and so are those that are null.
 //
-// It also accepts these forms, which etcd refuses and release 0.1 carried out, and then sets
-// `*is_lenient`:
-//
-// - the syntax that as_standard_json() rewrites;
-// - a boolean in a string, a number in a string with a plus or a line end, a constant in small
-//   letters, and base64 with blanks or with dots as padding;
-// - ASC and DESC as the order, and an empty constant outside of compares;
-// - a single item in the place of a list, a list within a list, and a null in a list;
-// - a field that is given twice: the last value counts, and lists are joined.
-//
-// An unknown constant and a null among compares are errors, since the transaction would run under
-// another condition than its client means.
+// An unknown constant is an error, while etcd reads it as the first value. A transaction would then
+// run under another condition than its client means.
 //
 // Takes time in proportion to the text that it reads, and stops at the first error.
 //
 // Errors: Errc::invalid_argument, in one line that names the field or the limit.
 Result<std::string> message_of_json(std::string_view json, const google::protobuf::Descriptor& type,
-                                    std::size_t fields_max = fields_max_for(128),
-                                    bool* is_lenient = nullptr);
+                                    std::size_t fields_max = fields_max_for(128));
 
 }  // namespace conclave::front

@@ -20,16 +20,16 @@ void JsonValues::skip_blanks() {
 std::optional<std::string> JsonValues::next() {
   for (; seen_ < text_.size(); ++seen_) {
     const char byte = text_[seen_];
-    if (quote_ != 0) {
+    if (is_in_string_) {
       if (is_escaped_) {
         is_escaped_ = false;
       } else if (byte == '\\') {
         is_escaped_ = true;
-      } else if (byte == quote_) {
-        quote_ = 0;
+      } else if (byte == '"') {
+        is_in_string_ = false;
       }
-    } else if (byte == '"' || byte == '\'') {
-      quote_ = byte;
+    } else if (byte == '"') {
+      is_in_string_ = true;
     } else if (byte == '{' || byte == '[') {
       ++depth_;
     } else if ((byte == '}' || byte == ']') && --depth_ <= 0) {

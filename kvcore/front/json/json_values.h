@@ -27,7 +27,7 @@ class JsonValues {
   std::size_t begin_ = 0;  // of the text that next() has not returned
   std::size_t seen_ = 0;   // how far next() has read
   int depth_ = 0;          // of nested brackets there
-  char quote_ = 0;         // with which the string there began; 0 outside of strings
+  bool is_in_string_ = false;
   bool is_escaped_ = false;
 };
 

@@ -81,13 +81,14 @@ std::string understood(const std::string& json) {
 }
 
 TEST(JsonMessageTest, Base64HasSeveralForms) {
-  for (const char* text : {"+/8=", "+/8", "-_8=", "-_8", R"(+/\n8=\r\n)", R"(+\/8\u003d)",
-                           "+/9=", " +/ 8= ", "+/8."}) {
+  for (const char* text :
+       {"+/8=", "+/8", "-_8=", "-_8", R"(+/\n8=\r\n)", R"(+\/8\u003d)", "+/9="}) {
     EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
               R"(key: "\373\377")")
         << text;
   }
-  for (const char* text : {"+_8=", "+/8==", "+/8%", "Y", "YQ=", "YQ==YQ==", "====", "YQ."}) {
+  for (const char* text :
+       {"+_8=", "+/8==", "+/8%", "Y", "YQ=", "YQ==YQ==", "====", "YQ.", " +/ 8= ", "+/8."}) {
     EXPECT_EQ(understood<pb::PutRequest>(R"({"key":")" + std::string(text) + "\"}"),
               R"(error: invalid value for the field "key": expected base64)")
         << text;
@@ -125,39 +126,15 @@ TEST(JsonMessageTest, ACompareIsNeverDroppedOrChanged) {
             "compare { target: CREATE create_revision: 0 }");
 }
 
-TEST(JsonMessageTest, WhatRelease01CarriedOutIsAcceptedAndNoted) {
-  const std::string put = R"(success { request_put { key: "a" prev_kv: true } })";
-  const std::string compare = R"(compare { result: GREATER key: "a" })";
-  for (const auto& [json, meant] : std::vector<std::pair<std::string, std::string>>{
-           {R"({"success":[{"request_put":{"key":"YQ==","prev_kv":true,},} , ],})", put},
-           {R"({'success':[{'request_put':{'key':'YQ==','prev_kv':true,'x':'"\'}'}}]})", put},
-           {"{success:[{request_put :{key:\"Y\\Q==\n\",prev_kv:true,$x:1.}}]}", put},
-           {R"({"success":{"request_put":{"key":"YQ==","prev_kv":true}}})", put},
-           {R"({"success":[{"request_put":{"key":"YQ==","prev_kv":"True"}}]})", put},
-           {R"({"success":[null,{"request_put":{"key":"YQ==","prev_kv":true}}]})", put},
-           {R"({"success":[{"request_put":{"key":"Yg==","key":"YQ==","prev_kv":true}}]})", put},
-           {R"({"compare":[{"key":"YQ==","result":"greater"}]})", compare},
-           {R"({"compare":{"key":"YQ==","result":"GREATER"}})", compare},
-           {R"({"compare":[[{"key":"YQ==","result":"GREATER"}],[]]})", compare},
-           {R"({"compare":[{"key":"YQ==","result":"GREATER"}],"compare":[]})", compare},
-           {R"({"success":[{"request_range":{"sort_order":"desc","sort_target":""}}]})",
-            "success { request_range { sort_order: DESCEND } }"},
-           {R"({"compare":[{"version":"+7\n"}]})", "compare { version: 7 }"}}) {
-    EXPECT_EQ(understood<pb::TxnRequest>(json), meant) << json;
-    bool is_lenient = false;
-    EXPECT_TRUE(message_of_json(json, *pb::TxnRequest::descriptor(), 100, &is_lenient));
-    EXPECT_TRUE(is_lenient) << json;
-    JsonValues values;
-    values.add(json);
-    EXPECT_EQ(values.next(), json);
-  }
-  bool is_lenient = true;
-  EXPECT_TRUE(message_of_json(R"({"compare":[{"result":"equal"}],"failure":null})",
-                              *pb::TxnRequest::descriptor(), 100, &is_lenient));
-  EXPECT_FALSE(is_lenient);
-  for (const char* json : {"{,}", "{key:YQ}", "{'key':'YQ==", R"({"prev_kv":"maybe"})",
-                           R"({"lease":"+-1"})", R"({"lease":1,,})"}) {
-    EXPECT_TRUE(understood<pb::PutRequest>(json).starts_with("error: ")) << json;
+TEST(JsonMessageTest, WhatEtcdRefusesIsRefused) {
+  for (const char* json :
+       {R"({"success":[],})", "{'success':[]}", "{success:[]}", R"({"success":{}})",
+        R"({"success":[null]})", R"({"success":[[]]})", R"({"success":[],"success":[]})",
+        R"({"success":[{"request_put":{"prev_kv":"true"}}]})",
+        R"({"success":[{"request_put":{"prev_kv":true,"prevKv":true}}]})",
+        R"({"success":[{"request_range":{"sort_order":"DESC"}}]})",
+        R"({"compare":[{"result":"greater"}]})", R"({"compare":[{"version":"+7"}]})"}) {
+    EXPECT_TRUE(understood<pb::TxnRequest>(json).starts_with("error: ")) << json;
   }
 }
 
