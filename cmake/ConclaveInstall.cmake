@@ -15,7 +15,7 @@ set(client_rooms ${CONCLAVE_CLIENT_ROOMS})
 conclave_install_rooms(Client ${client_rooms} election)
 if(CONCLAVE_SERVER)
   conclave_install_rooms(Embedded raft mvcc lease auth watch replica wal lmdb tls listener front transport transport_grpc
-                         etcd_snapshot node server embedded)
+                         etcd_snapshot node embedded)
   install(TARGETS conclaved RUNTIME COMPONENT programs)
 endif()
 if(CONCLAVE_HAS_COMMAND)
@@ -24,7 +24,7 @@ if(CONCLAVE_HAS_COMMAND)
           USE_SOURCE_PERMISSIONS COMPONENT programs)
 endif()
 
-# What was written against a release builds with every later one.
+# A program that asks for a release also accepts the later ones.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_SOURCE_DIR}/cmake/ConclaveConfig.cmake ${PROJECT_SOURCE_DIR}/cmake/ConclaveFind.cmake
               ${PROJECT_BINARY_DIR}/ConclaveConfigVersion.cmake

@@ -5,8 +5,3 @@ conclave_room(node
           forced_address.cc member_start.cc peer_survey.cc snapshot_input.cc
   DEPENDS base api etcd_snapshot front replica wal lmdb transport
   LIBRARIES OpenSSL::Crypto PkgConfig::CRYPT)
-
-# The name under which release 0.1 exports this room.
-add_library(conclave_server INTERFACE)
-add_library(Conclave::server ALIAS conclave_server)
-target_link_libraries(conclave_server INTERFACE conclave_node)

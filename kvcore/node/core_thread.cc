@@ -415,8 +415,6 @@ void CoreThread::answer(replica::Output& output) {
     if (is_encoded_apart(answer, std::exchange(slots_[answer.id].room, nullptr))) {
       answer_thread_->run_soon(
           [done = std::move(done), refusal = answer.refusal] { done(refusal); });
-    } else if (answer.refusal == api::Refusal::upgrade_needed) {
-      done(api::Outcome::said(api::StatusCode::failed_precondition, replica_->upgrade_advice()));
     } else {
       done(answer.refusal);
     }

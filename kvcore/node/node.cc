@@ -29,7 +29,6 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
   result.max_learners = options.max_learners;
   result.corrupt_check_interval = options.corrupt_check_interval;
   result.initial_corrupt_check = options.initial_corrupt_check;
-  result.rises_alone = identity.made_at >= kStatedLevel;
   result.tick = options.heartbeat_interval;
   result.election_ticks = static_cast<int>(options.election_timeout / options.heartbeat_interval);
   result.request_timeout = std::chrono::seconds(5) + 2 * options.election_timeout;

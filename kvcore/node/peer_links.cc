@@ -258,6 +258,10 @@ void PeerLinks::copy_refused(transport::MemberId peer, const std::string& text) 
   core_.notice("a second process calls as " + name_of(peer) + ", and is refused: " + text);
 }
 
+void PeerLinks::outdated(transport::MemberId peer) {
+  core_.notice(name_of(peer) + transport::kOutdatedAdvice);
+}
+
 void PeerLinks::accepted(transport::MemberId peer) {
   core_.notice(name_of(peer) + " accepts this one again");
   core_.post([peer](replica::Replica& replica) { replica.accept(peer); });
@@ -266,14 +270,14 @@ void PeerLinks::accepted(transport::MemberId peer) {
 std::optional<transport::LinkRefusal> PeerLinks::refuse(const transport::Identity& from,
                                                         transport::MemberId) {
   const std::lock_guard guard(mutex_);
-  auto refusal = replica::refusal_of_peer(membership_, self_.lineage.value_or(0),
+  auto refusal = replica::refusal_of_peer(membership_, self_.lineage,
                                           {from.member, from.incarnation, from.lineage});
   if (!refusal) return std::nullopt;
   return transport::LinkRefusal{std::move(refusal->reason), refusal->is_final,
                                 refusal->is_given_up ? self_.incarnation : 0};
 }
 
-// Final, since the cluster's level never falls: the older program ends with this reason.
+// Final, since the cluster's level never falls: a program below it ends with this reason.
 std::optional<transport::LinkRefusal> PeerLinks::refuse_level(transport::MemberId peer,
                                                               Level level) {
   const std::lock_guard guard(mutex_);

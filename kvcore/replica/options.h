@@ -31,10 +31,7 @@ struct Options {
   // This member's data was damaged and has been moved aside. The member does not vote until it has
   // caught up with the others; see recovery.h.
   bool repairs = false;
-  Level level = kOwnLevel;  // lower only in tests, to play an older member
-  // A member alone raises the cluster's level at once, instead of when its data need it. Not for a
-  // directory that an older program made, since that is its operator's only way back.
-  bool rises_alone = false;
+  Level level = kOwnLevel;        // lower only in tests, to play a member before its upgrade
   std::uint64_t incarnation = 0;  // of this run of the process; drawn by the driver
   bool pre_vote = true;
   // Refuse changes of the membership that would leave too few working members for a quorum.

@@ -422,7 +422,7 @@ void Replica::receive(raft::NodeId from, std::uint64_t data_incarnation, PeerCon
                       Instant now) {
   if (!core_.state.membership().accepts(from, data_incarnation)) return;
   if (!level_upgrade_.accepts(from)) return;
-  // A leader knows its followers. A stranger belongs to a forced copy that states no lineage.
+  // A leader knows its followers. A stranger belongs to a forced copy.
   if (is_for_leader(content) && core_.state.membership().find(from) == nullptr) return;
   members_.contacts().heard(from, now);
   paths_.received(from, content);
@@ -471,7 +471,7 @@ void Replica::snapshot_arrived(std::uint64_t data_incarnation, const SnapshotHea
                                std::unique_ptr<StateMachine> state, Instant now) {
   const raft::Message message = message_of(head);
   const Membership& members = core_.state.membership();
-  // A sender of an earlier release has not stated its lineage.
+  // On a link that this member has dialled, the sender has not stated its lineage.
   const bool is_foreign = !members.empty() && state->membership().lineage() != members.lineage();
   if (head.cluster_id() != core_.options.cluster_id || is_foreign ||
       !members.accepts(message.from, data_incarnation) ||

@@ -86,7 +86,7 @@ class Replica {
   // To be called when a link to `peer` is established.
   void peer_reached(raft::NodeId peer, Instant now) { members_.contacts().heard(peer, now); }
   // To be called with the level that `peer` shows when a link opens, and when its last one closes.
-  void peer_greeted(raft::NodeId peer, Level level) { level_upgrade_.greeted(peer, level); }
+  void peer_greeted(raft::NodeId peer, Level level) { core_.peer_levels.greeted(peer, level); }
   void peer_parted(raft::NodeId peer) {
     core_.peer_levels.parted(peer);
     paths_.hide_pieces(peer, false);
@@ -228,8 +228,6 @@ class Replica {
   void halt() { core_.raft.halt(); }  // at the start, if an earlier run has halted
   // Whether a member that began with Options::repairs has its vote back, durably.
   bool is_repaired() const { return !core_.raft.voteless() && outbox_.oldest_unsynced() == 0; }
-  // What to tell a client whose call is refused with upgrade_needed.
-  std::string upgrade_advice() const { return replica::upgrade_advice(core_); }
   const raft::Node& raft() const { return core_.raft; }
   const StateMachine& state() const { return core_.state; }
   // How many calls wait here for a lock or a leadership.

@@ -326,7 +326,7 @@ struct Submission {
                                     typename Call::Request* (Proposal::*request)()) {
     Proposal proposal;
     *(proposal.*request)() = *call.request;
-    // Members of release 0.1 would store a permission's unknown fields, and fail to read them.
+    // Unknown fields mean nothing to the accounts, so they stay out of the log.
     if (concerns_accounts(proposal)) proposal.DiscardUnknownFields();
     return propose(call, proposal);
   }

@@ -12,7 +12,7 @@ namespace conclave::transport {
 
 // The process at the other end of a link.
 struct LinkEnd {
-  std::uint64_t run = 0;  // see Options::run; releases up to 0.7 state none
+  std::uint64_t run = 0;  // see Options::run
   std::string host{};
   std::optional<Lane> lane{};  // the lane whose packets may be sent on the link
   bool is_dialled = false;     // by this member
@@ -27,8 +27,8 @@ class Copies {
     member,
     // The peer may have restarted, and the dialled link be dead. Ask for an echo on that link.
     other_process,
-    // The same process seems to call from two hosts. Its memory was cloned too, or it states no
-    // run, or its address has changed.
+    // The same process seems to call from two hosts. Its memory was cloned too, or its
+    // address has changed.
     other_host,
     copy,  // it has run at the same time as the peer
   };

@@ -23,7 +23,7 @@ struct Identity {
   std::uint64_t cluster_id = 0;
   MemberId member = 0;
   std::uint64_t incarnation = 0;  // a random number drawn when the data directory was created
-  std::optional<std::uint64_t> lineage{};  // only in a hello, and not from releases up to 0.8
+  std::uint64_t lineage = 0;      // only in a hello
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };
@@ -39,6 +39,10 @@ struct LinkRefusal {
 
   friend bool operator==(const LinkRefusal&, const LinkRefusal&) = default;
 };
+
+// What the logs of both members say about an outdated peer, after its name.
+inline constexpr char kOutdatedAdvice[] =
+    " runs release 0.8 or earlier; upgrade every member to 0.10 first";
 
 // The events that Links reports to its owner.
 //
@@ -85,6 +89,9 @@ class Events {
   virtual void refused(MemberId peer, LinkRefusal refusal) = 0;
   // A second process has called as this peer, and was refused. `text` names both addresses.
   virtual void copy_refused(MemberId /*peer*/, const std::string& /*text*/) {}
+  // The peer's release is too old for this one, so no link with it is kept. Called once, until the
+  // peer's own link is accepted.
+  virtual void outdated(MemberId /*peer*/) {}
   // A peer that had refused accepts links again.
   virtual void accepted(MemberId peer) = 0;
 

@@ -43,10 +43,8 @@ std::optional<Lane> lane_of(std::optional<std::uint64_t> number) {
   return std::nullopt;
 }
 
-// `greets`: the member has sent the part of the handshake that came with kAccountsLevel.
-Level level_in(const Metadata& metadata, bool greets) {
+Level level_in(const Metadata& metadata) {
   const std::uint64_t stated = number_in(metadata, kLevel).value_or(kUnknownLevel);
-  if (stated == kUnknownLevel) return greets ? kAccountsLevel : kFirstLevel;
   return static_cast<Level>(std::min<std::uint64_t>(stated, std::numeric_limits<Level>::max()));
 }
 
@@ -56,7 +54,7 @@ void write_hello(const Hello& hello, grpc::ClientContext& context) {
   context.AddMetadata(kCluster, std::to_string(hello.from.cluster_id));
   context.AddMetadata(kMember, std::to_string(hello.from.member));
   context.AddMetadata(kIncarnation, std::to_string(hello.from.incarnation));
-  if (hello.from.lineage) context.AddMetadata(kLineage, std::to_string(*hello.from.lineage));
+  context.AddMetadata(kLineage, std::to_string(hello.from.lineage));
   context.AddMetadata(kTo, std::to_string(hello.to));
   if (hello.lane) context.AddMetadata(kLane, std::to_string(static_cast<int>(*hello.lane)));
   if (hello.level != kUnknownLevel) context.AddMetadata(kLevel, std::to_string(hello.level));
@@ -69,12 +67,13 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
   const auto incarnation = number_in(client_metadata, kIncarnation);
   const auto to = number_in(client_metadata, kTo);
   if (!cluster_id || !member || !incarnation || !to) return std::nullopt;
-  const auto lane = number_in(client_metadata, kLane);
-  return Hello{{*cluster_id, *member, *incarnation, number_in(client_metadata, kLineage)},
-               *to,
-               lane_of(lane),
-               level_in(client_metadata, lane.has_value()),
-               number_in(client_metadata, kRun).value_or(0)};
+  const auto lineage = number_in(client_metadata, kLineage);
+  return Hello{.from = {*cluster_id, *member, *incarnation, lineage.value_or(0)},
+               .to = *to,
+               .lane = lane_of(number_in(client_metadata, kLane)),
+               .level = level_in(client_metadata),
+               .run = number_in(client_metadata, kRun).value_or(0),
+               .is_outdated = !lineage};
 }
 
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {
@@ -87,9 +86,8 @@ void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {
 }
 
 Greeting read_greeting(const Metadata& server_metadata) {
-  const auto incarnation = number_in(server_metadata, kIncarnation);
-  return {incarnation.value_or(0),
-          level_in(server_metadata, incarnation.has_value()),
+  return {number_in(server_metadata, kIncarnation).value_or(0),
+          level_in(server_metadata),
           {text_in(server_metadata, kTicketName), text_in(server_metadata, kTicketKey)},
           number_in(server_metadata, kRun).value_or(0)};
 }

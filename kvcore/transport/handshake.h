@@ -16,12 +16,11 @@ namespace conclave::transport {
 struct Hello {
   Identity from;
   MemberId to = 0;
-  // Set only for Link. By sending a lane, the dialling member declares that it also receives
-  // packets on this link. Members that run the first protocol version send none.
+  // These three are set only for Link.
   std::optional<Lane> lane{};
-  // Only for Link, too. If the caller states none, read_hello() tells it from the lane.
   Level level = kUnknownLevel;
   std::uint64_t run = 0;
+  bool is_outdated = false;  // read_hello() has found no lineage
 };
 
 void write_hello(const Hello& hello, grpc::ClientContext& context);
@@ -32,14 +31,13 @@ std::optional<Hello> read_hello(
 
 // The handshake response of the accepting member.
 struct Greeting {
-  std::uint64_t incarnation = 0;  // of its data directory; 0: it sends no greeting
+  std::uint64_t incarnation = 0;  // of its data directory
   Level level = kUnknownLevel;
-  Ticket ticket{};  // for a direct connection; older members neither send nor read it
+  Ticket ticket{};  // for a direct connection
   std::uint64_t run = 0;
 };
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context);
-// Call it after the first message has arrived. A member that states no level has kAccountsLevel if
-// it greets at all, and otherwise the first.
+// Call it after the first message has arrived.
 Greeting read_greeting(const std::multimap<grpc::string_ref, grpc::string_ref>& server_metadata);
 
 // Returns a refusal if the hello comes from another cluster or is addressed to another member, or

@@ -6,6 +6,7 @@
 
 #include <grpc/grpc_security_constants.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/tls/client_rules.h"
 
 namespace conclave::transport {
@@ -55,7 +56,7 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Rec
   if (said) {
     hello = *said;
     refusal = refusal_of(hello, reception.options.self);
-    if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
+    if (!refusal && !hello.is_outdated) refusal = reception.events.refuse(hello.from, hello.to);
   }
   const std::string fault = fault_of_caller(context, reception);
   // A member that was given up learns so whatever its certificate is, and learns nothing else.
@@ -67,6 +68,11 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Rec
     return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "the caller does not say who it is");
   }
   if (refusal) return refusal_status(*refusal);
+  if (hello.is_outdated) {
+    reception.caller_outdated(hello.from.member);
+    // A final refusal would end the caller, and the outdated members may be the majority.
+    return refusal_status({"member " + hex(hello.from.member) + kOutdatedAdvice});
+  }
   return std::nullopt;
 }
 
@@ -106,7 +112,7 @@ void IncomingLink::on_called(bool ok) {
 
 Ticket IncomingLink::offer_direct_connection() {
   const Options& options = reception_.options;
-  if (!hello_.lane || !writer_ || !options.opens_direct_connections) return {};
+  if (!hello_.lane || !writer_) return {};
   has_fallen_back_ =
       reception_.direct_failures.are_frequent(caller_, std::chrono::steady_clock::now());
   if (has_fallen_back_) return {};

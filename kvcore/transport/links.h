@@ -34,7 +34,6 @@ struct Options {
   std::uint64_t packet_bytes_max = 16 * 1024 * 1024;  // the same for all members
   std::uint64_t control_bytes_max = 4 * 1024 * 1024;  // of waiting packets, for each peer
   std::uint64_t bulk_bytes_max = 64 * 1024 * 1024;
-  bool opens_direct_connections = true;  // false only in tests, to play an older member
 
   // The timeout of one attempt to open a link.
   std::chrono::milliseconds dial_timeout{2000};

@@ -46,9 +46,11 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
       pass_ = admit_peer(context_.auth_context(), lane_->shared_.options.tls, [this] { cancel(); });
     }
     if (!ok || is_revoked()) return end();
-    if (!std::exchange(is_accepted_, true)) {
-      const Hello& hello = lane_->hello_;
+    if (!is_accepted_) {
       const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
+      if (greeting.run == 0) return leave_outdated_peer();
+      is_accepted_ = true;
+      const Hello& hello = lane_->hello_;
       peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
       lane_->call_accepted(*this, greeting);
       if (hello.lane == Lane::control) ask();
@@ -69,12 +71,17 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
   }
   bool is_revoked() const { return pass_ != nullptr && pass_->is_revoked(); }
 
+  void leave_outdated_peer() {
+    if (const auto owner = lane_->owner_.lock()) owner->found_outdated();
+    cancel();
+    end();
+  }
+
   // A link with TLS takes no ticket without a key.
   void dial_directly(const Ticket& ticket) {
     const Options& options = lane_->shared_.options;
     const std::optional<SocketAddress> reached = socket_address(address());
-    if (!options.opens_direct_connections || lane_->closed_ || !reached ||
-        !ticket.is_usable(lane_->url_.is_tls())) {
+    if (lane_->closed_ || !reached || !ticket.is_usable(lane_->url_.is_tls())) {
       return;
     }
     const auto deliver = [this](std::string packet) {
@@ -162,6 +169,7 @@ void OutgoingLane::advertise(const std::vector<Url>& urls) {
 void OutgoingLane::dial() {
   if (closed_ || call_ != nullptr) return;
   const std::uint64_t dial = ++dials_;
+  if (steady_clock::now() < paused_until_) return dial_after(shared_.options.redial_pause_max);
   was_accepted_ = has_timed_out_ = has_new_addresses_ = false;
   const Url& next = addresses_.next();
   const Result<std::string> target = ChannelMaker::target_of(next);
@@ -199,6 +207,11 @@ void OutgoingLane::dial_now() {
 
 void OutgoingLane::hang_up() {
   if (was_accepted_) call_->cancel();
+}
+
+void OutgoingLane::pause_until(steady_clock::time_point time) {
+  paused_until_ = time;
+  if (call_ != nullptr) call_->cancel();
 }
 
 void OutgoingLane::close() {

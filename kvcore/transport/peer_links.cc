@@ -17,6 +17,7 @@ constexpr std::chrono::milliseconds kLossReportPause{250};
 constexpr std::size_t kReasonsMax = 16;
 // A refused caller tries again after a second.
 constexpr std::chrono::milliseconds kEchoTimeout{900};
+constexpr std::chrono::seconds kOutdatedPause{3};
 
 std::string host_in(const std::string& grpc_peer) {
   return socket_address(grpc_peer).value_or(SocketAddress()).ip();
@@ -88,9 +89,8 @@ std::shared_ptr<LinkWriter> PeerLinks::best_writer(Lane lane) const {
   const std::lock_guard lock(mutex_);
   const OpenLink* best = nullptr;
   for (const OpenLink& link : open_) {
-    const bool is_outranked =
-        best != nullptr && best->end.is_dialled && !link.end.is_dialled &&
-        (link.end.run == 0 || link.end.run != best->end.run || link.end.host != best->end.host);
+    const bool is_outranked = best != nullptr && best->end.is_dialled && !link.end.is_dialled &&
+                              (link.end.run != best->end.run || link.end.host != best->end.host);
     if (link.end.lane == lane && !is_outranked) best = &link;
   }
   return best == nullptr ? nullptr : best->writer;
@@ -201,8 +201,20 @@ void PeerLinks::test_dialled_links() {
   });
 }
 
+// The last of the outdated releases greets as this one does, so only its own calls show what it is.
+void PeerLinks::found_outdated() {
+  // The peer has a link of its own, so the outdated process is a copy.
+  const auto is_incoming = [](const OpenLink& link) { return link.incoming != nullptr; };
+  if (closed_ || std::ranges::any_of(open_, is_incoming)) return;
+  const auto until = std::chrono::steady_clock::now() + kOutdatedPause;
+  for (const auto& lane : lanes_) {
+    if (lane != nullptr) lane->pause_until(until);
+  }
+  if (!std::exchange(outdated_reported_, true)) shared_.events.outdated(id_);
+}
+
 void PeerLinks::incoming_opened(IncomingLink& link) {
-  if (link.hello().lane && link.hello().run == 0) test_dialled_links();
+  outdated_reported_ = false;
   link.count_in(traffic_);
   add({end_of(link), link.writer(), &link, link.hello().from.incarnation}, link.hello().level);
   if (link.has_fallen_back()) lane_fell_back("they keep breaking");

@@ -36,7 +36,7 @@ struct Standing {
 struct ClusterDescription {
   std::uint64_t cluster_id = 0;  // of an empty member: the cluster that it would found
   Membership membership;
-  std::optional<Standing> standing{};  // releases up to 0.5 send none
+  std::optional<Standing> standing{};  // an outdated member may send none
 };
 
 // One of the other members of --initial-cluster.

@@ -15,13 +15,12 @@ std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::ui
   if (auto reason = reason_to_refuse(membership, caller.member, caller.data_incarnation)) {
     return PeerRefusal{*std::move(reason), /*is_final=*/true, membership.removed(caller.member)};
   }
-  const std::uint64_t lineage = caller.lineage.value_or(own_lineage);
-  if (lineage == own_lineage) return std::nullopt;
-  if (!membership.descends_from(lineage)) {
+  if (caller.lineage == own_lineage) return std::nullopt;
+  if (!membership.descends_from(caller.lineage)) {
     return PeerRefusal{"member " + hex(caller.member) +
                        " belongs to a copy of this cluster that --force-new-cluster has split off"};
   }
-  // The forced member loses its lineage if release 0.8 makes its store anew from the log.
+  // The forced member has lost its lineage if release 0.8 has made its store anew from the log.
   if (membership.find(caller.member) != nullptr) return std::nullopt;
   // The forced member had not yet heard of this one.
   return PeerRefusal{"member " + hex(caller.member) + " was removed by --force-new-cluster",

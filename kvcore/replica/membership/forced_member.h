@@ -16,7 +16,7 @@ namespace conclave::replica {
 struct Introduction {
   raft::NodeId member = 0;
   std::uint64_t data_incarnation = 0;
-  std::optional<std::uint64_t> lineage{};  // releases up to 0.8 state none
+  std::uint64_t lineage = 0;
 };
 
 struct PeerRefusal {

@@ -69,7 +69,7 @@ std::optional<Refusal> MemberChanges::propose(const MemberChange& change, std::s
 
 // A member that does not answer is removed after an election timeout.
 bool MemberChanges::has_had_notice(raft::NodeId member, Instant now) {
-  if (core_.peer_levels.present(member) < kStatedLevel || !contacts_.is_there(member, now) ||
+  if (core_.peer_levels.present(member) == kUnknownLevel || !contacts_.is_there(member, now) ||
       !core_.raft.config().is_voter(member)) {
     return true;
   }

@@ -64,10 +64,7 @@ void Paths::received(raft::NodeId from, const PeerContent& content) {
   peers_[from].shunned_for = message->is_stuck ? kShunTime : Duration();
   reign_.wants_probe = message->wants_probe;
   reign_.committed = message->log_index;
-  // A leader of an earlier release does not say that it waits. But while it sends its time, there
-  // are leases, and it has to commit a timestamp twice a second.
-  reign_.is_stuck = message->arrivals != 0 ? message->is_stuck
-                                           : !message->context.empty() && message->log_index != 0;
+  reign_.is_stuck = message->is_stuck;
 }
 
 void Paths::tick(std::uint64_t pending_bytes) {

@@ -14,7 +14,7 @@ namespace conclave::replica {
 // each member counts what arrives from each peer on the bulk lane, and states the count in
 // heartbeats and their responses. A path is broken if something was sent and the count stands
 // still. A slow disk does not stop the count, and neither does a slow link, since a piece of a
-// message counts too. Releases up to 0.7 state no count, and their paths pass for sound.
+// message counts too.
 //
 // Time is counted in ticks, so that a process that was paused does not blame the network.
 class Paths {

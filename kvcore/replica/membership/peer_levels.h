@@ -16,8 +16,6 @@ class PeerLevels {
   void parted(raft::NodeId peer) {
     if (const auto found = peers_.find(peer); found != peers_.end()) found->second.linked = false;
   }
-  // The log shows that this member has taken part at kAccountsLevel or above.
-  void note_accounts_level(raft::NodeId peer) { had_accounts_level_.insert(peer); }
 
   // kUnknownLevel unless the member is linked.
   Level present(raft::NodeId peer) const {
@@ -36,7 +34,6 @@ class PeerLevels {
     const auto found = peers_.find(peer);
     return found != peers_.end() ? found->second.level : kUnknownLevel;
   }
-  bool had_accounts_level(raft::NodeId peer) const { return had_accounts_level_.contains(peer); }
 
  private:
   struct Peer {
@@ -45,7 +42,6 @@ class PeerLevels {
   };
 
   std::map<raft::NodeId, Peer> peers_;
-  std::set<raft::NodeId> had_accounts_level_;
 };
 
 }  // namespace conclave::replica

@@ -8,7 +8,7 @@
 
 // The leader promotes the learners that were added in place of a voter (api/late_vote.h), and no
 // others. Their ids tell them apart. Every release stores and hands on an id, so this needs no
-// level, and outlasts restarts, snapshots and a time under an earlier release.
+// level, and outlasts restarts and snapshots.
 namespace conclave::replica {
 
 // Makes the id of such a learner from a random number.

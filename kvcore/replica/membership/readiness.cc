@@ -60,7 +60,7 @@ std::string Readiness::obstacle() const {
     return "this member has no connection with " + name_of(voter) + " yet, although " +
            name_of(link_to(voter)) + " has one";
   }
-  // Releases up to 0.5 never answer.
+  // A question or its answer may be lost, so the wait is limited.
   const bool awaits_answers =
       !unlinked.empty() && ticks_asked_ < core_.options.election_ticks &&
       std::ranges::any_of(core_.peer_levels.linked(),

@@ -118,8 +118,8 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
     has_lost_log_ |= !node.is_halted() && !node.voteless() && seen.kept() > node.log().last_index();
     landmarks_[sender->id] = seen;
   }
-  // No entry makes this many revisions, so the stranger comes from a copy that was forced, and
-  // whose release states no lineage.
+  // No entry makes this many revisions, so the stranger comes from a copy that was forced
+  // before stores recorded a lineage.
   constexpr double kRevisionsPerEntryMax = 100'000;
   const raft::Index entries = seen.index() - std::min(seen.index(), core_.state.applied_index());
   const bool is_bumped =

@@ -60,7 +60,7 @@ class Backlog {
 
   Core& core_;
   raft::Index last_ = 0;
-  raft::Index leader_commit_ = 0;  // leaders of release 0.2 and earlier always say 0
+  raft::Index leader_commit_ = 0;
   mvcc::WalkBudget slice_;
   std::shared_ptr<Parsed> parsed_;
 };

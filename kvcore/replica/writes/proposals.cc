@@ -27,7 +27,6 @@ std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Messag
                                           std::optional<Instant> deadline) {
   if (proposal.ByteSizeLong() > core_.options.max_request_bytes) return Refusal::request_too_large;
   if (auto refusal = core_.state.alarms().refusal_of(proposal)) return refusal;
-  if (auto refusal = refuse_for_level(core_, proposal)) return refusal;
   const Instant until = deadline.value_or(now + core_.options.request_timeout);
   return send({id, response, proposal, until}, now);
 }
@@ -245,7 +244,6 @@ void Proposals::receive(raft::NodeId from, Forward forward, Instant now) {
     return refuse(Refusal::corrupt);
   }
   if (const auto refusal = core_.state.alarms().refusal_of(proposal)) return refuse(*refusal);
-  if (const auto refusal = refuse_for_level(core_, proposal)) return refuse(*refusal);
   // Only client writes are throttled. Members' own proposals are few, and leases depend on them.
   if (is_client_write(proposal)) {
     if (const auto refusal = refuse_for_growth()) return refuse(*refusal);

@@ -55,7 +55,7 @@ bool CopiedCluster::admits(raft::NodeId from, raft::NodeId to) {
   const Machine& caller = machines.at(from);
   Machine& called = machines.at(to);
   const auto lineage =
-      caller.states_lineage && called.states_lineage ? std::optional(caller.lineage) : std::nullopt;
+      caller.states_lineage && called.states_lineage ? caller.lineage : called.lineage;
   const auto refusal = replica::refusal_of_peer(at(to).state().membership(), called.lineage,
                                                 {caller.member, caller.data_incarnation, lineage});
   if (!refusal) called.callers[caller.member] = from;

@@ -25,49 +25,34 @@ class Upgrade : public testing::Test {
     stage_.run_for(5s);
   }
   Level level() { return stage_.cluster().ledger().witness().membership().level(); }
-  std::optional<api::Refusal> add_role(raft::NodeId id) {
-    etcdserverpb::AuthRoleAddRequest request;
-    request.set_name("role" + std::to_string(++roles_));
-    return stage_.call<decltype(request), etcdserverpb::AuthRoleAddResponse>(node(id), request)
-        .refusal;
-  }
 
   Stage stage_{1, plan()};
-  int roles_ = 0;
 };
 
 TEST_F(Upgrade, TheLevelUpgradesWithTheLastMember) {
   restart(1, kOwnLevel);
   restart(2, kOwnLevel);
   EXPECT_EQ(level(), kFirstLevel);
-  EXPECT_EQ(add_role(1), api::Refusal::upgrade_needed);
-  restart(3, kAccountsLevel);
-  EXPECT_EQ(level(), kAccountsLevel);
-  node(3).kill();
-  restart(1, kOwnLevel);
-  EXPECT_EQ(add_role(1), std::nullopt) << "the level holds while a member is away";
-  EXPECT_EQ(level(), kAccountsLevel);
   restart(3, kOwnLevel);
   EXPECT_EQ(level(), kOwnLevel);
   EXPECT_TRUE(stage_.settles());
 }
 
 TEST_F(Upgrade, AMemberThatIsAwayMayComeBackWithItsFormerProgram) {
-  for (const raft::NodeId id : {1U, 2U, 3U}) restart(id, kAccountsLevel);
   restart(1, kOwnLevel);
   restart(2, kOwnLevel);
   node(2).kill();
   restart(3, kOwnLevel);
-  EXPECT_EQ(level(), kAccountsLevel);
-  restart(2, kAccountsLevel);
+  EXPECT_EQ(level(), kFirstLevel);
+  restart(2, kFirstLevel);
   EXPECT_GT(stage_.put(node(2), "k", "v"), 0);
-  EXPECT_EQ(level(), kAccountsLevel);
+  EXPECT_EQ(level(), kFirstLevel);
 }
 
 TEST_F(Upgrade, AMemberBelowTheLevelIsNotHeard) {
   for (const raft::NodeId id : {1U, 2U, 3U}) restart(id, kOwnLevel);
   ASSERT_EQ(level(), kOwnLevel);
-  restart(3, kAccountsLevel);
+  restart(3, kFirstLevel);
   EXPECT_EQ(stage_.put(node(3), "k", "old"), 0);
   EXPECT_GT(stage_.put(node(1), "k", "new"), 0);
   EXPECT_EQ(level(), kOwnLevel);

@@ -54,9 +54,9 @@ class Site(Rig):
     def install(self, name, root=None):
         self.shell(f"conclave setup install conclave-ca/{name}.bundle --root {root or name} --force")
 
-    def start_member(self, name, flags="", program=BIN / "conclaved"):
+    def start_member(self, name, flags=""):
         settings = (self.folder / name / "etc/default/conclaved").read_text().replace("0.0.0.0", "127.0.0.1").replace("[::]", "127.0.0.1")
-        self.members[name] = self.start("/bin/sh", "-ac", f"{settings}\nexec {program} {flags}")
+        self.members[name] = self.start("/bin/sh", "-ac", f"{settings}\nexec {BIN / 'conclaved'} {flags}")
 
     def kill(self, names):
         for name in names:

@@ -32,8 +32,7 @@ TEST(Lineages, OnlyEarlierOnesAreGivenUpAndNoOtherIsHeard) {
   EXPECT_EQ(verdict(second, 9, sibling), "refused");
   EXPECT_EQ(verdict(first, 9, second), "refused");
   EXPECT_EQ(verdict(founded, 9, first), "refused");
-  EXPECT_FALSE(refusal_of_peer(first, first.lineage(), {9, 0})) << "release 0.8 states no lineage";
-  EXPECT_TRUE(refusal_of_peer(first, first.lineage(), {2, 0}).value().is_given_up);
+  EXPECT_TRUE(refusal_of_peer(first, first.lineage(), {2, 0, first.lineage()}).value().is_given_up);
 }
 
 TEST(ForcedAddress, IsTheToldOneUnlessThatIsTheDefaultOrStale) {

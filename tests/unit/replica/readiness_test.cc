@@ -76,7 +76,7 @@ TEST_F(ReadinessTest, AVoterThatNobodyReachesHoldsNobodyUp) {
   EXPECT_TRUE(is_reached_after({}));
 }
 
-TEST_F(ReadinessTest, AnOldReleaseThatNeverAnswersHoldsNobodyUpForLong) {
+TEST_F(ReadinessTest, AMemberThatNeverAnswersHoldsNobodyUpForLong) {
   EXPECT_TRUE(is_reached_after(std::chrono::seconds(1)));
 }
 

@@ -143,21 +143,6 @@ TEST_P(DirectTest, RestartsOfTheCallerDoNotCountAsSuchBreaks) {
   EXPECT_TRUE(b_.events.look([&] { return b_.events.fallbacks.empty(); }));
 }
 
-TEST_P(DirectTest, WithAnOlderMemberPacketsStayOnTheStreams) {
-  a_.options.opens_direct_connections = false;
-  a_.start();
-  b_.start();
-  connect(a_, b_);
-  for (const Member* member : {&a_, &b_}) member->links->inbox()->set_lent(true);
-  const std::string largest(a_.options.packet_bytes_max, 'x');
-  a_.links->send(2, Lane::bulk, largest);
-  b_.links->send(1, Lane::bulk, largest);
-  for (Member* member : {&a_, &b_}) {
-    EXPECT_TRUE(member->events.wait_for([&] { return member->events.packets.size() == 1; }));
-    EXPECT_FALSE(becomes_readable(member->links->inbox()->descriptor(), milliseconds(0)));
-  }
-}
-
 INSTANTIATE_TEST_SUITE_P(PlainAndTls, DirectTest, ::testing::Bool());
 
 class DirectHubTest : public ::testing::Test {

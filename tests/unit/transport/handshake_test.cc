@@ -33,17 +33,13 @@ TEST(Handshake, IgnoresUnknownLanes) {
   }
 }
 
-TEST(Handshake, TellsTheLevelsOfMembersThatStateNone) {
+TEST(Handshake, ACallerWithoutALineageIsOutdated) {
   auto hello = whole();
-  EXPECT_EQ(read_hello(hello)->level, kFirstLevel);
-  hello.emplace("conclave-lane", "0");
-  EXPECT_EQ(read_hello(hello)->level, kAccountsLevel);
   hello.emplace("conclave-level", "7");
+  EXPECT_TRUE(read_hello(hello)->is_outdated);
+  hello.emplace("conclave-lineage", "0");
+  EXPECT_FALSE(read_hello(hello)->is_outdated);
   EXPECT_EQ(read_hello(hello)->level, 7U);
-
-  EXPECT_EQ(read_greeting({}).level, kFirstLevel);
-  EXPECT_EQ(read_greeting({{"conclave-incarnation", "0"}}).level, kAccountsLevel);
-  EXPECT_EQ(read_greeting({{"conclave-incarnation", "5"}, {"conclave-level", "3"}}).level, 3U);
 }
 
 TEST(Handshake, RefusesIncompleteMetadata) {

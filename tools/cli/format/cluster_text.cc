@@ -59,22 +59,15 @@ std::string server_text(const etcdserverpb::StatusResponse& status) {
 }
 
 // The level of the server at an endpoint, and that of its cluster as the server knows it;
-// kUnknownLevel if it does not say. Of a server that states no level, another of `all` may know it.
+// kUnknownLevel if it does not say.
 struct EndpointLevels {
   Level own = kUnknownLevel;
   Level cluster = kUnknownLevel;
 };
-EndpointLevels levels_at(const etcdserverpb::StatusResponse& status,
-                         const std::vector<EndpointStatus>& all) {
+EndpointLevels levels_at(const etcdserverpb::StatusResponse& status) {
   const std::uint64_t member = status.header().member_id();
   api::StatusLevels stated = api::levels_of(status);
   if (stated.cluster != kUnknownLevel) return {stated.members[member], stated.cluster};
-  if (!api::server_name(status).empty()) return {.own = kAccountsLevel};
-  for (const EndpointStatus& other : all) {
-    if (other.status.header().cluster_id() != status.header().cluster_id()) continue;
-    const Level seen = api::levels_of(other.status).members[member];
-    if (seen != kUnknownLevel) return {.own = seen};
-  }
   return {};
 }
 
@@ -106,8 +99,8 @@ std::string endpoint_fields(const EndpointStatus& one, EndpointLevels levels) {
 Result<std::string> endpoint_rows(const PrintOptions& options,
                                   const std::vector<EndpointStatus>& all) {
   const bool is_table = options.format == Format::table;
-  const bool has_levels = is_table && std::ranges::any_of(all, [&all](const EndpointStatus& one) {
-                            return levels_at(one.status, all).own != kUnknownLevel;
+  const bool has_levels = is_table && std::ranges::any_of(all, [](const EndpointStatus& one) {
+                            return levels_at(one.status).own != kUnknownLevel;
                           });
   std::vector<std::string> titles{
       "ENDPOINT",  "ID",         "VERSION",   "DB SIZE",    "IN USE",
@@ -124,7 +117,7 @@ Result<std::string> endpoint_rows(const PrintOptions& options,
                {yes_no(status.leader() == member), yes_no(status.islearner()),
                 std::to_string(status.raftterm()), std::to_string(status.raftindex()),
                 std::to_string(status.raftappliedindex()), joined(status.errors(), ", ")});
-    const EndpointLevels levels = levels_at(status, all);
+    const EndpointLevels levels = levels_at(status);
     for (const Level level : {levels.own, levels.cluster}) {
       if (has_levels) row.push_back(level == kUnknownLevel ? "" : std::to_string(level));
     }
@@ -213,12 +206,12 @@ Result<std::string> formatted(const PrintOptions& options, const SavedSnapshot& 
 Result<std::string> formatted(const PrintOptions& options, const std::vector<EndpointStatus>& all) {
   if (options.format == Format::json) {
     Json out = Json::array();
-    for (const EndpointStatus& one : all) out.push(endpoint_json(one, levels_at(one.status, all)));
+    for (const EndpointStatus& one : all) out.push(endpoint_json(one, levels_at(one.status)));
     return out.line();
   }
   if (options.format != Format::fields) return endpoint_rows(options, all);
   std::string out;
-  for (const EndpointStatus& one : all) out += endpoint_fields(one, levels_at(one.status, all));
+  for (const EndpointStatus& one : all) out += endpoint_fields(one, levels_at(one.status));
   return out;
 }
 
