@@ -83,7 +83,7 @@ add_library(Conclave::election ALIAS conclave_election)
 target_link_libraries(conclave_election INTERFACE conclave_plain_election)
 if(NOT CONCLAVE_CORE_ONLY)
   conclave_add_rooms(recipes/failover recipes/rollout recipes/once recipes/shards recipes/tasks)
-  # Programs that were written for releases up to 0.6 expect failover from this target.
+  # docs/library.md promises failover with this target.
   target_link_libraries(conclave_election INTERFACE conclave_failover)
 elseif(CONCLAVE_HAS_TESTS)
   # The simulations use shards as one of their loads. The core's install leaves them out.

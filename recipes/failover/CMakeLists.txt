@@ -15,11 +15,3 @@ conclave_room(failover
   LIBRARIES OpenSSL::Crypto
   PUBLIC_HEADERS candidate.h)
 conclave_optimize_barely(conclave_failover)
-
-# Programs that were written for releases up to 0.6 include <conclave/election/candidate.h>.
-set(generated ${PROJECT_BINARY_DIR}/generated)
-file(CONFIGURE OUTPUT ${generated}/conclave/election/candidate.h CONTENT "#include \"conclave/failover/candidate.h\"\n")
-if(PROJECT_IS_TOP_LEVEL)
-  install(FILES ${generated}/conclave/election/candidate.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/conclave/election
-          COMPONENT library)
-endif()

@@ -151,7 +151,7 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   std::vector<std::string> warnings;
   std::vector<std::string> subjects;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
-    // A note is a marked warning, because earlier releases refuse a new kind of report line.
+    // A note is a marked warning, because release 0.10 refuses a new kind of report line.
     constexpr std::string_view kNoteMark = "note: ";
     std::vector<std::string> own;
     for (const std::string& text : one->warnings) {
@@ -307,7 +307,7 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     out.problem("ignores_copies",
                 "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
                     " without " + flag +
-                    ", or with an earlier release or another client; that flag protects writes "
+                    ", or with another client; that flag protects writes "
                     "only if all candidates have it");
     add_subjects(out, others);
   }
@@ -389,7 +389,7 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   if (!unbound.empty()) {
     out.problem("ignores_max_lag",
                 "may promote a stale candidate: " + subject_and(unbound, "campaigns", "campaign") +
-                    " without --max-lag, or with an earlier release or another client");
+                    " without --max-lag, or with another client");
     add_subjects(out, unbound);
   }
   const CandidateList held = running_with(status, &CandidateStatus::held_by_max_lag);

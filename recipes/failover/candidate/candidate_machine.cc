@@ -166,12 +166,7 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 
 void CandidateMachine::write_to_store(Instant now) {
   const Entry own = entry();
-  PublishedRole role = published_role();
-  for (std::int64_t i = 1; own.alone.has_unreplicated_writes && i < own.copies; ++i) {
-    const Entry stand_in = stand_in_for(own, i);
-    role.stand_ins[context_.keys.records + stand_in.candidate] = stand_in.encode();
-  }
-  session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), role,
+  session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), published_role(),
                    place_.key_in_queue());
   memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
   copies_.send_order(now, session_.is_written() && !memory_.owes_new_serial());

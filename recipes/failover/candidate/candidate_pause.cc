@@ -193,7 +193,7 @@ bool CandidatePause::resume(Instant now, const Snapshot& snapshot, const Pause& 
   if ((needs_guard && !role_.is_guarded()) || !may_send(now)) return needs_guard;
   Txn txn = replacing(snapshot, std::nullopt);
   if (has_key) txn.success.emplace_back(Delete{.key = context_.keys.ready});
-  // Delete any request for a hand-over, which an older release may have made during the pause.
+  // A request for a hand-over may have arrived just after the pause began.
   txn.success.emplace_back(Delete{.key = context_.keys.request});
   if (takes_back) {
     take_back_ = TakeBack{.lease = session_.link().lease,

@@ -32,7 +32,7 @@ void EntryWriter::keep(Instant now, const std::string& entry, const std::string&
       if (!has_entry() && !what->key.empty()) txn.failure.emplace_back(Delete{what->key + "+"});
     }
     if (!is_published()) add_announcements(txn);
-    if (!is_published() && !record_key.empty()) add_stand_ins(txn);
+    if (!is_published() && !record_key.empty()) delete_stand_ins(txn);
   }
   sent_entry_ = entry + record_key;
   sent_serial_ = wanted_serial_;
@@ -71,11 +71,9 @@ void EntryWriter::add_announcements(Txn& txn) const {
   txn.success.emplace_back(std::move(guarded));
 }
 
-void EntryWriter::add_stand_ins(Txn& txn) const {
-  for (const auto& [key, value] : wanted_.stand_ins) {
-    txn.success.emplace_back(Put{.key = key, .value = value});
-  }
-  if (!wanted_.stand_ins.empty() || context_.config.copies == 0) return;
+// Release 0.10 writes stand-ins, and they have no lease.
+void EntryWriter::delete_stand_ins(Txn& txn) const {
+  if (context_.config.copies == 0) return;
   const std::string prefix = context_.keys.stand_ins(context_.candidate);
   txn.success.emplace_back(Delete{.key = prefix, .range_end = prefix_end(prefix)});
 }

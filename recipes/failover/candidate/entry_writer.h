@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <string>
 #include <utility>
 
@@ -23,8 +22,6 @@ struct PublishedRole {
   Fence fence{};
   // The value of the key that announces the promotion. It is empty during a promotion on --resume.
   std::string ready{};
-  // The records that stand_in_for() has made, by their keys. Any kind of role can have them.
-  std::map<std::string, std::string> stand_ins{};
 
   friend bool operator==(const PublishedRole&, const PublishedRole&) = default;
 };
@@ -61,7 +58,7 @@ class EntryWriter {
  private:
   void add_removals(Txn& txn) const;
   void add_announcements(Txn& txn) const;
-  void add_stand_ins(Txn& txn) const;
+  void delete_stand_ins(Txn& txn) const;
 
   CandidateContext& context_;
   std::string entry_key_;

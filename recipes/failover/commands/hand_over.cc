@@ -136,9 +136,8 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
     const std::string who = obstacle == &head
                                 ? "the leader " + head.label()
                                 : obstacle->label() + ", which is ahead in the queue,";
-    return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client or " +
-                                    "an older release, or has no right to " +
-                                    config_.key_namespace + keys_.root);
+    return fail(Errc::mismatch, who + " cannot take part in a hand-over: it is another client, " +
+                                    "or has no right to " + config_.key_namespace + keys_.root);
   }
   if (!may_send() || !check_lag(snapshot, successor->entry)) return;
   if (pending != nullptr && pending->by_operator && (pending->force || !config_.force)) {
@@ -202,9 +201,9 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
                                      why_absent(snapshot, memory_, config_.successor));
   }
   for (const Place& place : snapshot.queue) {
-    if (place.entry && (place.entry->supports.pauses || !snapshot.is_head(place.kv.key))) continue;
+    if (place.entry) continue;
     return fail(Errc::mismatch, place.label() + " cannot let " + best->process.label +
-                                    " pass: it is another client or an older release");
+                                    " pass: it is another client");
   }
   const Signal* pending = snapshot.pending_request();
   if (pending != nullptr && pending->by_operator && pending->entry != best->key) {

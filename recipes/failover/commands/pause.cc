@@ -14,8 +14,8 @@ std::string why_not_pausable(const Keys& keys, const Snapshot& snapshot) {
   for (const Place& place : snapshot.queue) {
     const bool is_head = &place == snapshot.head();
     const bool is_ours = session::has_our_tag(keys.queue, place.kv.key);
-    if ((is_head || is_ours) && !(place.entry && place.entry->supports.pauses)) {
-      return place.label() + " would ignore a pause: it is an older release or another client";
+    if ((is_head || is_ours) && !place.entry) {
+      return place.label() + " would ignore a pause: it is another client";
     }
     if (is_head && !(place.entry && place.entry->settings.may_pause)) {
       return "the leader " + place.label() +

@@ -53,8 +53,8 @@ void CandidateFailsafe::advance_as_leader(session::Moment moment) {
     return;
   }
   if (place_.state() != CandidatePlace::State::holding) return advance_without_key(moment);
-  // We have kept the secret that signs failsafe messages across a re-election, which release 0.4
-  // does not support. If a candidate runs that release, start over with a new secret and peer list.
+  // We have kept the secret that signs failsafe messages across a re-election. Other clients and
+  // candidates without failsafe mode cannot promise that, so start over with a new secret for them.
   if (seeker_ && seeker_->has_outlasted_term() && !seeker_->may_outlast_term() &&
       promised_until_ <= moment.valid_until && role_.state() == CandidateRole::State::leading) {
     seeker_.reset();

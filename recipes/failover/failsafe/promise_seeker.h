@@ -33,7 +33,7 @@ class PromiseSeeker {
   void on_answer(std::string_view bytes);
 
   // Whether the peers' promises not to lead stay valid after this leader's re-election. That is
-  // false if any candidate runs release 0.4 or older.
+  // false if any candidate is another client, or lacks failsafe mode.
   bool may_outlast_term() const { return may_outlast_term_; }
   bool has_outlasted_term() const { return wanted_.re_elections != 0; }
   void on_re_elected(TermId term);

@@ -15,7 +15,7 @@ bool commits_with_too_few(const ServiceNotes& notes, std::int64_t copies) {
 
 bool has_unreplicated_writes(const Entry& entry) {
   if (entry.supports.unreplicated_writes) return entry.alone.has_unreplicated_writes;
-  // A candidate of release 0.5 stores only what its hooks have reported last.
+  // A record that release 0.5 has stored has only what the hooks reported last.
   return entry.upstreams == std::vector{entry.candidate} &&
          commits_with_too_few(entry.notes, entry.copies);
 }
@@ -32,7 +32,6 @@ std::string why_not_alone(const Snapshot& snapshot) {
   const Place& leader = snapshot.queue.front();
   const std::string who = "the leader " + leader.label();
   if (!leader.entry || leader.entry->copies == 0) return who + " runs without --copies";
-  if (!leader.entry->supports.unreplicated_writes) return who + " runs an earlier release";
   if (!leader.entry->notes.can_set_copies) return who + " has no set-copies hook";
   return {};
 }

@@ -67,7 +67,7 @@ DrainVerdict decide_drain(const Snapshot& snapshot, const Memory& memory) {
   const Entry& leader = *entry_of_head(snapshot);
   if (memory.pause) return {DrainKind::stay, "the election is paused"};
   if (!leader.settings.yields_to_drain) {
-    return {DrainKind::stay, "its candidate lacks --stay, or is of an earlier release"};
+    return {DrainKind::stay, "its candidate lacks --stay"};
   }
   const std::optional<Signal>& request = snapshot.request;
   const bool is_cancelled =

@@ -13,7 +13,7 @@ struct Wording {
   std::string_view sentence;  // if this ends with a space, another candidate's name is appended
 };
 
-// Do not change the sentences above `not_first`: release 0.3 identifies reasons by their text. Do
+// Do not change the sentences above `not_first`: records of release 0.3 have only that text. Do
 // not put a changing value, such as a replication offset, into any sentence: the sentence is
 // stored, so every change would cost a write.
 constexpr Wording kWordings[] = {

@@ -475,17 +475,10 @@ bool has_everybody_reported(const Snapshot& snapshot, const Memory& memory,
 // 3. Should the first candidate in the queue give way to another?
 
 // A candidate that was itself chosen as successor does not give way to a better one, or changing
-// priorities could pass the leadership around for ever. But release 0.2 ignores whether a successor
-// is in sync. So an out-of-sync successor gives way to an in-sync candidate, unless an operator
-// chose it.
+// priorities could pass the leadership around for ever.
 const Place* better_in_queue(const Snapshot& snapshot, const Memory& memory, const Entry& own) {
   if (const Place* leader = returning_leader(snapshot)) return leader;
-  const Ranking ranking = Ranking::of(memory, own);
-  const Place* better = better_than(snapshot, memory, ranking);
-  if (better == nullptr || !snapshot.given) return better;
-  const bool yields =
-      !snapshot.given->by_operator && !ranking.in_sync && is_in_sync(memory, better->entry.value());
-  return yields ? better : nullptr;
+  return snapshot.given ? nullptr : better_than(snapshot, memory, Ranking::of(memory, own));
 }
 
 Verdict decide(const Situation& at) {

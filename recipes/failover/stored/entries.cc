@@ -194,20 +194,6 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("stand_in", is_stand_in);
 }
 
-Entry stand_in_for(const Entry& leader, std::int64_t number) {
-  Entry stand_in{.process = leader.process};
-  stand_in.process.label += " (alone)";
-  stand_in.candidate = leader.candidate + "+" + std::to_string(number);
-  stand_in.copies = leader.copies;
-  stand_in.upstreams = {leader.candidate};
-  stand_in.is_stand_in = true;
-  // These keep release 0.5 from waiting for the stand-in, or turning failsafe mode off for it.
-  stand_in.settings.never_leads = true;
-  stand_in.failsafe.address = leader.failsafe.address;
-  stand_in.supports.promises_across_terms = true;
-  return stand_in;
-}
-
 std::string Entry::encode() const {
   return process.encode() + session::encode_record(*this);
 }

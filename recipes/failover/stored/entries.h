@@ -31,7 +31,7 @@ namespace conclave::election {
 //   +elect/<name>/s/roster         Roster: the leader's peers in failsafe mode; no lease
 //   +elect/<name>/s/alone          Signal: an operator lets the leader go on alone; no lease
 //   +elect/<name>/m/<candidate>    a *record*: the candidate's last Entry; no lease
-//   +elect/<name>/m/<candidate>+<n>   a *stand-in* for release 0.5; see stand_in_for(); no lease
+//   +elect/<name>/m/<candidate>+<n>   a *stand-in* of release 0.10, which is skipped; no lease
 //
 // `request` and `given` have no lease, because attaching a key to another client's lease requires
 // permission for all keys of that lease. `request` names the leader's queue key, and `given` names
@@ -90,12 +90,12 @@ struct Entry {
     bool never_leads = false;
     bool has_no_service = false;  // see CandidateConfig::has_no_service
   };
-  // Features that candidates of earlier releases lack.
+  // Release 0.10 takes a candidate that does not store these for one that lacks the feature.
   struct Features {
-    bool pauses = true;                  // supported since release 0.3
-    bool pacing = false;                 // since 0.5: followers may publish positions less often
-    bool promises_across_terms = false;  // since 0.5: a promise not to lead survives a re-election
-    bool unreplicated_writes = false;    // since 0.6, with --copies: it maintains `alone`
+    bool pauses = true;
+    bool pacing = false;                 // followers may publish positions less often
+    bool promises_across_terms = false;  // a promise not to lead survives a re-election
+    bool unreplicated_writes = false;    // with --copies: it maintains `alone`
   };
   // Whether the replication position is up to date. An outdated one is used only for display.
   struct Reading {
@@ -151,7 +151,7 @@ struct Entry {
     // announces that every promise it gave that leader (not to lead) has expired.
     std::int64_t released_roster = 0;
     bool leads_without_key = false;  // the leader's key has expired, but it keeps leading
-    std::int64_t ttl_ms = 0;  // 0: the mode is off, or the candidate runs release 0.8 or earlier
+    std::int64_t ttl_ms = 0;  // 0: the mode is off, or release 0.8 or earlier has stored the record
   };
 
   HolderInfo process{};  // `process.label` is the candidate's value, cut to kLabelBytesMax
@@ -215,13 +215,6 @@ struct Entry {
   std::string encode() const;
   static std::optional<Entry> decode(std::string_view value);
 };
-
-// Release 0.5 does not know Entry::Alone. But with --copies N, it promotes no replica while N
-// candidates may have more data. So a leader with unreplicated writes also stores N-1 records of
-// replicas that do not exist, and never report a position. Together with the leader they make N,
-// until the leader reports that it is not ahead. This returns the record with the given `number`.
-// Snapshot::of() leaves these records out.
-Entry stand_in_for(const Entry& leader, std::int64_t number);
 
 struct CandidateName {
   std::string value{};

@@ -67,7 +67,7 @@ void add_knowledge(Term& term, const Term& known) {
     term.new_history = known.new_history;
     term.position = known.position;
   }
-  // Keep the later name of the history, and the details that release 0.5 drops from the store.
+  // Keep the later name of the history, and the details that a term stored by release 0.5 lacks.
   if (known.renumbering.had_name(term.new_history)) {
     term.new_history = known.new_history;
     term.renumbering = known.renumbering;
@@ -255,9 +255,7 @@ bool Memory::is_stored_as(const Memory& stored) const {
                     term.is_disputed);
   };
   const auto is_same = [&](const Term& one, const Term& other) {
-    // Accept a stored replication position above ours. If we lowered it, a candidate of release 0.3
-    // would raise it again, and the two would overwrite each other for ever.
-    return facts(one) == facts(other) && (!one.has_ended() || one.position <= other.position);
+    return facts(one) == facts(other) && (!one.has_ended() || one.position == other.position);
   };
   return serial == stored.serial && pause == stored.pause &&
          std::ranges::equal(terms, stored.terms, is_same);

@@ -1,12 +1,9 @@
 // A leader that acknowledges writes without its replicas, by --go-alone or by a wrong setting.
 
 #include <cstdint>
-#include <map>
 #include <string>
 
 #include <gtest/gtest.h>
-
-#include "conclave/failover/rules/holders.h"
 
 #include "planted_bugs.h"
 #include "tests/sim/election/failover_simulation.h"
@@ -250,39 +247,6 @@ TEST(AloneSimulation, ItOutlastsAPauseAndLapsesWithAHandOver) {
     return site.simulation.report;
   };
   expect_rule_holds(run, {{PLANTED_BUG(failover, successor_goes_alone), "successor goes on"}});
-}
-
-// Release 0.5 takes every record for a candidate's, and judges by possibly_ahead_of() alone.
-bool would_lead_in_release_05(Site& site, const Replica& replica) {
-  const election::Keys keys(kElectionName);
-  std::map<std::string, election::Entry> records;
-  for (const auto& [key, kv] : site.simulation.server.store().keys()) {
-    if (!key.starts_with(keys.records)) continue;
-    const election::Entry record = election::Entry::decode(kv.value).value();
-    records[record.candidate] = record;
-  }
-  const election::Holders holders(site.simulation.snapshot().memory, records, 2);
-  return holders.possibly_ahead_of(site.record_of(replica)).size() < 2;
-}
-
-TEST(AloneSimulation, AReplicaOfRelease05IsHeldBackForAsLongAsANewOne) {
-  const SeedRun run = [](std::uint64_t seed) {
-    Site site(seed, 2);
-    site.go_alone();
-    FailoverSimulation::power_off(*site.a);
-    site.simulation.advance(10s);
-    site.expect(!would_lead_in_release_05(site, *site.b), "release 0.5 would lead");
-    FailoverSimulation::power_on(*site.a);
-    site.simulation.advance(20s);
-    Replica* leader = site.simulation.leader();
-    Replica& other = leader == site.a ? *site.b : *site.a;
-    other.notes.cannot_demote = true;  // keeps the leadership vacant
-    FailoverSimulation::power_off(leader == site.a ? *site.a : *site.b);
-    site.simulation.advance(10s);
-    site.expect(would_lead_in_release_05(site, other), "release 0.5 is held back for ever");
-    return site.simulation.report;
-  };
-  expect_rule_holds(run, {{PLANTED_BUG(failover, stores_no_stand_ins), "would lead"}});
 }
 
 // Turns the machine into one that runs `conclave elect NAME VALUE`, and nothing else.
