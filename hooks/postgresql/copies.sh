@@ -20,7 +20,6 @@ judge_copies() {
   count_copies "$2" "$3"
   ((copies < $1)) || return 0
   if ((named_replicas < $1 - 1)); then cure="set synchronous_standby_names to ANY $(($1 - 1)) (...)"; fi
-  # Where no number of copies is reported, release 0.7 recognizes too few copies by the first words of this warning.
   echo "warning as the primary, it acknowledges commits that fewer servers have than --copies $1 says; $cure [few_copies]"
   echo last-resort
 }

@@ -144,7 +144,7 @@ list_copies() {
       echo "warning [async_commits] a failover can lose the last commits, because synchronous_commit is off for $exempted"
     fi
   fi
-  if [[ $role == leader ]] && speaks_protocol 2 && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
+  if [[ $role == leader ]] && [[ -n ${commit_level:-} || $copies -lt $wanted ]]; then
     echo "copies $((copies < ${2:-copies} ? copies : ${2:-copies}))"
   fi
   ((wanted > 1)) && [[ -n ${commit_level:-} ]] && ! is_alone "$names" || return 0

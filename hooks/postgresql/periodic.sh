@@ -67,7 +67,7 @@ take_findings() {
 }
 
 # Sets `readiness_warnings` to lines for the report. The arguments are the role and the leader. The tests get `peers`, the servers that
-# this one might have to follow. A conclave before release 0.8 names only the leader.
+# this one might have to follow. Without the file of the candidates, only the leader is known.
 watch_readiness() {
   local now findings=
   IFS=. read -r now _ < /proc/uptime

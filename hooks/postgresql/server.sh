@@ -16,9 +16,6 @@ set -euo pipefail
 
 say() { printf 'postgresql: %s\n' "$*" >&2; }
 report() { printf '%s\n' "${*//$'\n'/ }" >> "${CONCLAVE_REPORT:-/dev/null}"; }
-# A conclave of release 0.4 sets no CONCLAVE_COPIES, and would not understand the newer lines of a report.
-takes_newer_reports() { [[ -n ${CONCLAVE_COPIES:-} ]]; }
-speaks_protocol() { ((${CONCLAVE_HOOK_PROTOCOL:-1} >= $1)); }
 fail() {
   say "$@"
   report error "$@"

@@ -38,4 +38,4 @@ RECEIVED="CASE WHEN pg_is_in_recovery() THEN $POSITION
   ELSE (SELECT coalesce(max(flush_lsn) - '0/0', 0) FROM pg_stat_get_wal_senders()) END"
 
 # A server that has been the primary since it last followed loses WAL only by a restore.
-has_own_history() { takes_newer_reports && [[ -e $state/has-led || ! -e $data/standby.signal ]]; }
+has_own_history() { [[ -e $state/has-led || ! -e $data/standby.signal ]]; }

@@ -102,7 +102,7 @@ examine_leader() {
     write_note unreachable "$CONCLAVE_VALUE" || true
     return 1
   fi
-  if [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ] && [ "${CONCLAVE_COPIES:-1}" -gt 1 ]; then
+  if [ "${CONCLAVE_COPIES:-1}" -gt 1 ]; then
     if [[ -n ${ours[min_slaves_good_slaves]:-} ]] || { read_setting min-replicas-max-lag && ((value != 0)); }; then
       report copies "$CONCLAVE_COPIES"
     elif [[ -e $notes.alone ]]; then

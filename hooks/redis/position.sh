@@ -111,8 +111,7 @@ recall_position() {
   if ((offset > position)); then position=$offset; fi
 }
 
-# The note is written in the background, so that a slow disk does not fail a check. Only its first three lines count, and
-# release 0.6 reads only the first.
+# The note is written in the background, so that a slow disk does not fail a check. Only its first three lines count.
 note_position() {
   local lines="$history $position $size ${ours[aof_base_size]} $born"$'\n'"serial $serial"$'\n'"increment $survivor" old=
   if [[ -f $note ]]; then read -r -d '' old < "$note" || true; fi
@@ -133,14 +132,12 @@ note_reading() {
   write_note reading "$noted_run" || true
 }
 
-# Tells conclave in which history `position` counts. Release 0.4 sets no CONCLAVE_COPIES, and would not understand that.
+# Tells conclave in which history `position` counts.
 report_history() {
-  [[ -n ${CONCLAVE_COPIES:-} ]] || return 0
   # A leader that has restarted has begun no history.
   if [[ ${CONCLAVE_ROLE:-} != leader ]] || is_promoted; then
     report "history $history"
-    # Release 0.5 would take this line for a wrong answer of the monitor.
-    if [ "${CONCLAVE_HOOK_PROTOCOL:-1}" -ge 2 ]; then report_former_histories "$history"; fi
+    report_former_histories "$history"
   fi
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }

@@ -16,7 +16,12 @@ SYNCHRONOUS = "synchronous_standby_names = 'ANY 1 (walreceiver)'"
 class WithCopies(WithMonitor):
     def setUp(self) -> None:
         super().setUp()
-        self.enterContext(mock.patch.dict(os.environ, CONCLAVE_HOOK_PROTOCOL="2", CONCLAVE_COPIES="2"))
+        self.enterContext(mock.patch.dict(os.environ, CONCLAVE_COPIES="2"))
+
+    def warnings(self, server: Server, leader: Server) -> str:
+        """With the number of copies."""
+        super().warnings(server, leader)
+        return "\n".join(server.reports)
 
     def lines(self, monitor: subprocess.Popen[str], role: str, leader: Server) -> list[str]:
         """Returns the report of one round, and last the first word of the answer."""
@@ -142,15 +147,6 @@ class Copies(WithCopies):
             self.assertIn("copies 1", self.lines(monitor, "leader", leader))
         leader.signal(signal.SIGCONT, "checkpointer")
         self.until("two copies", lambda: "copies 2" in self.lines(monitor, "leader", leader))
-
-    def test_an_earlier_conclave_gets_no_new_line(self) -> None:
-        del os.environ["CONCLAVE_HOOK_PROTOCOL"]
-        [leader] = self.group(1, SYNCHRONOUS)
-        monitor = self.monitor(leader)
-        self.assertEqual(self.lines(monitor, "leader", leader), ["acknowledgers 0", "ok"])
-        self.assertEqual(len(self.reports), 1)
-        leader.signal(signal.SIGKILL, f"{PROGRAMS}/postgres")
-        self.until("the crash", lambda: self.lines(monitor, "leader", leader) == ["check"])
 
     def test_only_a_killed_postmaster_has_crashed(self) -> None:
         [leader] = self.group(1, SYNCHRONOUS)

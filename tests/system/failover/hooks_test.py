@@ -25,9 +25,10 @@ class Hooks(Rig):
         self.assertIn(cause, server.reports[-1])
 
     def warnings(self, server: Server, leader: Server) -> str:
+        """The report of a check, without the number of copies that every leader reports."""
         role = "leader" if server is leader else "follower"
         self.succeeds(server, "check", CONCLAVE_ROLE=role, CONCLAVE_LEADER=leader.value)
-        return "\n".join(server.reports)
+        return "\n".join(line for line in server.reports if not line.startswith("copies "))
 
     def hand_over(self, old: Server, new: Server) -> None:
         self.succeeds(old, "before-hand-over")

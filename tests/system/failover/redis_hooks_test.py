@@ -13,7 +13,7 @@ from redis_rig import AS_IN_THE_MANUAL, HOOKS, RedisRig
 from rig import PEERS
 
 APPEND_ONLY = ("appendonly yes", "appendfsync always")
-TODAYS_CONCLAVE = {"CONCLAVE_COPIES": "2", "CONCLAVE_HOOK_PROTOCOL": "2"}
+HISTORIES = r"^((former-)?history \w+\n)+"
 
 
 class Follow(RedisRig):
@@ -464,7 +464,7 @@ class Histories(RedisRig):
 
     def names(self, port: int) -> list[str]:
         """The history that the hooks report, and then its former names."""
-        self.succeed("priority-from", port, **TODAYS_CONCLAVE)
+        self.succeed("priority-from", port, CONCLAVE_COPIES="2")
         return [line.split()[1] for line in self.reported.splitlines() if line.startswith(("history ", "former-history "))]
 
     def debuggable(self) -> tuple[str, ...]:
@@ -493,8 +493,6 @@ class Histories(RedisRig):
         for keep in ("debug", "reload"), ("replicaof", "no", "one"), ("replicaof", "127.0.0.1", 0):
             self.assertEqual(self.ask(master, *keep), "OK")
             self.assertEqual(self.names(master), [seen[-1], seen[0]])
-        self.succeed("priority-from", master, CONCLAVE_COPIES="2")
-        self.assertEqual(self.reported, f"history {seen[-1]}\n", "release 0.5 knows no other line")
 
         other = self.redis()
         self.follow(master, other)
@@ -540,7 +538,7 @@ class Histories(RedisRig):
             self.position(master)
             self.succeed("on-leader", master)
             promoted_as = self.names(master)[0]
-            monitor = self.monitor(master, **TODAYS_CONCLAVE)
+            monitor = self.monitor(master, CONCLAVE_COPIES="2")
             self.until("a backlog", lambda: f"former-history {promoted_as}" in self.round(monitor, "leader"))
             self.assertIn("NOREPLICAS", self.ask(master, "set", "k", 1))
             before = self.names(master), self.position(master)
@@ -572,12 +570,12 @@ class Alone(RedisRig):
         master = self.redis(AS_IN_THE_MANUAL, "min-replicas-to-write 2", "min-replicas-max-lag 1")
         self.assertEqual(self.set_copies(master, 1), 1)
         self.succeed("on-leader", master)
-        monitor = self.monitor(master, **TODAYS_CONCLAVE)
+        monitor = self.monitor(master, CONCLAVE_COPIES="2")
         self.assertEqual([self.set_copies(master, copies) for copies in (0, 1, 1)], [1, 0, 0])
         self.fill(master, 10)
         self.assertGreater(self.position(master), 1000)
         self.assertEqual(self.ask(master, "wait", 1, 1), "0")
-        self.assertRegex(self.round(monitor, "leader"), r"^((former-)?history \w+\n)+copies 1\nok \d+$")
+        self.assertRegex(self.round(monitor, "leader"), HISTORIES + r"copies 1\nok \d+$")
         for lag, copies in (10, 2), (0, 1):
             self.ask(master, "config", "set", "min-replicas-max-lag", lag)
             self.assertIn(f"copies {copies}\n", self.round(monitor, "leader"))
@@ -755,7 +753,7 @@ class Health(RedisRig):
     def test_a_master_whose_replicas_are_gone_stays_and_says_that_it_refuses_writes(self) -> None:
         master, replica = self.site(2)
         monitor = self.monitor(master)
-        self.assertEqual(self.round(monitor, "leader"), f"ok {self.position(master)}")
+        self.assertRegex(self.round(monitor, "leader"), f"{HISTORIES}ok {self.position(master)}$")
         self.crash(replica)
         self.until("a warning", lambda: "warning refuses writes" in self.round(monitor, "leader"))
         self.assertRegex(self.round(monitor, "leader"), r"ok \d+$")
@@ -786,13 +784,13 @@ class Health(RedisRig):
         self.fill(master, 3)
         self.catch_up(replica, master)
         for _ in range(2):
-            self.assertEqual(self.round(monitor, "follower", master), f"ok {self.position(master)}")
+            self.assertRegex(self.round(monitor, "follower", master), f"{HISTORIES}ok {self.position(master)}$")
             self.ask(replica, "client", "kill", "type", "normal")
         self.crash(replica)
         self.assertEqual(self.round(monitor, "follower", master), "check -")
         self.boot(replica)
         self.assertRegex(self.round(monitor, "follower", master), r"error is not a replica of .*\nfail \d+$")
-        self.assertRegex(self.round(monitor, "none", master), r"^ok \d+$")
+        self.assertRegex(self.round(monitor, "none", master), HISTORIES + r"ok \d+$")
 
 
 class Settings(RedisRig):
@@ -808,7 +806,7 @@ class Settings(RedisRig):
     def hand_over(self, *settings: str) -> None:
         master, successor = self.site(2, *settings)
         self.fill(master, 3)
-        self.assertRegex(self.round(self.monitor(master), "leader"), r"^ok \d+$")
+        self.assertRegex(self.round(self.monitor(master), "leader"), HISTORIES + r"ok \d+$")
         self.succeed("before-hand-over", master, CONCLAVE_SUCCESSOR=f"127.0.0.1:{successor}")
         self.succeed("on-demote", master)
         self.succeed("on-detach", successor)
