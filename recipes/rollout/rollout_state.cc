@@ -184,20 +184,6 @@ Cause cause_of(const HostReport& refusal, const RolloutState& state, const Rollo
       !is(stopped, paused, canaries_first, wave_at_work, soaking, waves_over, full, rechecking));
 }
 
-// A host stores a refusal with the advice that it prints. Release 0.9 leaves the namespace out of
-// the commands with which a group's refusal can end.
-HostReport with_complete_advice(HostReport refusal, const Keys& keys) {
-  for (const auto& [lead, verb] :
-       {std::pair(", run ", "rollout"), std::pair("; end that with ", "elect")}) {
-    const std::string stored = std::string(lead) + "conclave " + verb;
-    const std::size_t at = refusal.text.find(stored);
-    if (at == std::string::npos) continue;
-    refusal.text.replace(at, stored.size(),
-                         lead + advised_command(verb, {}, {}, keys.key_namespace));
-  }
-  return refusal;
-}
-
 // Adds what each host has reported about itself. That is only for display, so use this class after
 // the counts and the outcome have been computed.
 class ReportReader {
@@ -230,7 +216,7 @@ class ReportReader {
         listed(id).postponed_since_ms = report.since_ms;
         show(listed(id), report);
       } else if (report.token.empty()) {
-        add_refusal(id, with_complete_advice(report, keys), /*still_waits=*/kv.lease != 0);
+        add_refusal(id, report, /*still_waits=*/kv.lease != 0);
       } else if (std::ranges::count(snapshot_.holders, report.token, &Holder::token) > 0) {
         show(listed(id), report);
       }
@@ -267,7 +253,7 @@ class ReportReader {
 
   void add_refusal(const std::string& id, HostReport refusal, bool still_waits) {
     if (still_waits) waiting_.insert(id);
-    // A host of release 0.5 does not repeat its report, however long it waits.
+    // A report that release 0.5 has stored does not say when it was last repeated.
     const bool is_old =
         refusal.repeated_ms != 0 && now_ms_ - refusal.repeated_ms >= kPastRefusalShownMs;
     // The host is due even if its reason has gone. Under a standing plan, a host that has not asked

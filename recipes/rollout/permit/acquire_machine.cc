@@ -84,7 +84,7 @@ void AcquireMachine::read(Clocks clocks, Request request) {
   is_read_stale_ = false;
   Txn txn = Snapshot::request(keys_, request_.id);
   services_.request(txn);
-  Needs::request(keys_, is_away_ ? canaries_due_ : std::vector<std::string>(), txn);
+  Needs::request(keys_, txn);
   if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
   txn.success.emplace_back(gate_.request(rank_));
   send(clocks, request, std::move(txn));

@@ -21,16 +21,15 @@ std::string queue_rank(const Snapshot& snapshot, bool is_exempt, bool is_away) {
   return is_exempt ? "1x" : "0";
 }
 
-// "-" sorts below the digits, so hosts of earlier releases do not wait behind a lane either.
+// "-" sorts below the digits, so no host of the main queue waits behind a lane.
 std::string lane_rank(const std::string& rank, const std::string& cost) {
   return "-" + rank + "-" + hex(crc32c(cost)) + "-";
 }
 
 // Queues are ordered by descending key, so the host ahead of us has the next higher key. Before we
-// have joined, read from the prefix `rank`, which finds the host that we would queue behind. The
-// "0" passes over the hosts of release 0.7 that keep_up has refused, whose ranks end in "-".
+// have joined, read from the prefix `rank`, which finds the host that we would queue behind.
 Get QueueTicket::request(const std::string& rank) const {
-  return {.key = key.empty() ? queue + rank + "0" : key,
+  return {.key = key.empty() ? queue + rank : key,
           .range_end = prefix_end(rank.starts_with('-') ? queue + rank : queue),
           .limit = 2,
           .keys_only = true};

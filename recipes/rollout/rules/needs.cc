@@ -7,18 +7,6 @@
 #include "conclave/rollout/rules/obstacles.h"
 
 namespace conclave::rollout {
-namespace {
-
-constexpr const char* kUnknownGroup = "*";
-// The rank of a canary of release 0.7 that keep_up has refused.
-constexpr const char* kRefusedCanaryRank = "2-";
-
-bool is_refusal_by_group(const std::string& kind) {
-  return kind == name_of(RolloutReason::keep_up) || kind == name_of(RolloutReason::group_busy) ||
-         kind == name_of(RolloutReason::group_short);
-}
-
-}  // namespace
 
 void Needs::Need::describe(session::FieldCodec& codec) {
   codec.if_set("group", group);
@@ -26,14 +14,8 @@ void Needs::Need::describe(session::FieldCodec& codec) {
   codec.always("after", after);
 }
 
-void Needs::request(const Keys& keys, const std::vector<std::string>& canaries, Txn& txn) {
+void Needs::request(const Keys& keys, Txn& txn) {
   txn.success.emplace_back(Get{.key = keys.needs, .range_end = prefix_end(keys.needs)});
-  if (canaries.empty()) return;
-  const std::string queued = keys.gate + kRefusedCanaryRank;
-  txn.success.emplace_back(Get{.key = queued, .range_end = prefix_end(queued)});
-  std::set<std::string> reports;
-  for (const std::string& id : canaries) reports.insert(Keys::of(keys.reports, id));
-  txn.success.emplace_back(Get{.key = *reports.begin(), .range_end = *reports.rbegin() + '\0'});
 }
 
 Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& answer) {
@@ -41,25 +23,17 @@ Needs Needs::read(const Keys& keys, const Snapshot& snapshot, const TxnResult& a
   needs.id_ = snapshot.id;
   needs.round_ = snapshot.round();
   needs.after_ = std::max(snapshot.plan_revision, snapshot.ended_revision);
-  std::set<std::string> refused;
   for (const OpResult& result : answer.results) {
     for (const KeyValue& kv : std::get<GetResult>(result).kvs) {
-      const auto fields = [&kv] { return session::Fields::of(kv.value); };
-      if (kv.key.starts_with(keys.needs)) {
-        const auto need = session::decode_record<Need>(fields());
-        if (need.round == needs.round_) needs.by_host_[Keys::id_in(keys.needs, kv.key)] = need;
-      } else if (kv.key.starts_with(keys.gate + kRefusedCanaryRank)) {
-        refused.insert(fields().text("id"));
-      } else if (kv.key.starts_with(keys.reports) && is_refusal_by_group(fields().text("kind"))) {
-        refused.insert(Keys::id_in(keys.reports, kv.key));
-      }
+      if (!kv.key.starts_with(keys.needs)) continue;
+      const auto need = session::decode_record<Need>(session::Fields::of(kv.value));
+      if (need.round == needs.round_) needs.by_host_[Keys::id_in(keys.needs, kv.key)] = need;
     }
   }
   needs.are_canaries_stuck_ = std::ranges::none_of(snapshot.holders, [&](const Holder& holder) {
     return holder.round == needs.round_ && !holder.is_counted();
   });
   for (const std::string& id : canaries_due(snapshot)) {
-    if (refused.contains(id)) needs.by_host_.try_emplace(id, needs.current(kUnknownGroup));
     const auto need = needs.by_host_.find(id);
     if (need == needs.by_host_.end() || need->second.group.empty())
       needs.are_canaries_stuck_ = false;
@@ -75,8 +49,7 @@ bool Needs::call_for_anybody() const {
 bool Needs::call_for(const std::set<std::string>& groups) const {
   return are_canaries_stuck_ && std::ranges::any_of(by_host_, [&](const auto& entry) {
            const Need& need = entry.second;
-           return entry.first != id_ && need.after == after_ &&
-                  (need.group == kUnknownGroup || groups.contains(need.group));
+           return entry.first != id_ && need.after == after_ && groups.contains(need.group);
          });
 }
 

@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <vector>
 
 #include "conclave/rollout/stored/entries.h"
 
@@ -19,9 +18,8 @@ namespace conclave::rollout {
 // The keys below Keys::needs, as of one snapshot.
 class Needs {
  public:
-  // Adds the reads to `txn`. A canary of release 0.7 or earlier stores no such key, so this also
-  // reads the reports and the queue keys of `canaries`. Only a host that is away needs those.
-  static void request(const Keys& keys, const std::vector<std::string>& canaries, Txn& txn);
+  // Adds the reads to `txn`.
+  static void request(const Keys& keys, Txn& txn);
   static Needs read(const Keys& keys, const Snapshot& snapshot, const TxnResult& answer);
 
   // Whether every canary that is due has been refused, and no upgrade is under way that could help.

@@ -350,7 +350,7 @@ void Change::end_recheck(const std::string& failure) {
 void Change::reinstate(const SavedPermit& permit, bool may_write_plan) {
   const std::string reason = "the store had lost what " + permit.holder.id + " was admitted for";
   // If the store has lost the plan or has only an older one, and we have permission, put the pause
-  // into the plan itself. Otherwise use a separate pause key, which hosts of release 0.2.0 ignore.
+  // into the plan itself. Otherwise use a separate pause key.
   if (may_write_plan && (!snapshot_.plan || round_ < permit.holder.round)) {
     StoredPlan plan = snapshot_.plan.value_or(permit.plan);
     round_ = plan.round;

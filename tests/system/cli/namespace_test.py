@@ -285,15 +285,14 @@ class OneHost(NamespaceRig):
         self.inside(A, "semaphore s --limit 2 -- true")
 
     def test_the_advice_that_a_host_has_stored_names_the_namespace_once(self) -> None:
-        # A host of release 0.9 stores the command without the flag.
-        for name, flag in ("old", ""), ("new", f"--namespace {A} "):
-            self.inside(A, f"rollout start {name} --version 1 --fleet 2")
-            text = f"not admitted: db cannot spare it; to accept an outage instead, run conclave {flag}rollout set {name} --ignore-groups"
-            lease = self.inside(A, "lease grant 600").split()[1]
-            self.inside(A, f"put +rollout/{name}/p/h --lease {lease} 'kind=group_short\ntext={text}\nsince_ms=1\n'")
-            shown = self.inside(A, f"rollout wait {name} --timeout 0", 120)
-            self.assertIn(f"run conclave --namespace {A} rollout set {name} --ignore-groups\n", shown)
-            self.paste("instead, run", shown)
+        self.inside(A, "rollout start up --version 1 --fleet 2")
+        advice = f"run conclave --namespace {A} rollout set up --ignore-groups"
+        text = f"not admitted: db cannot spare it; to accept an outage instead, {advice}"
+        lease = self.inside(A, "lease grant 600").split()[1]
+        self.inside(A, f"put +rollout/up/p/h --lease {lease} 'kind=group_short\ntext={text}\nsince_ms=1\n'")
+        shown = self.inside(A, "rollout wait up --timeout 0", 120)
+        self.assertIn(f"{advice}\n", shown)
+        self.paste("instead, run", shown)
 
     def test_the_text_of_a_user_is_not_taken_for_advice(self) -> None:
         reason = "first run conclave del x; ROLE read y"

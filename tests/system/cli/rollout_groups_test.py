@@ -182,14 +182,6 @@ class Services(Groups):
         self.ends(self.upgrade(2, "false"), 1)
         self.is_refused(1, "h2 has failed in the first wave")
 
-    def test_a_refused_canary_of_an_earlier_release_lets_a_drained_host_pass(self) -> None:
-        for version, (key, value) in enumerate((("p/h1", "kind=group_busy\n"), ("g/2-1", "id=h1\n"))):
-            self.order("start", "--version", f"bad{version}")
-            self.ends(self.upgrade(2, "false"), 1)
-            self.order("start", "--version", f"good{version}", "--canary", "h1")
-            self.do("put", f"+rollout/up/{key}", value)
-            self.ends(self.upgrade(2, NOTE, "--timeout", 0))
-
     def test_a_host_whose_drain_was_ended_waits_for_the_canary(self) -> None:
         self.ends(self.upgrade(2, "false"), 1)
         self.order("start", "--version", "v1", "--canary", "h1")

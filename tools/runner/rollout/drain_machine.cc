@@ -36,6 +36,14 @@ KeyValue instance_in(const TxnResult& answer, const registry::EntryName& name) {
   return key_in(answer, registry::instance_key(name.service, name.id));
 }
 
+std::string right_to_drain(const DrainTarget& target, bool is_read) {
+  const registry::EntryName& name = target.instance;
+  if (target.election.empty())
+    return needed_right("write", registry::instance_prefix(name.service, name.id));
+  const election::Keys keys(target.election);
+  return is_read ? needed_right("read", keys.queue) : needed_right("write", keys.drains);
+}
+
 bool may_stand_by(const Instance& instance) {
   const auto standby = instance.metadata.find("standby");
   return standby != instance.metadata.end() && standby->second == "true";
@@ -271,7 +279,14 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   const Request request = std::exchange(pending_, Request::none);
   if (!answer) {
     const Error& error = answer.error();
-    if (error.code == Errc::permission_denied && bears_refusal(request)) return proceed(clocks.now);
+    if (error.code == Errc::permission_denied) {
+      if (bears_refusal(request)) return proceed(clocks.now);
+      if (drains() && (request == Request::target || request == Request::write)) {
+        const DrainTarget& target = survey_.targets().at(edited_);
+        return end(Error{error.code, target.text() + " is not drained; " +
+                                         right_to_drain(target, request == Request::target)});
+      }
+    }
     if (!machine::is_transient(error.code) && error.code != Errc::resource_exhausted) {
       return end(error);
     }
@@ -352,13 +367,7 @@ bool DrainMachine::bears_refusal(Request request) {
     return true;
   }
   if (!config_.is_optional && !target.is_optional && target.earlier_drains.empty()) return false;
-  const registry::EntryName& name = target.instance;
-  std::string right = needed_right("write", registry::instance_prefix(name.service, name.id));
-  if (!target.election.empty()) {
-    const election::Keys keys(target.election);
-    right = request == Request::target ? needed_right("read", keys.queue)
-                                       : needed_right("write", keys.drains);
-  }
+  const std::string right = right_to_drain(target, request == Request::target);
   note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
   target.is_denied = lacks_right_ = true;
   ++edited_;

@@ -81,10 +81,8 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
   if (!is_own_leader(name, kv)) return;
   if (std::ranges::count(led_services_, name.service) == 0) led_services_.push_back(name.service);
   // The override is there before the leader becomes a follower, so that it gets no request as one.
-  DrainTarget follower = target_of(name.service + std::string(kReplicaSuffix),
-                                   registry::decode_instance(name, kv).value().address);
-  follower.is_optional = true;
-  add(std::move(follower));
+  add(target_of(name.service + std::string(kReplicaSuffix),
+                registry::decode_instance(name, kv).value().address));
 }
 
 // A candidate's record counts too, because its process may start at any time of the upgrade.
@@ -97,7 +95,7 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   if (!kv.key.starts_with(keys.entries) && !kv.key.starts_with(keys.records)) return;
   const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
   if (!entry) return;
-  DrainTarget target{.key = keys.drain(*entry), .election = name, .is_optional = true};
+  DrainTarget target{.key = keys.drain(*entry), .election = name};
   rollout::Location location = location_of(*entry, /*is_shared=*/false);
   // An alias may be a virtual address, which all candidates have as their VALUE.
   if (location.host != drain_.host && entry->process.host != machine_.host_name) location.host = "";

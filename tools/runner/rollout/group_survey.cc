@@ -226,7 +226,7 @@ class GroupSurveyor {
     whole_machine_.hosts.push_back(name);
     // A name with further addresses may stand for the instances of other machines too.
     if (!host_.drains_own_hosts || !std::ranges::all_of(hosts, is_own)) return;
-    // Only a candidate of release 0.5 or in a container needs an alias to be drained.
+    // Only a candidate in a container needs an alias to be drained.
     const bool is_from_here = entry.fingerprint == whole_machine_.fingerprint;
     (is_from_here ? survey_.shared_names : survey_.aliases).push_back(name);
   }
