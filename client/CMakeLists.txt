@@ -8,4 +8,4 @@ conclave_room(client
           environment.cc settings/assignments.cc settings/duration_text.cc settings/variables.cc
   DEPENDS base api store
   LIBRARIES gRPC::grpc++ OpenSSL::SSL
-  PUBLIC_HEADERS call_kind.h client.h environment.h executor.h raw.h store.h tls_options.h txn.h types.h)
+  PUBLIC_HEADERS call_kind.h client.h environment.h raw.h tls_options.h txn.h)

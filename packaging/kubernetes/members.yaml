@@ -48,8 +48,7 @@ spec:
   # No member is ready without a majority, so the pods have to start together.
   podManagementPolicy: Parallel
   # Kubernetes' own rolling update would delete a pod while another one is down. update.sh replaces the pods instead.
-  # The null removes what the API server has filled in for release 0.6. A server-side apply ignores it; see CHANGELOG.md.
-  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  updateStrategy: {type: OnDelete}
   # The cluster's DNS may give out a pod's former address for 30 s. update.sh waits for this long, but draining a
   # node does not, so a new pod also fails its readiness probe until it is connected to the other members.
   minReadySeconds: 35

@@ -76,14 +76,16 @@ TEST_F(RenderCommandTest, AnEmptyTemplateMakesAnEmptyFileButEmptiesNone) {
   }
 }
 
-TEST_F(RenderCommandTest, ATemplateOfTheUsersMayHaveTheNameOfALaterBuiltIn) {
+TEST_F(RenderCommandTest, AFileWithTheNameOfABuiltInTemplateNeedsItsPath) {
   const auto render = [&](const std::string& operands) {
     const std::string line = "cd " + file("") + " && " CONCLAVE_COMMAND " --endpoints " +
                              server_->endpoint() + " render --once " + operands;
     return status_of(processes_.emplace_back(Words{"/bin/sh", "-c", line}, file("said")));
   };
   std::ofstream(file("haproxy-backends")) << "mine";
-  EXPECT_EQ(render("haproxy-backends out"), 0) << contents("said");
+  EXPECT_NE(render("haproxy-backends out"), 0);
+  EXPECT_THAT(contents("said"), HasSubstr("write ./haproxy-backends for the file"));
+  EXPECT_EQ(render("./haproxy-backends out"), 0) << contents("said");
   EXPECT_EQ(contents("out"), "mine");
   EXPECT_EQ(render("nginx-upstreams --show > nginx-upstreams"), 0) << contents("said");
   EXPECT_THAT(contents("nginx-upstreams"), HasSubstr("{{#services}}"));

@@ -5,7 +5,6 @@
 import shutil
 
 from ...chaos.__main__ import TREE
-from ...chaos.manual import Manual
 from .clients import CREATE_USER
 from .kubernetes_test import HOME, Story
 from .support import RELEASE, expect, run, say, unpack_from_release, until
@@ -27,11 +26,6 @@ class Upgrade(Story):
         shutil.copytree(TREE / MANIFESTS, HOME / namespace / "today")
         self.do(f"sed -i 's/^namespace: .*/namespace: {namespace}/' {namespace}/*/{{,example/}}kustomization.yaml")
         self.do(f"kubectl create namespace {namespace}; {apply('former', former_flag)}")
-        if flag and "rollingUpdate" in strategy():
-            # A server-side apply cannot remove what the API server has filled in, whatever the manifest says.
-            has_succeeded, said = self.attempt(apply("today", flag))
-            expect(not has_succeeded and "spec.updateStrategy" in said, f"the changelog's patch is not what is missing:\n{said}")
-            self.do(Manual(TREE).block("CHANGELOG.md", "patch statefulset").replace("-n conclave", f"-n {namespace}"))
         # The first time changes who owns the fields.
         for _ in range(2):
             self.do(apply("today", flag))

@@ -85,7 +85,7 @@ std::string MirrorState::encode() const {
   set_unless_0("towards", is_complete ? 0 : point.revision);
   if (point.fingerprint) fields.set("fingerprint", hex(*point.fingerprint));
   if (!point.witnesses.empty()) {
-    // Release 0.2 reads these two.
+    // These two stand for the list in a state that has too few witnesses.
     fields.set("youngest", hex(point.witnesses.front().name));
     fields.set("youngest_created", point.witnesses.front().created);
     if (!point.lacks_witnesses) fields.set("witnesses", text_of_witnesses(point.witnesses));

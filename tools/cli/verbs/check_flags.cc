@@ -138,10 +138,7 @@ Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allo
   const Result<runner::CheckOptions::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
   runner::CheckOptions options{.pace = *pace, .timeout = arguments.get(kCheckTimeoutFlag)};
-  const std::vector<std::string> values = arguments.get(kCheckFlag);
-  for (const std::string& what : values) {
-    // Releases up to 0.2 look only at the last value, so their users may give an empty one before.
-    if (what.empty() && &what != &values.back()) continue;
+  for (const std::string& what : arguments.get(kCheckFlag)) {
     Result<runner::CheckTarget> target = check_target_of(arguments, what, allows_blank);
     if (!target) return target.error();
     if (std::holds_alternative<std::string>(*target) && is_path_of_url(what)) {

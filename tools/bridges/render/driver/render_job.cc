@@ -38,17 +38,6 @@ namespace {
 constexpr std::chrono::seconds kLookupTimeout(2);
 constexpr std::chrono::seconds kAnswerAge(5);
 
-// Release 0.1 has no built-in template with a "-" in its name, and reads a file of that name. So
-// such a file goes first, unless it is where the output goes: FILE, or the shell's for --show.
-std::optional<std::string_view> built_in_for(const std::string& name, const std::string& output) {
-  namespace fs = std::filesystem;
-  std::error_code absent;
-  const bool is_users = name.find('-') != std::string::npos && fs::is_regular_file(name, absent) &&
-                        !fs::is_empty(name, absent) && !fs::equivalent(name, output, absent);
-  if (is_users) return std::nullopt;
-  return built_in_template(name);
-}
-
 // Whether the program `caddy` is on the PATH, and is release 2.6 or later. Forks.
 bool has_new_caddy(std::span<char> command_line) {
   constexpr const char* kLine = R"sh(case $(caddy version 2>/dev/null) in
@@ -365,7 +354,7 @@ class RenderJob {
   }
 
   Result<void> run(const Template& first_template, Client& client, const std::stop_token& stop) {
-    const bool is_built_in = built_in_for(options_.template_name, options_.file.path).has_value();
+    const bool is_built_in = built_in_template(options_.template_name).has_value();
     const std::stop_callback stopped(stop, [this] { stop_file_.request_stop(); });
     Source source(client, options_.source, tell_);
     if (Result<void> opened = source.open(data_, stop); !opened) return opened;
@@ -479,7 +468,18 @@ class RenderJob {
 }  // namespace
 
 Result<std::string> read_template(const std::string& name, const std::string& output) {
-  if (const auto known = built_in_for(name, output)) return std::string(*known);
+  if (const auto known = built_in_template(name)) {
+    // A file called nginx is a program. The output, FILE or the shell's for --show, is no template.
+    namespace fs = std::filesystem;
+    std::error_code absent;
+    const bool is_ambiguous = name.find('-') != std::string::npos &&
+                              fs::is_regular_file(name, absent) && !fs::is_empty(name, absent) &&
+                              !fs::equivalent(name, output, absent);
+    if (!is_ambiguous) return std::string(*known);
+    return Error{Errc::invalid_argument, name +
+                                             " is both a built-in template and a file; write ./" +
+                                             name + " for the file, or rename the file"};
+  }
   if (std::error_code absent; std::filesystem::equivalent(name, output, absent)) {
     return Error{Errc::invalid_argument, "FILE would overwrite the template " + name};
   }
@@ -500,7 +500,7 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
 
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
   const std::string& name = options.template_name;
-  if (name.starts_with("caddy") && built_in_for(name, options.file.path)) {
+  if (name.starts_with("caddy") && built_in_template(name)) {
     choose_caddy_release(options, command_line, tell);
   }
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
