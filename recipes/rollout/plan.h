@@ -16,7 +16,7 @@ namespace conclave {
 //
 // Caveats: each host checks maintenance windows against its own clock and time zone database. The
 // store measures `soak` and `deadline` with leases, so both can end a few seconds late, but never
-// early. A host that runs Conclave 0.2.0 refuses a plan that sets `keep_up`, `recheck` or `hosts`.
+// early.
 //
 //   RolloutPlan plan{.version = "2026-12", .fleet = 40, .limit = {10, true},
 //                    .waves = {{1}, {25, true}, {100, true}}, .soak = std::chrono::minutes(30),

@@ -57,8 +57,8 @@ struct PermitConfig {
   std::shared_ptr<PermitTerms> terms = std::make_shared<PermitTerms>();
   // Whether `demand.limit` has matched the stored limit. The attempts of one wait share this flag.
   std::shared_ptr<std::atomic<bool>> limit_has_matched = std::make_shared<std::atomic<bool>>();
-  // A contender without a cache works like one of release 0.5: it reads all that it needs, admits
-  // only itself, and is admitted by nobody else.
+  // A contender without a cache reads all that it needs, admits only itself, and is admitted by
+  // nobody else.
   std::shared_ptr<SessionCache> cache{};
   std::int64_t fewest_cached_holders = 48;  // fewer are cheaper to read than to follow
 };

@@ -18,8 +18,8 @@ namespace conclave::replica {
 // key alone does not say whether this call wrote it, or a later call with the same lease that now
 // holds the lock. So the sender of the snapshot says it.
 //
-// The records are kept in memory only. If the sender lacks one, because it has restarted or runs an
-// earlier release, the receiver falls back on Turns::finds_lost_entry().
+// The records are kept in memory only. If the sender lacks one, because it has restarted, the
+// receiver falls back on Turns::finds_lost_entry().
 class QueueWrites {
  public:
   explicit QueueWrites(Core& core) : core_(core) {}

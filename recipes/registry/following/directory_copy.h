@@ -53,7 +53,7 @@ Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& 
 // The changes of a large copy are appended to a journal, `.NAME.changes` beside the file. Each
 // record is a string with a copy that has only the changed keys; a deleted key has the mod_revision
 // -1. Its prefix is the file's checksum, so a journal counts only for the file that it continues. A
-// damaged record ends the journal. Release 0.4 reads only the file, which is an older state.
+// damaged record ends the journal.
 //
 // Not thread-safe.
 class CopyWriter {

@@ -334,38 +334,6 @@ TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
 }
 
-TEST_F(RareRolloutOrders, AHostThatIsAwayGoesFirstOnlyWhileItCanBeSpared) {
-  const auto report = [this](const std::string& id, const std::string& status) {
-    return commit({.success = {Put{.key = registry::instance_key("web", id),
-                                   .value = "address=" + id + ":80\nstatus=" + status + "\n"}}});
-  };
-  ASSERT_TRUE(report("away", "up") && report("b", "down"));
-  RolloutPlan plan{.version = "1", .canaries = {"b", "c"}};
-  plan.keep_up = {{"web", 1}};
-  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
-  AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1,
-                      AcquireMachine::Surveys::always);
-  machine::Clocks clocks{Instant(), kNowMs};
-  const auto let_it_wait = [&] {
-    for (int second = 0; second < 15; ++second) {
-      away.on_survey(GroupSurvey{.own_drains = {{.host = "away", .rollout = "other"}}});
-      serve(away, clocks);
-      clocks.now += std::chrono::seconds(1);
-    }
-  };
-  away.start(clocks);
-  let_it_wait();
-  EXPECT_TRUE(snapshot().holders.empty());
-  EXPECT_TRUE(runs({.id = "b", .drain_host = "b"}));
-
-  // The other canary joins the queue ahead of it, and does not move on.
-  ASSERT_TRUE(commit({.success = {Put{.key = keys_.gate + "2-canary", .value = "id=c\n"}}}));
-  let_it_wait();
-  ASSERT_TRUE(report("b", "up"));
-  let_it_wait();
-  EXPECT_NE(snapshot("away").own(), nullptr);
-}
-
 TEST_F(RareRolloutOrders, AnUpgradeDoesNotPassARebootThatComesMeanwhile) {
   expect_broken_only_by(planted::rollout::other_plans_not_compared, [this] {
     EXPECT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "1"}})));

@@ -6,9 +6,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "conclave/transport/handshake.h"
-#include "conclave/transport/peer.grpc.pb.h"
-
 #include "tests/support/process.h"
 #include "tests/unit/transport/members.h"
 
@@ -16,7 +13,6 @@ namespace conclave::transport {
 namespace {
 
 using std::chrono::milliseconds;
-using ::testing::ElementsAre;
 
 constexpr const char* kNobody = "http://127.0.0.1:1";
 
@@ -79,28 +75,6 @@ TEST_F(OneWayTest, AMemberThatWasNeverDialledIsNotReportedGone) {
   b_.links->set_peers({a_.as_peer()});
   expect_both_ways();
   EXPECT_EQ(a_.events.look([&] { return a_.events.gone_counts[2]; }), 0);
-}
-
-// A member of the first version names no lane, since it reads no packets on the links that it
-// dials.
-TEST_F(OneWayTest, ACallerOfTheFirstVersionIsSentNoPackets) {
-  a_.start();
-  const auto stub = PeerService::NewStub(
-      grpc::CreateChannel(a_.url().substr(7), grpc::InsecureChannelCredentials()));
-  grpc::ClientContext context;
-  write_hello({.from = {kCluster, 2, 20}, .to = 1}, context);
-  const auto link = stub->Link(&context);
-  LinkAnswer answer;
-  ASSERT_TRUE(link->Read(&answer));
-  EXPECT_EQ(answer.ByteSizeLong(), 0U);
-  PacketBatch batch;
-  batch.add_packets("from the past");
-  ASSERT_TRUE(link->Write(batch));
-  ASSERT_TRUE(a_.events.wait_for([&] { return !a_.events.packets.empty(); }));
-  EXPECT_THAT(a_.events.packets, ElementsAre("from the past"));
-  a_.links->send(2, Lane::control, "lost on it");
-  EXPECT_TRUE(a_.events.wait_for([&] { return a_.events.losses[2] > 0; }));
-  context.TryCancel();
 }
 
 using MovingTest = OneWayTest;
