@@ -206,7 +206,7 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
     return invalid(name + " is new, so say what it will run, such as --for 'lock deploy'");
   if (roles && std::ranges::count(*roles, kAdministratorName) > 0)
     return refusal("the user " + name + " is an administrator; choose another name");
-  // On etcd and release 0.5, only the lack of a user keeps a revoked key from working.
+  // On etcd, only the lack of a user keeps a revoked key from working.
   const bool must_hold = !roles && !options.is_crl_installed;
   if (Result<void> good = check_revocation_holds(*issuer, *client, name, must_hold); !good)
     return good;

@@ -21,7 +21,7 @@ struct IssuingOptions {
   ClientOptions connection{};
   // Keeps a certificate unless it is missing, wrong, revoked or near its end.
   bool is_only_if_needed = false;
-  // The user says that members of etcd or release 0.5 have loaded the directory's CRL.
+  // The user says that members of etcd have loaded the directory's CRL.
   bool is_crl_installed = false;
   // For a new client. One that has a bundle keeps its namespace, unless `changes_namespace` is set.
   std::optional<std::string> key_namespace{};

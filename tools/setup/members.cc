@@ -55,7 +55,7 @@ Result<void> add_to_cluster(Issuer& issuer, Client& client, const Member& member
     remark(member.name + " is a learner at first, and gets its vote when it has caught up");
   } else if (std::ranges::count(added->members(), false, &etcdserverpb::Member::islearner) == 2) {
     remark("warning: the cluster has no majority until " + member.name +
-           " runs, so install its bundle at once. conclaved 0.10 or later would go on serving");
+           " runs, so install its bundle at once");
   }
   return {};
 }

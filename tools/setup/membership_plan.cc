@@ -107,7 +107,7 @@ MembershipPlan plan_adoption(const Site& site, const std::vector<ListedMember>& 
 }
 
 Result<void> check_request(const Site& site, const MemberRequest& request) {
-  // On an earlier release, a second member takes the majority away until it runs. That is the
+  // On etcd, a second member takes the majority away until it runs. That is the
   // lesser evil only for a cluster that has lost its other members.
   if (site.members.size() > 1 || was_member(site, request.former_name) ||
       (request.former_name.empty() && !site.former_members.empty()))

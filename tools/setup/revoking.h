@@ -18,7 +18,7 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
 Result<void> confirm_revocations(const IssuingOptions& options);
 
 // For a name that is about to get rights: warns of each member that may accept its revoked keys.
-// Errors: refused: `must_hold` is set, and a member runs etcd or release 0.5.
+// Errors: refused: `must_hold` is set, and a member runs etcd.
 Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::string& name,
                                     bool must_hold);
 

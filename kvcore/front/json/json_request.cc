@@ -172,8 +172,8 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
       const FieldDescriptor* field = level.type->field(i);
       if (field->name() == name || field->json_name() == name) level.field = field;
     }
-    return level.field == nullptr || is_first(level.named, level.field->index()) ||
-           fail("the field \"" + std::string(level.field->name()) + "\" is given twice");
+    // As in etcd, the last value counts if a field is given twice.
+    return true;
   }
 
   // The parser's own text would quote any amount of the request.
@@ -189,7 +189,6 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     google::protobuf::UnknownFieldSet values;
     const FieldDescriptor* field = nullptr;  // of the next value; null: an unknown one
     bool is_in_list = false;
-    std::uint64_t named = 0;   // a bit for each field
     std::uint64_t chosen = 0;  // a bit for each oneof
   };
 

@@ -126,12 +126,16 @@ TEST(JsonMessageTest, ACompareIsNeverDroppedOrChanged) {
             "compare { target: CREATE create_revision: 0 }");
 }
 
+TEST(JsonMessageTest, TheLastValueOfAFieldCounts) {
+  EXPECT_EQ(understood<pb::RangeRequest>(R"({"range_end":"YQ==","rangeEnd":"Yg=="})"),
+            R"(range_end: "b")");
+}
+
 TEST(JsonMessageTest, WhatEtcdRefusesIsRefused) {
   for (const char* json :
        {R"({"success":[],})", "{'success':[]}", "{success:[]}", R"({"success":{}})",
-        R"({"success":[null]})", R"({"success":[[]]})", R"({"success":[],"success":[]})",
+        R"({"success":[null]})", R"({"success":[[]]})",
         R"({"success":[{"request_put":{"prev_kv":"true"}}]})",
-        R"({"success":[{"request_put":{"prev_kv":true,"prevKv":true}}]})",
         R"({"success":[{"request_range":{"sort_order":"DESC"}}]})",
         R"({"compare":[{"result":"greater"}]})", R"({"compare":[{"version":"+7"}]})"}) {
     EXPECT_TRUE(understood<pb::TxnRequest>(json).starts_with("error: ")) << json;

@@ -366,7 +366,7 @@ bool DrainMachine::bears_refusal(Request request) {
     target.earlier_drains.erase(unknown);
     return true;
   }
-  if (!config_.is_optional && !target.is_optional && target.earlier_drains.empty()) return false;
+  if (!target.is_optional && target.earlier_drains.empty()) return false;
   const std::string right = right_to_drain(target, request == Request::target);
   note(target.text() + (drains() ? " is not drained; " : " stays drained; ") + right, true);
   target.is_denied = lacks_right_ = true;

@@ -63,7 +63,7 @@ class DrainMachine {
     bool awaits_hand_over = false;  // for the goal `drain`
     std::string host_name{};        // see DrainSurvey
     bool has_begun = false;         // see DrainSurvey::end_first_pass()
-    bool is_optional = false;       // each target is; see DrainTarget
+    bool is_optional = false;       // the survey may leave out what the user may not read
     std::string fingerprint{};      // of this process; the permit's may be older than a reboot
     std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
     std::string script{};                                    // COMMAND

@@ -96,6 +96,7 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
   if (!entry) return;
   DrainTarget target{.key = keys.drain(*entry), .election = name};
+  target.is_optional = kv.key.starts_with(keys.records);
   rollout::Location location = location_of(*entry, /*is_shared=*/false);
   // An alias may be a virtual address, which all candidates have as their VALUE.
   if (location.host != drain_.host && entry->process.host != machine_.host_name) location.host = "";

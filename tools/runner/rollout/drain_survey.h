@@ -18,7 +18,8 @@ struct DrainTarget {
   std::string key{};  // which has the drain as a layer
   registry::EntryName instance{};
   std::string election{};  // empty for an instance
-  // The upgrade goes on if the user may not drain it, because it has appeared only meanwhile.
+  // The upgrade goes on if the user may not drain it, because it has appeared only meanwhile, or is
+  // a candidate that does not run.
   bool is_optional = false;
   bool is_denied = false;                        // the user may not drain it
   bool is_late = false;                          // see rollout::Drain
