@@ -24,6 +24,17 @@ std::string failure_of(int wait_status) {
   return status == 0 ? "" : "exit status " + std::to_string(status);
 }
 
+// A command that handles the signal of a shutdown may exit with any status in mid-work, also 0. A
+// later signal counts only if it has cut off the last processes of a command that had succeeded.
+bool was_stopped(const CommandEnd& end) {
+  const bool told = end.signal != 0;
+  return told && (!end.exited_before_signal || (end.is_unfinished && end.wait_status == 0));
+}
+
+Outcome death_by(int signal) {
+  return {.status = 128 + signal, .signal = signal};
+}
+
 enum class EndKind : std::uint8_t {
   own,          // the command has ended by itself
   interrupted,  // by an outage, a shutdown or a user, none of which is the run's fault
@@ -50,13 +61,10 @@ ClassifiedEnd classify(const RunEnding& ending) {
   if (end.cause == EndCause::overtime) return {EndKind::broken, "ran for longer than it may"};
   const std::string failure = failure_of(end.wait_status);
   const int fatal = fatal_signal(end.wait_status);
-  // A command that handles the signal of a shutdown may exit with any status in mid-work, also 0.
-  const bool told = end.signal != 0 && !end.exited_before_signal;
-  if (asks_for_end(fatal) || (told && (ending.durable || !failure.empty()))) {
-    return {EndKind::interrupted, failure};
-  }
+  if (asks_for_end(fatal) || was_stopped(end)) return {EndKind::interrupted, failure};
   if (fatal != 0) return {EndKind::broken, failure};
   if (!failure.empty()) return {EndKind::own, failure};
+  if (end.is_unfinished) return {EndKind::broken, "its last processes were terminated"};
   switch (ending.settled) {
     case Settled::yes:
       break;
@@ -99,13 +107,22 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
         end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
         "cannot run " + command + ": " + std::generic_category().message(end.error_number));
   }
-  if (WIFSIGNALED(end.wait_status)) {
-    return {{.status = 128 + WTERMSIG(end.wait_status), .signal = WTERMSIG(end.wait_status)}};
+  if (end.shared_key != 0) return {death_by(end.shared_key)};
+  if (WIFSIGNALED(end.wait_status)) return {death_by(WTERMSIG(end.wait_status))};
+  if (end.is_unfinished && end.wait_status == 0) {
+    if (end.signal != 0) return {death_by(end.signal)};
+    return report(
+        ExitStatus::overtime,
+        command + " has failed, because the processes that it left behind did not finish");
   }
   const int status = WEXITSTATUS(end.wait_status);
   if (!is_ambiguous(status)) return {{.status = status}};
   return {{.status = status},
           "exit status " + std::to_string(status) + " is that of " + command + " itself"};
+}
+
+Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome) {
+  return outcome.status == 0 && was_stopped(end) ? death_by(end.signal) : outcome;
 }
 
 Report report_of_failed_wait(const std::string& what, const Error& error, int timeout_status,
@@ -131,7 +148,8 @@ bool came_too_late(const CommandEnd& end) {
 
 RunResult result_of(const RunEnding& ending) {
   const ClassifiedEnd found = classify(ending);
-  if (!ending.durable || found.kind == EndKind::own) return {.failure = found.failure};
+  if (found.kind == EndKind::own) return {.failure = found.failure};
+  if (!ending.durable) return {.failure = found.failure, .is_stopped = found.failure.empty()};
   return {.failure = found.kind == EndKind::broken ? found.failure : "", .frees = false};
 }
 
@@ -139,8 +157,7 @@ RunResult task_result_of(const CommandEnd& end) {
   const ClassifiedEnd found = classify({.end = end, .durable = true});
   // A mistyped command must not use up the attempts of a whole queue. A command that dies of a
   // signal which its worker has not got has failed, or else its task could run for ever.
-  const bool is_stopped = end.signal != 0 && !end.exited_before_signal;
-  if (is_cut_off(end) || !end.started || is_stopped) return {.frees = false};
+  if (is_cut_off(end) || !end.started || was_stopped(end)) return {.frees = false};
   return {.failure = found.failure};
 }
 

@@ -32,6 +32,9 @@ struct Report {
 // `handed_over`: the same if it was asked back.
 Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
                  const std::string& handed_over = "");
+// For `once` and `semaphore`, whose status 0 says that the work is done: `outcome`, unless the
+// command was stopped and has exited with 0.
+Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome);
 // For a wait that has not acquired `what`. If its time has run out, `obstacle` is asked who holds
 // the turn, and may return "".
 Report report_of_failed_wait(const std::string& what, const Error& error, int timeout_status,
@@ -53,10 +56,11 @@ struct RunEnding {
 
 // What the store is to learn of a run.
 struct RunResult {
-  std::string failure{};  // why it has failed; empty: it has not
-  bool frees = true;      // the permit passes on
+  std::string failure{};    // why it has failed; empty: it has not
+  bool frees = true;        // the permit passes on
+  bool is_stopped = false;  // the permit passes on, but the run and its checkpoint stay
 
-  bool is_success() const { return frees && failure.empty(); }
+  bool is_success() const { return frees && failure.empty() && !is_stopped; }
   // The run is neither over nor has it failed: the next process with its id goes on with it.
   bool is_pause() const { return !frees && failure.empty(); }
   friend bool operator==(const RunResult&, const RunResult&) = default;

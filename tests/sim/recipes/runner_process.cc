@@ -305,6 +305,7 @@ void RunnerProcess::record() {
   if (!host_.pinned) {
     if (!result.frees) return go_on({});
     if (!result.is_success()) terms_->run_end = semaphore::RunEnd::unfinished;
+    if (result.is_stopped) terms_->run_end = semaphore::RunEnd::paused;
     return permit_->release(executor_.now() + 5s, go_on);
   }
   const auto on_end = [this, go_on](const Result<void>& ended) {
@@ -325,7 +326,7 @@ void RunnerProcess::record() {
 void RunnerProcess::check_exit_status() {
   const int status = machine_.outcome().status;
   simulation_.count("exit status " + std::to_string(status));
-  if (status != 0 || end_.signal != 0) return;
+  if (status != 0) return;
   if (!has_ended_by_itself_ || end_.wait_status != 0) {
     return simulation_.fail(lineage_ + " has not succeeded, and exits with 0");
   }

@@ -66,9 +66,9 @@ TEST_F(ProcessTest, ANameOfAnyLengthHasAnEnd) {
 }
 
 TEST_F(ProcessTest, ProcessesLeftBehindAreNamed) {
-  const Ended named =
-      run({"lock", name_, "--", "sh", "-c", "sleep 1000 & echo $! > " + file("pid")});
-  EXPECT_EQ(named.status, 0);
+  const Ended named = run({"lock", name_, "--max-runtime", "3s", "--", "sh", "-c",
+                           "sleep 1000 & echo $! > " + file("pid")});
+  EXPECT_EQ(named.status, 124);
   EXPECT_THAT(named.output, HasSubstr("sh left processes behind, which are terminated with it: " +
                                       pid_in("pid") + " (sleep)"));
   EXPECT_FALSE(runs(pid_in("pid")));
@@ -143,11 +143,12 @@ TEST_F(ProcessTest, ProcessesThatCannotBeEndedDoNotBlockTheEnd) {
             server_->endpoint(), "lock", name_, "--", "sh", "-c", script},
       file("holder"));
   ASSERT_TRUE(wait_until([&] {
-    return holder.output().find("cannot be terminated") != std::string::npos;
+    return holder.output().find("has exited; waiting") != std::string::npos;
   })) << holder.output();
   EXPECT_TRUE(has_contender("1st"));
   holder.kill(SIGTERM);
   EXPECT_EQ(status_of(holder), 3);
+  EXPECT_THAT(holder.output(), HasSubstr("cannot be terminated"));
   EXPECT_TRUE(runs(pid_in("pid")));
   ::kill(static_cast<pid_t>(std::stol(pid_in("pid"))), SIGKILL);
 }

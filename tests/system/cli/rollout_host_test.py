@@ -209,12 +209,12 @@ class OnConclaved(Fleet):
         self.ends(running)
         self.assertEqual(self.overrides(), {})
 
-    def test_a_terminated_daemon_and_a_foreign_address_are_problems_after_a_success(self) -> None:
+    def test_a_foreign_address_is_a_problem_after_a_success(self) -> None:
         self.order("start", "--version", "v1", "--fleet", 1)
-        self.ends(self.host("a", "sleep 1000 &", "--drain-host", "192.0.2.99"))
+        self.ends(self.host("a", "true", "--drain-host", "192.0.2.99"))
         self.assertIn("--drain-host 192.0.2.99 is not an address of this machine", self.recent())
         for text in (self.problems(), self.order("wait")):
-            self.assertRegex(text, "192.0.2.99 is not its address.*--leave-running")
+            self.assertRegex(text, "192.0.2.99 is not its address")
         self.order("forgive")
         self.assertEqual(self.problems(), "[]")
 

@@ -62,7 +62,9 @@ class Terminal:
             (self.folder / name).write_text(f"#!/bin/{'dash' if name == 'hold' else shell}\n{text}\n")  # bash ignores SIGQUIT
             (self.folder / name).chmod(0o755)
         (self.folder / "input").write_text("dump\n")
-        (self.folder / "Makefile").write_text("all:\n\t@$(LOCK) hold\n\t@echo next >> notes\n")
+        (self.folder / "Makefile").write_text("all:\n\t@$(LOCK) hold\n\t@echo next >> notes\n"
+                                              "parallel: locked beside\nlocked:\n\t@$(LOCK) $(STEP)\n"
+                                              "beside:\n\t@survive 'echo beside >> notes; touch go'\n")
         self.environment = {"PATH": f"{self.folder}:{BIN}:{os.environ['PATH']}", "PS1": "<$?> ", "TERM": "xterm",
                             "HOME": str(self.folder), "HISTFILE": "/dev/null", "LOCK": self.lock,
                             "CONCLAVE_ENDPOINTS": endpoints, "CONCLAVE_SETTINGS_FILE": "/dev/null"}

@@ -144,6 +144,7 @@ ROLLBACKS = {name: Row([f"steps '{line}'", "?holding", "^C", "$"], "130 undone")
     "standard error": '$LOCK deploy "echo >&2" < input 2>&1 > /dev/null | tee log',
     "two pipes": '{ $LOCK deploy "echo && echo >&2" | cat; } 2>&1 | cat',
     "another descriptor": '$LOCK deploy "echo >&3" < input 3>&1 > /dev/null | tee log',
+    "a question before the pipe": '$LOCK sh -c "stty sane; exec deploy echo" | tee log',
     "a named pipe": "mkfifo fifo; cat fifo | $LOCK deploy echo > fifo",
     "a substitution": "x=$($LOCK deploy echo)",
     "a pipe in a substitution": "x=$($LOCK deploy echo | tee log)",
@@ -213,6 +214,18 @@ class BesideFlock(TableRig):
         start = "env --ignore-signal=HUP steps 'echo $$ > script; $LOCK late head -1' &"
         self.check(Row([start, ".", "?holding", T.go, "?type fg", "kill -KILL $(cat script)", "."], "failed"), "bash", CONCLAVE)
 
+    def test_ctrl_c_reaches_the_other_steps_of_make_at_once(self) -> None:
+        for step in "handle 1", "handle 0", "$INNER handle 1":
+            with self.subTest(step):
+                # The locked step cannot end before the other one has had the key.
+                steps: list[Step] = [f'make -j2 parallel STEP="{step}"', "?holding", "?reading", "^C", "."]
+                with T(self.folder, "bash", CONCLAVE, self.endpoints) as terminal:
+                    self.assertEqual(sorted(terminal.play(steps).split()), ["beside", "handled"], terminal.screen)
+
+    def test_a_job_that_answers_ctrl_c_with_success_is_not_done(self) -> None:
+        for verb in VERBS[:2]:
+            self.check(Row(["$LOCK handle 0", "?holding", "^C", "?tidying", T.go, "$"], "130 handled"), "bash", f"conclave {verb} --")
+
     def test_the_other_verbs(self) -> None:
         for verb in VERBS:
             names = ["Ctrl-C in a script", "Ctrl-C with redirected input", "Ctrl-C at a question"]
@@ -245,6 +258,9 @@ class WithAReader(TableRig):
         # The script's status is left open. bash dies of the key only if conclave ends after tee, and both end together.
         piped = f"steps '{rollback} | {AS_ANN} tee -i log > /dev/null; exit'"
         self.check(Row([piped, "?holding", "^C", ".", *count], "undone 200"), "bash", CONCLAVE)
+        for locks in "$LOCK", "$LOCK $INNER":
+            apart = f"steps '{locks} deploy \"{MUCH}\" | (trap \"\" INT; exec setsid -w {AS_ANN} sh -c \"sleep 5; wc -l >> notes\"); exit'"
+            self.check(Row(["install -m 666 /dev/null notes", ".", apart, "?holding", "^C", "."], "undone 500000"), "bash", CONCLAVE)
         self.launcher = ()
         logger = ["mkfifo -m 666 pipe; setsid -f sh -c 'cat pipe > log'; install -m 666 /dev/null notes", "."]
         self.check(Row([*logger, f"{AS_ANN} steps '{rollback} > pipe'", *CTRL_C, *count], "130 undone 200"), "bash", CONCLAVE)

@@ -138,6 +138,7 @@ TEST(KillSchedule, LeftoversOutlastNeitherTheLeaseNorTheLongestRuntime) {
   limited.end(EndCause::leftovers, kStart, 30s);
   EXPECT_EQ(limited.decide(kStart + 4s).action, Action::terminate);
   EXPECT_EQ(limited.cause(), EndCause::leftovers);
+  EXPECT_EQ(limited.final_cause(), EndCause::overtime);
 }
 
 TEST(KillSchedule, AKillAfterAForwardedSignalIsNoLossOfTheLock) {

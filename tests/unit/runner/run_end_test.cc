@@ -17,7 +17,16 @@ CommandEnd killed(int signal) {
   return {.started = true, .wait_status = W_EXITCODE(0, signal)};
 }
 
+// The command has exited by itself, and then its last processes were terminated.
+CommandEnd cut_short(int status, int signal = 0) {
+  CommandEnd end = exited(status, EndCause::leftovers, signal);
+  end.exited_before_signal = true;
+  end.is_unfinished = true;
+  return end;
+}
+
 std::string text_of(const RunResult& result) {
+  if (result.is_stopped) return "free, paused";
   return std::string(result.frees ? "free" : "keep") + (result.failure.empty() ? "" : ", failed");
 }
 
@@ -32,7 +41,10 @@ TEST(RunEnd, OnlyTheTasksOwnFailureUsesAnAttempt) {
     bool ends_worker = false;
   } cases[] = {
       {"succeeds", exited(0), "free"},
-      {"succeeds, and its leftovers are stopped", stopped_late, "free"},
+      {"succeeds before the signal comes", stopped_late, "free"},
+      {"its last processes are terminated", cut_short(0), "free, failed"},
+      {"its last processes are stopped", cut_short(0, SIGTERM), "keep"},
+      {"fails, and its last processes are stopped", cut_short(3, SIGTERM), "free, failed"},
       {"fails", exited(3), "free, failed"},
       {"kills itself", killed(SIGTERM), "free, failed"},
       {"overtime", exited(0, EndCause::overtime), "free, failed"},
@@ -60,6 +72,9 @@ TEST(RunEnd, EachWayToEndHasItsResult) {
   } cases[] = {
       {"succeeds", exited(0), Settled::yes, 0, "free", "free"},
       {"leaves processes", exited(0, EndCause::leftovers), Settled::yes, 0, "free", "free"},
+      {"they are terminated", cut_short(0), Settled::yes, 124, "free, failed", "keep, failed"},
+      {"they are stopped", cut_short(0, SIGTERM), Settled::yes, 143, "free, paused", "keep"},
+      {"fails before that", cut_short(3), Settled::yes, 3, "free, failed", "free, failed"},
       {"fails", exited(3), Settled::yes, 3, "free, failed", "free, failed"},
       {"fails as ssh does", exited(255), Settled::yes, 255, "free, failed", "free, failed"},
       {"outage, exit 1", exited(1, EndCause::deadline), Settled::yes, 121, "free, failed", "keep"},
@@ -67,7 +82,7 @@ TEST(RunEnd, EachWayToEndHasItsResult) {
       {"lost", exited(0, EndCause::lost), Settled::yes, 121, "free, failed", "keep"},
       {"SIGTERM", killed(SIGTERM), Settled::yes, 143, "free, failed", "keep"},
       {"SIGINT to its child", exited(130), Settled::yes, 130, "free, failed", "keep"},
-      {"trap, exit 0", exited(0, EndCause::none, SIGTERM), Settled::yes, 0, "free", "keep"},
+      {"trap, exit 0", exited(0, EndCause::none, SIGTERM), Settled::yes, 0, "free, paused", "keep"},
       {"trap, exit 1", exited(1, EndCause::none, SIGHUP), Settled::yes, 1, "free, failed", "keep"},
       {"out of memory", killed(SIGKILL), Settled::yes, 137, "free, failed", "keep, failed"},
       {"its child is", exited(137), Settled::yes, 137, "free, failed", "keep, failed"},
@@ -89,6 +104,17 @@ TEST(RunEnd, EachWayToEndHasItsResult) {
     EXPECT_EQ(text_of(result_of({each.end, true, each.settled})), each.durable);
   }
   EXPECT_TRUE(came_too_late({.cause = EndCause::deadline}));
+}
+
+TEST(RunEnd, WorkThatWasStoppedDoesNotExitWithZero) {
+  const auto outcome = [](const CommandEnd& end) {
+    return outcome_of_work(end, report_of(end, "./job", "").outcome);
+  };
+  EXPECT_EQ(outcome(exited(0, EndCause::none, SIGTERM)).signal, SIGTERM);
+  EXPECT_EQ(outcome(exited(3, EndCause::none, SIGTERM)).status, 3);
+  CommandEnd finished = exited(0, EndCause::leftovers, SIGTERM);
+  finished.exited_before_signal = true;
+  EXPECT_EQ(outcome(finished).status, 0);
 }
 
 }  // namespace

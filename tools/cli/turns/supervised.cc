@@ -44,9 +44,11 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
   options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
   // `register` holds no lock, and would keep a server that has exited in the registry.
   if (arguments.takes(kLeaveRunningFlag)) {
-    options.guard.linger_after_success = KillSchedule::kJobLinger;
-    options.guard.linger_after_failure = KillSchedule::kJobLinger;
+    options.guard.linger_after_success = KillSchedule::kTailLinger;
+    options.guard.linger_after_failure = KillSchedule::kTailLinger;
   }
+  const bool runs_server = arguments.verb->name == "register" || arguments.verb->name == "elect";
+  if (!runs_server) options.guard.leftovers = Leftovers::are_work;
   for (const DurationFlag flag : {kMaxRuntimeFlag, kKillAfterFlag}) {
     if (!given(flag)) continue;
     if (arguments.command.empty()) return usage_error(dashed(flag) + " needs a COMMAND");

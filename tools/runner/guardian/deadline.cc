@@ -31,8 +31,13 @@ void KillSchedule::extend(Instant valid_until) {
   valid_until_ = std::max(valid_until, Instant{});
 }
 
-void KillSchedule::end(EndCause cause, Instant now, Duration linger) {
+void KillSchedule::note(EndCause cause) {
   if (cause_ == EndCause::none) cause_ = cause;
+  if (final_cause_ == EndCause::none || final_cause_ == EndCause::leftovers) final_cause_ = cause;
+}
+
+void KillSchedule::end(EndCause cause, Instant now, Duration linger) {
+  note(cause);
   const Instant at = cause == EndCause::leftovers ? now + linger : now;
   terminate_at_ = std::min(terminate_at_, at);
   kill_by(cause == EndCause::lost ? now : at + grace_);
@@ -46,7 +51,7 @@ KillSchedule::Decision KillSchedule::decide(Instant now) {
   const Instant runs_short_at = valid_until_ - margins_.terminate;
   if (now >= overtime_at_ && overtime_at_ < runs_short_at) end(EndCause::overtime, now);
   if (now >= runs_short_at) {
-    if (cause_ == EndCause::none) cause_ = EndCause::deadline;
+    note(EndCause::deadline);
     terminate_at_ = std::min(terminate_at_, now);
     kill_by(valid_until_ - margins_.kill);
   }

@@ -55,8 +55,10 @@ class KillSchedule {
   static constexpr Duration kGrace = std::chrono::seconds(2);
   // Time that processes left behind get to end by themselves, such as the tail of a pipeline.
   static constexpr Duration kLinger = std::chrono::milliseconds(300);
-  // The same after a job, whose compressor or upload may still have work when its input ends.
-  static constexpr Duration kJobLinger = std::chrono::seconds(10);
+  // The same where they may be a daemon as well as a compressor that still has work.
+  static constexpr Duration kTailLinger = std::chrono::seconds(10);
+  // The same after a job. It has a limit, or a forgotten daemon would block all later runs.
+  static constexpr Duration kJobLinger = std::chrono::minutes(10);
 
   // `overtime_at`: when the command is ended although the lock is still valid.
   KillSchedule(Duration ttl, Instant valid_until, Instant overtime_at = Instant::max(),
@@ -73,8 +75,12 @@ class KillSchedule {
 
   Decision decide(Instant now);
   EndCause cause() const { return cause_; }
+  // The same, unless something else has cut the wait for leftovers short.
+  EndCause final_cause() const { return final_cause_; }
 
  private:
+  void note(EndCause cause);
+
   KillMargins margins_;
   Instant overtime_at_;
   Duration grace_;
@@ -82,6 +88,7 @@ class KillSchedule {
   Instant terminate_at_ = Instant::max();
   Instant kill_at_ = Instant::max();
   EndCause cause_ = EndCause::none;
+  EndCause final_cause_ = EndCause::none;
   bool terminated_ = false;
 };
 

@@ -1,5 +1,6 @@
 #include "conclave/runner/guardian/guardian.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdint>
@@ -57,7 +58,7 @@ class Guardian {
         is_beside_hooks_(options.supervisor != 0 && options.supervisor != keeper),
         terminal_(shared_group_ == 0 ? options.supervisor : 0,
                   !is_beside_hooks_ && !options.repeated),
-        output_(terminal_.job()) {}
+        output_(options.supervisor, terminal_.job()) {}
 
   [[noreturn]] void run() {
     take_signals();
@@ -87,6 +88,8 @@ class Guardian {
 
   void act() {
     const KillSchedule::Decision decision = schedule_->decide(BootClock::now());
+    const bool is_over = decision.action != KillSchedule::Action::wait;
+    if (is_over && is_patient_ && options_.leftovers == Leftovers::may_stay) finish();
     if (decision.action == KillSchedule::Action::terminate) {
       // `elect` with hooks answers a signal with this order, and does not pass the signal on.
       const bool has_had_it = schedule_->cause() == EndCause::abandoned && held_.erase(SIGTERM) > 0;
@@ -103,7 +106,24 @@ class Guardian {
     }
     // Each attempt scans all of /proc, so the guardian retries only every 500 ms while it may not
     // signal any of the remaining processes.
-    arm(in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at);
+    Instant again_at =
+        in_vain_ ? BootClock::now() + std::chrono::milliseconds(500) : decision.again_at;
+    if (is_patient_ && is_job() && !is_over) {
+      tell_of_wait();
+      // Nothing wakes this process when a shared connection of SSH becomes idle.
+      again_at = std::min(again_at, BootClock::now() + std::chrono::seconds(1));
+    }
+    arm(again_at);
+  }
+
+  bool is_job() const { return options_.leftovers == Leftovers::are_work; }
+
+  void tell_of_wait() {
+    const bool is_due = BootClock::now() >= left_at_.value() + KillSchedule::kTailLinger;
+    if (!is_due || std::exchange(has_told_of_wait_, true)) return;
+    tell_in_passing("conclave: " + command_.front() + " has exited; waiting for its processes " +
+                    names_of(without_agents(descendants())) +
+                    "; if they are meant to stay, give --leave-running");
   }
 
   Signalled end_family(int signal) {
@@ -128,10 +148,10 @@ class Guardian {
   }
 
   // The guardian waits for processes that it cannot end only while the lock is held and no signal
-  // has asked for an end.
+  // has asked for an end. The wait after a job has its limit even so.
   bool gives_up() const {
     return in_vain_ && schedule_->cause() != EndCause::none &&
-           (schedule_->cause() != EndCause::leftovers || told_to_end_);
+           (schedule_->cause() != EndCause::leftovers || told_to_end_ || (is_patient_ && is_job()));
   }
 
   void name_leftovers() {
@@ -179,6 +199,7 @@ class Guardian {
     const std::vector<pid_t> left = descendants();
     leftovers_ = names_of(without_agents(left));
     end_if_only_agents(left);
+    is_patient_ = linger() > KillSchedule::kLinger;
     schedule_->end(EndCause::leftovers, *left_at_, linger());
     act();
     return false;
@@ -210,6 +231,9 @@ class Guardian {
     if (end_.signal != 0 || key_for_job() != 0 || !WIFEXITED(end_.wait_status)) {
       return KillSchedule::kLinger;
     }
+    if (is_job() && terminal_.recent_key() == 0) {
+      return options_.max_runtime > Duration(0) ? options_.max_runtime : KillSchedule::kJobLinger;
+    }
     return end_.wait_status == 0 ? options_.linger_after_success : options_.linger_after_failure;
   }
 
@@ -223,11 +247,18 @@ class Guardian {
     terminal_.end();
     end_.started = true;
     end_.cause = schedule_->cause();
+    // A job may answer ^C by exiting with 0 in mid-work.
+    if (is_job() && end_.signal == 0) end_.signal = terminal_.recent_key();
     // A shutdown may end the leftovers before its signal gets here.
     note_exit_before_signal();
+    // A shutdown also signals the leftovers itself, and they too may exit with 0.
+    end_.is_unfinished = is_job() && (end_.leftovers.front() != '\0' ||
+                                      ((told_to_end_ || in_vain_) && !leftovers_.empty()));
+    if (end_.is_unfinished) end_.cause = schedule_->final_cause();
     const int key = key_for_job();
     if (key != 0) end_.signal = key;
-    report(key);
+    if (has_shared_key_) end_.shared_key = key;
+    report(has_shared_key_ ? 0 : key);
   }
 
   // The keeper must find the key's signal no later than the report, and `register` would begin to
@@ -247,11 +278,12 @@ class Guardian {
                                 {signals_.get(), POLLIN, 0},
                                 {timer_.get(), POLLIN, 0},
                                 {terminal_.fd(), POLLIN, 0}};
-    const bool watches_readers = output_.attend();
+    const bool watches_readers = output_.attend(terminal_.listener());
     output_.add_sources(sources);
     const bool is_busy = schedule_ && (terminal_.attend() || !held_.empty() || watches_readers);
     if (::poll(sources.data(), sources.size(), is_busy ? 100 : -1) < 0) return;
     if (sources[3].revents != 0) terminal_.hear_listener();
+    share_key(terminal_.take_new_key());
     if (sources[2].revents != 0) {
       std::uint64_t expirations = 0;
       [[maybe_unused]] const ssize_t size = ::read(timer_.get(), &expirations, sizeof(expirations));
@@ -263,6 +295,16 @@ class Guardian {
       if (is_due) pass_on(held.first);
       return is_due;
     });
+  }
+
+  // Programs that run beside COMMAND, as under `make -j`, must not go on while it cleans up.
+  void share_key(int key) {
+    if ((key != SIGINT && key != SIGQUIT) || command_ended_ || is_beside_hooks_) return;
+    if (!has_parallel_programs(options_.supervisor)) return;
+    output_.on_key(/*is_new=*/true);
+    held_.emplace(key, Instant::max());  // The keeper gets the key too, and passes it on.
+    has_shared_key_ = true;
+    terminal_.pass_key_to_job(key);
   }
 
   void hear_signals() {
@@ -471,6 +513,9 @@ class Guardian {
   std::set<pid_t> ended_agents_;    // those of them that got SIGTERM early, and are not reported
   bool in_vain_ = false;            // all processes that are left run as another user
   bool told_to_end_ = false;        // a signal arrived after the command's end
+  bool is_patient_ = false;         // the leftovers get more than KillSchedule::kLinger
+  bool has_told_of_wait_ = false;
+  bool has_shared_key_ = false;
   CommandEnd end_;
 };
 

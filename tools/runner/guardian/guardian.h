@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -12,6 +13,13 @@
 #include "conclave/runner/guardian/deadline.h"
 
 namespace conclave {
+
+// What it means if a command's processes outlast the wait after its exit.
+enum class Leftovers : std::uint8_t {
+  are_ended,  // like the workers of a server
+  are_work,   // of a job: they get KillSchedule::kJobLinger, and it fails if they are ended
+  may_stay,   // like the daemons that an upgrade has started
+};
 
 struct GuardOptions {
   // Processes that the command leaves behind run on; otherwise the guardian names and ends them.
@@ -34,6 +42,7 @@ struct GuardOptions {
   // How long the processes that are left may go on after the command has exited by itself.
   Duration linger_after_success = KillSchedule::kLinger;
   Duration linger_after_failure = KillSchedule::kLinger;
+  Leftovers leftovers = Leftovers::are_ended;
   // For a user's COMMAND, the process that the user has started; 0 for hooks and checks. COMMAND
   // shares the terminal with that process's group. If COMMAND fails after a ^C that only it has
   // got, that process gets the signal from sigqueue(), with the value kFromGuardian.

@@ -43,6 +43,10 @@ struct CommandEnd {
   int signal = 0;  // the last one that asked for an end, and was passed on to it; 0: none
   // It had exited well before any signal came, so `signal` has only cut the wait for leftovers.
   bool exited_before_signal = false;
+  // It is a job, and processes that it had left behind could not finish their work.
+  bool is_unfinished = false;
+  // The key that has ended it, if the keeper's process group has had that key too; otherwise 0.
+  int shared_key = 0;
   // The processes that it had left behind, and that were ended: a text for people, ended by a zero.
   std::array<char, 128> leftovers{};
 };

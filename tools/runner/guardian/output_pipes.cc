@@ -1,6 +1,9 @@
 #include "conclave/runner/guardian/output_pipes.h"
 
+#include <algorithm>
 #include <chrono>
+#include <csignal>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,6 +20,8 @@ namespace {
 
 // A reader that is still there this long after a key has survived that key.
 constexpr std::chrono::seconds kTimeForReadersToDie{2};
+// Well below the margins of a deadline, which this process cannot enforce meanwhile.
+constexpr std::chrono::milliseconds kTimeToStop{50};
 
 bool is_full(int write_end) {
   pollfd room{write_end, POLLOUT, 0};
@@ -34,25 +39,47 @@ void tell_of_discarding() {
 
 }  // namespace
 
-OutputPipes::OutputPipes(pid_t job) : job_(job) {
-  std::set<ino_t> known;
-  for (const int descriptor : own_descriptors()) {
+OutputPipes::OutputPipes(pid_t supervisor, pid_t job) : job_(job) {
+  // A guardian further out sees to the pipes that it has, too.
+  const pid_t outer = guardian_above(supervisor);
+  std::set<std::string> known;
+  for (const int descriptor : descriptors_of(outer)) known.insert(file_of(outer, descriptor));
+  for (const int descriptor : descriptors_of(::getpid())) {
     struct stat status {};
     if (::fstat(descriptor, &status) == 0 && S_ISFIFO(status.st_mode) &&
         (::fcntl(descriptor, F_GETFL) & O_ACCMODE) == O_WRONLY &&
-        known.insert(status.st_ino).second) {
+        known.insert(file_of(::getpid(), descriptor)).second) {
       pipes_.push_back({.write_end = descriptor});
     }
   }
+}
+
+void OutputPipes::open(Pipe& pipe) {
+  const std::string path = "/proc/self/fd/" + std::to_string(pipe.write_end);
+  pipe.read_end = UniqueFd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+}
+
+// Only the kernel knows of a reader whose descriptors /proc hides, and it tells only while this
+// process is no reader itself. COMMAND is stopped meanwhile, or a write could cause SIGPIPE.
+bool OutputPipes::has_hidden_reader(Pipe& pipe, pid_t listener) {
+  signal_descendants(SIGSTOP, {listener});
+  const Instant deadline = BootClock::now() + kTimeToStop;
+  while (BootClock::now() < deadline && !std::ranges::all_of(descendants({listener}), is_stopped)) {
+    ::poll(nullptr, 0, 1);
+  }
+  pipe.read_end.reset();
+  pollfd sink{pipe.write_end, POLLOUT, 0};
+  ::poll(&sink, 1, 0);
+  open(pipe);
+  signal_descendants(SIGCONT, {listener});
+  return (sink.revents & POLLERR) == 0;
 }
 
 void OutputPipes::on_key(bool is_new) {
   if (is_new && has_told_) pipes_.clear();
   readers_stay_at_ = BootClock::now() + kTimeForReadersToDie;
   for (Pipe& pipe : pipes_) {
-    if (pipe.read_end.valid()) continue;
-    const std::string path = "/proc/self/fd/" + std::to_string(pipe.write_end);
-    pipe.read_end = UniqueFd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+    if (!pipe.read_end.valid()) open(pipe);
   }
 }
 
@@ -62,14 +89,15 @@ void OutputPipes::add_sources(std::vector<pollfd>& sources) const {
   }
 }
 
-bool OutputPipes::attend() {
+bool OutputPipes::attend(pid_t listener) {
   const bool is_due = BootClock::now() >= readers_stay_at_;
   bool is_undecided = false;
   for (Pipe& pipe : pipes_) {
     if (!pipe.read_end.valid()) continue;
     // The search for readers is costly, so it waits until the answer is needed.
     if (!pipe.is_discarded && (is_due || is_full(pipe.write_end))) {
-      pipe.is_discarded = !may_have_reader(pipe.write_end, job_);
+      const std::optional<bool> is_read = has_reader(pipe.write_end, job_);
+      pipe.is_discarded = !(is_read ? *is_read : has_hidden_reader(pipe, listener));
     }
     if (pipe.is_discarded) {
       if (is_due && !std::exchange(has_told_, true)) tell_of_discarding();

@@ -24,15 +24,16 @@ namespace conclave {
 // Does nothing without /proc, or for a pipe that this user may not open.
 class OutputPipes {
  public:
-  // `job`: the process group that gets the keys.
-  explicit OutputPipes(pid_t job);
+  // `job`: the process group that gets the keys. `supervisor` is a member of it.
+  OutputPipes(pid_t supervisor, pid_t job);
 
   // Call this before COMMAND is told of the key. One key may be reported again, as after a drain.
   void on_key(bool is_new);
   // Appends the descriptors that attend() reads from.
   void add_sources(std::vector<pollfd>& sources) const;
   // Does what is due. True: it must be called again within a tenth of a second or so.
-  bool attend();
+  // `listener`: a descendant that is no part of COMMAND, or 0.
+  bool attend(pid_t listener);
 
  private:
   struct Pipe {
@@ -40,6 +41,9 @@ class OutputPipes {
     UniqueFd read_end{};
     bool is_discarded = false;
   };
+
+  static void open(Pipe& pipe);
+  static bool has_hidden_reader(Pipe& pipe, pid_t listener);
 
   pid_t job_;
   std::vector<Pipe> pipes_;

@@ -87,6 +87,12 @@ std::vector<ProcessLine> all_processes() {
   return processes;
 }
 
+// Links are compared and not followed, because a file on a dead server would block.
+std::filesystem::path target_of(const std::string& link) {
+  std::error_code ignored;
+  return std::filesystem::read_symlink(link, ignored);
+}
+
 // Returns "" if the process has ended.
 std::string first_line(pid_t pid, const char* file_name) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/" + file_name);
@@ -166,45 +172,64 @@ bool is_orphaned(pid_t group) {
   return has_member;
 }
 
-bool runs_under_guardian(pid_t process) {
+pid_t guardian_above(pid_t process) {
   while (const auto line = read_process(std::to_string(process).c_str())) {
     process = line->parent;
-    if (name_of_process(process) == kGuardianName) return true;
+    if (name_of_process(process) == kGuardianName) return process;
   }
-  return false;
+  return 0;
 }
 
-std::vector<int> own_descriptors() {
-  return numbers_in("/proc/self/fd").value_or(std::vector<int>());
+// A `conclave` that leads its group has no caller there: the others are its own pipeline.
+bool has_parallel_programs(pid_t supervisor) {
+  std::unordered_set<pid_t> callers;
+  std::unordered_set<pid_t> jobs;
+  bool is_supervisor = true;
+  for (pid_t pid = supervisor; const auto line = read_process(std::to_string(pid).c_str());) {
+    callers.insert(pid);
+    if (is_supervisor && ::getpgid(pid) != pid) jobs.insert(::getpgid(pid));
+    is_supervisor = name_of_process(pid) == kGuardianName;
+    pid = line->parent;
+  }
+  return std::ranges::any_of(all_processes(), [&](const ProcessLine& process) {
+    return !process.zombie && jobs.contains(::getpgid(process.pid)) &&
+           !callers.contains(process.pid) && name_of_process(process.pid) != kListenerName;
+  });
 }
 
-// The links are compared and not followed, because a file on a dead server would block.
-bool may_have_reader(int pipe, pid_t job) {
-  const auto target_of = [](const std::string& link) {
-    std::error_code ignored;
-    return std::filesystem::read_symlink(link, ignored);
-  };
+std::vector<int> descriptors_of(pid_t process) {
+  if (!has_own_proc()) return {};
+  return numbers_in("/proc/" + std::to_string(process) + "/fd").value_or(std::vector<int>());
+}
+
+std::string file_of(pid_t process, int descriptor) {
+  return target_of("/proc/" + std::to_string(process) + "/fd/" + std::to_string(descriptor));
+}
+
+std::optional<bool> has_reader(int pipe, pid_t job) {
   const std::filesystem::path name = target_of("/proc/self/fd/" + std::to_string(pipe));
-  const std::vector<ProcessLine> processes = all_processes();
-  for (const ProcessLine& process : processes) {
-    if (process.zombie) continue;
+  bool is_shared = false;
+  bool may_hide_reader = false;
+  for (const ProcessLine& process : all_processes()) {
+    if (process.zombie || process.pid == ::getpid()) continue;
     const std::string folder = "/proc/" + std::to_string(process.pid) + "/fd/";
     const auto descriptors = numbers_in(folder);
     // Root without CAP_SYS_PTRACE may list another user's descriptors, but may read no link.
     const bool is_hidden = !descriptors || target_of(folder + "../cwd").empty();
     const bool may_read = name.is_absolute() || ::getpgid(process.pid) == job;  // a FIFO has a path
-    if (is_hidden && may_read && process.pid != job) return true;
+    if (is_hidden && may_read && process.pid != job) may_hide_reader = true;
     for (const int descriptor : descriptors.value_or(std::vector<int>())) {
       const std::string link = folder + std::to_string(descriptor);
       // The link's own mode tells how the file was opened.
       struct stat status {};
       if (target_of(link) == name && ::lstat(link.c_str(), &status) == 0 &&
-          (status.st_mode & S_IRUSR) != 0 && name_of_process(process.pid) != kGuardianName) {
-        return true;
+          (status.st_mode & S_IRUSR) != 0) {
+        if (name_of_process(process.pid) != kGuardianName) return true;
+        is_shared = true;
       }
     }
   }
-  return processes.empty();
+  return is_shared ? std::optional(may_hide_reader) : std::nullopt;
 }
 
 std::string name_of_process(pid_t process) {

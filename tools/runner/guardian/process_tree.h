@@ -10,6 +10,8 @@ namespace conclave {
 
 // The name under which `ps` shows a guardian.
 inline constexpr const char* kGuardianName = "lock-guardian";
+// The same for its helper in COMMAND's process group.
+inline constexpr const char* kListenerName = "lock-terminal";
 
 // Makes every orphan among this process's descendants its child, so that none escapes by forking
 // twice and starting a session of its own. Works on Linux only. False: the kernel refuses.
@@ -31,15 +33,22 @@ bool is_stopped(pid_t process);
 // no shell can bring the group to the foreground. False if /proc does not show enough to tell.
 bool is_orphaned(pid_t group);
 
-// Whether a guardian is among the ancestors of that process.
-bool runs_under_guardian(pid_t process);
+// The nearest guardian among the ancestors of that process; 0: none.
+pid_t guardian_above(pid_t process);
 
-// The open file descriptors of this process. Empty if /proc is missing.
-std::vector<int> own_descriptors();
+// Whether the script or `make` that has called that `conclave`, or a `conclave` further out, runs
+// other programs at the same time.
+bool has_parallel_programs(pid_t supervisor);
 
-// Whether a process other than a guardian has the pipe of that descriptor open for reading. Also
-// true if /proc hides the descriptors of a process that may be a later part of the pipeline `job`.
-bool may_have_reader(int pipe, pid_t job);
+// The open file descriptors of a process. Empty if /proc does not show them.
+std::vector<int> descriptors_of(pid_t process);
+// A path, or a name such as "pipe:[4711]". Empty if /proc does not show it.
+std::string file_of(pid_t process, int descriptor);
+
+// Whether a process other than a guardian has the pipe of that descriptor open for reading.
+// nullopt: /proc shows no reader but this process, so the kernel can tell. It cannot while another
+// guardian reads; the result is then also true if /proc hides a later part of the pipeline `job`.
+std::optional<bool> has_reader(int pipe, pid_t job);
 
 // As `ps` shows it. Empty if there is no such process.
 std::string name_of_process(pid_t process);

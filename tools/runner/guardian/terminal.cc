@@ -55,7 +55,7 @@ bool is_only_user(pid_t supervisor, pid_t job) {
 // Reports signals until the connection is shut down, and also those that have come by then.
 // A byte on the connection asks it to continue its group.
 [[noreturn]] void run_listener(int connection) {
-  ::prctl(PR_SET_NAME, "lock-terminal");
+  ::prctl(PR_SET_NAME, kListenerName);
   sigset_t heard;
   sigemptyset(&heard);
   for (const int signal :
@@ -148,14 +148,17 @@ void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
   }
   if (!asks_for_end(number)) on_command_stop(number == kTerminalRequest ? SIGTTIN : number);
   if (number == kTerminalRequest) last_request_ = signal;
-  if (asks_for_end(number)) last_end_ = signal;
+  if (asks_for_end(number)) {
+    last_end_ = signal;
+    is_last_end_new_ = true;
+  }
   // Pending signals are read in the order of their numbers, so either of the two may come first.
   if (last_end_.ssi_code == SI_KERNEL ||
       (last_end_.ssi_pid != 0 && last_end_.ssi_pid == last_request_.ssi_pid)) {
     const auto key = static_cast<int>(last_end_.ssi_signo);
-    if (is_ignored(key)) return;
-    key_ = key;
-    if (asks_for_end(number)) key_at_ = BootClock::now();
+    if (is_ignored(key) || !std::exchange(is_last_end_new_, false)) return;
+    key_ = new_key_ = key;
+    key_at_ = BootClock::now();
   }
 }
 
@@ -163,9 +166,17 @@ void SharedTerminal::on_signal(const signalfd_siginfo& signal) {
 int SharedTerminal::key_that_ended(int wait_status) const {
   const int signal =
       WIFSIGNALED(wait_status) ? WTERMSIG(wait_status) : WEXITSTATUS(wait_status) - 128;
-  const bool has_failed_soon =
-      wait_status != 0 && key_ != SIGQUIT && ended_at_ < key_at_ + kTimeToTidy;
-  return signal == key_ || has_failed_soon ? key_ : 0;
+  if (signal == key_) return key_;
+  return wait_status != 0 ? recent_key() : 0;
+}
+
+int SharedTerminal::recent_key() const {
+  return key_ != SIGQUIT && ended_at_ < key_at_ + kTimeToTidy ? key_ : 0;
+}
+
+void SharedTerminal::pass_key_to_job(int signal) const {
+  signal_job(kTerminalRequest);
+  signal_job(signal);
 }
 
 void SharedTerminal::on_command_stop(int signal) {
@@ -240,7 +251,7 @@ bool SharedTerminal::is_job_left_behind() const {
   if (owner < 0 || owner == job_ || owner == command_) return false;
   // Under `ssh -t`, the job leads the session, and is orphaned from its start. It gets the terminal
   // back if another `conclave` has only lent it out.
-  if (job_ == ::getsid(0) && runs_under_guardian(owner)) return false;
+  if (job_ == ::getsid(0) && guardian_above(owner) != 0) return false;
   return is_orphaned(job_) && ::tcgetpgrp(terminal_.get()) == owner;
 }
 

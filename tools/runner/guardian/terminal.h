@@ -1,6 +1,7 @@
 #pragma once
 
 #include <csignal>
+#include <utility>
 
 #include <sys/signalfd.h>
 #include <sys/types.h>
@@ -84,6 +85,12 @@ class SharedTerminal {
 
   // The SIGINT, SIGQUIT or SIGHUP from the terminal that has ended COMMAND; 0: none.
   int key_that_ended(int wait_status) const;
+  // The SIGINT or SIGHUP from the terminal that has come shortly before COMMAND's end; 0: none.
+  int recent_key() const;
+  // The signal from the terminal that COMMAND's group has got since the last call; 0: none.
+  int take_new_key() { return std::exchange(new_key_, 0); }
+  // Like pass_key_to_own_group(), for the job.
+  void pass_key_to_job(int signal) const;
 
  private:
   void on_signal(const signalfd_siginfo& signal);
@@ -113,7 +120,9 @@ class SharedTerminal {
   Instant keep_running_until_{};
   signalfd_siginfo last_request_{};  // SIGURG
   signalfd_siginfo last_end_{};      // a signal that asks for an end
+  bool is_last_end_new_ = false;
   int key_ = 0;
+  int new_key_ = 0;
   Instant key_at_{};
   Instant ended_at_ = Instant::max();
 };

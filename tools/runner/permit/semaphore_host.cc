@@ -255,7 +255,7 @@ WaitStep SemaphoreHostMachine::fail(Error error) {
 EndStep SemaphoreHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
                                              bool lost) {
   ending_ = {.end = end, .durable = options_.permit.durable};
-  outcome_ = outcome;
+  outcome_ = outcome_of_work(end, outcome);
   was_lost_ = lost && is_cut_off(end);
   if (was_lost_ || came_too_late(end)) return EndStep::give_up;
   return result().is_success() ? EndStep::settle : record();

@@ -262,7 +262,10 @@ class SemaphorePolicy {
         return;
       }
       if (!result.failure.empty()) record_failure(result.failure, hurries, stop);
-      if (result.frees) recorded = held_->permit.value().release(kReleaseFor);
+      if (!result.frees) return;
+      Permit& permit = held_->permit.value();
+      recorded =
+          result.is_stopped ? permit.release_paused(kReleaseFor) : permit.release(kReleaseFor);
     });
     machine_.on_recorded(recorded);
   }

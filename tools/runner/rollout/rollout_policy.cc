@@ -590,6 +590,7 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   if (const Result<void> prepared = lines.prepare(options); !prepared) return prepared.error();
   // The reboot itself may be left to a process in the background.
   if (host.reboots) options.supervisor.guard.leave_running = true;
+  options.supervisor.guard.leftovers = Leftovers::may_stay;
   Supervisor supervisor(options.supervisor);
   if (const Result<void> forked = supervisor.fork_guardian(); !forked) return forked.error();
 
