@@ -26,6 +26,10 @@ std::string Keys::asks(std::int64_t number) const {
   return root + "asks/" + session::hex16(static_cast<std::uint64_t>(number));
 }
 
+std::string Keys::starts(std::int64_t number) const {
+  return root + "starts/" + session::hex16(static_cast<std::uint64_t>(number)) + "/";
+}
+
 void LaterAsks::describe(session::FieldCodec& codec) {
   codec.always("last_ms", last_ms);
   codec.always("left_out", left_out);
@@ -79,6 +83,7 @@ std::string encode(const JobRun& run) {
     fields.set("duration_ms", run.duration.count());
   }
   if (!run.terminated.empty()) fields.set("terminated", run.terminated);
+  if (!run.command_digest.empty()) fields.set("command", run.command_digest);
   fields.set("lock", run.lock.key());
   fields.set("fence", run.lock.fence().revision);
   return fields.encode();
@@ -113,7 +118,8 @@ std::optional<JobRun> decode(const KeyValue& kv) {
              .info = *std::move(info),
              .lock = Guard(fields->text("lock"), {.revision = *fence}),
              .every_ms = fields->bounded_number("every_ms"),
-             .terminated = fields->text("terminated")};
+             .terminated = fields->text("terminated"),
+             .command_digest = fields->text("command")};
   for (const JobRun::State state : {JobRun::State::succeeded, JobRun::State::failed}) {
     if (fields->text("state") == name_of(state)) run.state = state;
   }

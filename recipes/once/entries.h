@@ -29,6 +29,8 @@ struct Keys {
 
   std::string run(std::int64_t number) const;
   std::string asks(std::int64_t number) const;
+  // The prefix of the hosts' keys in the tick whose first run has that number.
+  std::string starts(std::int64_t number) const;
 };
 
 std::string name_of(JobRun::State state);

@@ -31,8 +31,9 @@ struct JobRun {
   // The later ticks at which machines asked while this run lasted, and the time of the last one.
   std::int64_t left_out = 0;
   std::int64_t left_out_ms = 0;
-  std::int64_t every_ms = 0;  // the period; 0: a release before 0.5 has written the run
-  std::string terminated{};   // as given to ActiveRun::note_terminated()
+  std::int64_t every_ms = 0;     // the period; 0: a release before 0.5 has written the run
+  std::string terminated{};      // as given to ActiveRun::note_terminated()
+  std::string command_digest{};  // as in OnceOptions; empty: not known
 };
 
 // The state of a tick for a machine that asks whether to run the job.

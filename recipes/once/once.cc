@@ -45,7 +45,7 @@ once::Ask ask_of(const OnceOptions& options, const Newest& newest) {
       .at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
       .every_ms =
           std::chrono::floor<std::chrono::milliseconds>(Timeout(options.every).length()).count(),
-      .attempts = options.attempts};
+      .attempts = options.most_attempts()};
   if (newest.run) {
     ask.last_asked_ms = once::last_asked_ms(*newest.run, newest.later, ask.at_ms, ask.every_ms);
   }
@@ -73,12 +73,35 @@ Result<Newest> read_newest(Store& store, const Keys& keys) {
   return newest;
 }
 
+// Hosts may spell one job differently, so a start that is skipped is compared with its own host's
+// first start in the tick. If there is none, this one is recorded, provided the store takes that.
+bool is_other_job(Store& store, const Keys& keys, const JobRun& run, const once::Ask& ask,
+                  const std::string& digest) {
+  if (digest.empty()) return false;
+  const std::string host = HolderInfo::of_this_process({}).host;
+  if (!run.command_digest.empty()) {
+    if (run.info.host == host) return run.command_digest != digest;
+    if (run.command_digest != digest && once::has_other_period(run, ask.every_ms)) return true;
+  }
+  const std::string key = keys.starts(run.number - run.attempt + 1) + session::encode_part(host);
+  const Result<TxnResult> answer = session::commit(store,
+                                                   {.compares = {absent(key)},
+                                                    .success = {Put{.key = key, .value = digest}},
+                                                    .failure = {Get{.key = key}}},
+                                                   kFinishTry);
+  if (!answer || answer->succeeded) return false;
+  const auto& first = std::get<GetResult>(answer->results.at(0)).kvs;
+  return !first.empty() && first.front().value != digest;
+}
+
 // The answer to a machine that begins no run. Records that it has asked, if the store takes that:
 // the answer holds either way.
 TickAnswer not_here(Store& store, const Keys& keys, Newest newest, const once::Ask& ask,
-                    TickState state) {
+                    TickState state, const std::string& digest) {
   TickAnswer answer{.state = state, .newest = std::move(newest.run)};
   if (!answer.newest) return answer;
+  answer.is_other_job =
+      state != TickState::left_out && is_other_job(store, keys, *answer.newest, ask, digest);
   const once::LaterAsks later = once::with_ask(newest.later, *answer.newest, ask, state);
   answer.newest->left_out = later.left_out;
   answer.newest->left_out_ms = later.tick_ms;
@@ -165,7 +188,7 @@ Result<void> Once::check(const std::string& name, const OnceOptions& options) {
   if (options.every < std::chrono::seconds(1)) {
     return Error{Errc::invalid_argument, "every must be at least 1 s"};
   }
-  if (options.attempts < 1) {
+  if (options.most_attempts() < 1) {
     return Error{Errc::invalid_argument, "attempts must be at least 1"};
   }
   return {};
@@ -204,7 +227,7 @@ Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time)
   const bool waits = options_.standby && !for_the_last_time;
   const bool runs_elsewhere = state == TickState::under_way || state == TickState::left_out;
   if (state != TickState::due && !(waits && runs_elsewhere)) {
-    return not_here(store, Keys(name_), *std::move(newest), asked, state);
+    return not_here(store, Keys(name_), *std::move(newest), asked, state, options_.command_digest);
   }
   Result<Lock> lock = waits ? mutex_.acquire(wait) : mutex_.try_acquire();
   if (lock) return begin_under(*std::move(lock), wait.stop);
@@ -247,7 +270,7 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   const once::Ask asked = ask_of(options_, newest);
   const once::Decision decision = once::decide(newest.run, asked);
   if (decision.state != TickState::due) {
-    return not_here(store, keys, std::move(newest), asked, decision.state);
+    return not_here(store, keys, std::move(newest), asked, decision.state, options_.command_digest);
   }
   JobRun run{
       .number = number,
@@ -256,7 +279,8 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
       .attempt = decision.attempt,
       .info = HolderInfo::of_this_process(options_.label),
       .lock = lock.guard(),
-      .every_ms = std::chrono::duration_cast<std::chrono::milliseconds>(options_.every).count()};
+      .every_ms = std::chrono::duration_cast<std::chrono::milliseconds>(options_.every).count(),
+      .command_digest = options_.command_digest};
   KeyValue stored{.key = keys.run(number), .value = once::encode(run)};
   GuardedTxn txn = lock.txn();
   txn.when(absent(stored.key)).then(Put{.key = stored.key, .value = stored.value});
@@ -266,6 +290,9 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   const std::int64_t last_ms = std::max(asked.at_ms, run.attempt > 1 ? newest.later.last_ms : 0);
   txn.then(
       Put{.key = keys.asks(number), .value = session::encode_record(once::LaterAsks{last_ms})});
+  if (run.attempt == 1) {
+    txn.then(Delete{.key = keys.starts(0), .range_end = prefix_end(keys.root + "starts/")});
+  }
   if (number > once::kKeptRuns) {
     const std::int64_t oldest = number - once::kKeptRuns + 1;
     txn.then(Delete{.key = keys.run(0), .range_end = keys.run(oldest)});

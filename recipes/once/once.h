@@ -32,13 +32,20 @@ struct OnceOptions {
   // machines should use the same value: `conclave status` notes a machine that began no run because
   // of a run with another one. If the gaps between ticks vary, give the shortest.
   std::chrono::milliseconds every{0};
-  // The maximum number of runs per tick, including retries of runs that failed or died.
-  int attempts = 5;
+  // The maximum number of runs per tick, including retries of runs that failed or died. The
+  // default is one run, or five with `standby`. With more than one, the job must be idempotent.
+  static constexpr int kDefaultAttempts = -1;
+  int attempts = kDefaultAttempts;
   // Whether to wait while another machine runs the job, and to take over if that run fails or dies.
   bool standby = false;
   std::string label{};  // says what runs; list() shows it
   // When this machine asked, by its wall clock.
   std::chrono::system_clock::time_point asked_at = std::chrono::system_clock::now();
+  // Tells apart different jobs that were given one name by mistake; see TickAnswer::is_other_job.
+  // It is stored, so it must hold no secret. Empty: nothing is compared.
+  std::string command_digest{};
+
+  int most_attempts() const { return attempts != kDefaultAttempts ? attempts : standby ? 5 : 1; }
 };
 
 // A run of a job that has begun here. It holds the job's lock, so no other run begins. Destroying
@@ -57,12 +64,12 @@ class [[nodiscard]] ActiveRun {
   // them, and `conclave status` then reports that the run's work may be incomplete.
   void note_terminated(std::string processes) { run_.terminated = std::move(processes); }
 
-  // Records the run's result and releases the lock. `status` 0 means success; any other value lets
-  // the next machine retry. Waits up to `timeout` for the store. You may call it after losing the
-  // lock: a recorded success prevents a takeover that has not happened yet. Errors: not_found:
-  // somebody has deleted the record. unavailable, unknown_outcome: no response; another machine may
-  // consider the run dead and repeat it. resource_exhausted: the store stayed full. After these
-  // three the lock is kept, and you may call it again.
+  // Records the run's result and releases the lock. `status` 0 means success; after any other, a
+  // machine retries if attempts are left. Waits up to `timeout` for the store. You may call it
+  // after losing the lock: a recorded success prevents a takeover that has not happened yet.
+  // Errors: not_found: somebody has deleted the record. unavailable, unknown_outcome: no response;
+  // another machine may consider the run dead and repeat it. resource_exhausted: the store stayed
+  // full. After these three the lock is kept, and you may call it again.
   //
   // Give status 0 only if the work is complete, and not if you left it because the lock was lost.
   Result<void> finish(int status, Timeout timeout = std::chrono::seconds(5));
@@ -86,20 +93,25 @@ struct TickAnswer {
   std::optional<JobRun> newest{};  // if not due: the run that determined `state`
   // If left out: no other machine is known to have recorded that, so this one should report it.
   bool first_to_notice = false;
+  // If not due: the name stands for another job in this tick, so the caller's work is not done.
+  // Either this host has asked with another `command_digest`, or the run has both another digest
+  // and another period.
+  bool is_other_job = false;
 };
 
 // Lets one of many machines run a job at each tick, while all of them ask at about the same time,
 // from the same crontab line perhaps.
 //
-// Promises: at each tick the job runs until one run has succeeded, and then no more; never two runs
-// at once. Whoever asks after a silence of clearly more than half of `every` begins the next tick.
-// Clocks that differ by less than half of `every` do no harm. Whoever finds a run that has
-// failed or died takes over, up to `attempts` runs a tick.
+// Promises: once a run has succeeded, the job runs no more at that tick; never two runs at once.
+// Whoever asks after a silence of clearly more than half of `every` begins the next tick. Clocks
+// that differ by less than half of `every` do no harm. Whoever finds a run that has failed or died
+// takes over, up to `attempts` runs a tick.
 //
-// Caveats. A job must tolerate being repeated: if its machine dies just as it finishes, nobody
-// learns the result. A dead run is retried only if a machine is on standby or asks again within
-// half of `every`. If a run takes longer than `every`, the ticks during it are left out, which
-// list() shows; a standby machine runs the job afterwards for the tick at which it asked.
+// Caveats. With several attempts, a job must tolerate being repeated: if its machine dies just as
+// it finishes, nobody learns the result. A dead run is retried only if a machine is on standby or
+// asks again within half of `every`. If a run takes longer than `every`, the ticks during it are
+// left out, which list() shows; a standby machine runs the job afterwards for the tick at which it
+// asked.
 //
 // A job has nothing to do with a lock, an election or a semaphore of the same name. Threads: any.
 // Lifetime: the Session should outlive the Once.

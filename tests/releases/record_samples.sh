@@ -73,7 +73,7 @@ store_recipes() {
   conclave semaphore backups --limit 3 -- true
   conclave semaphore backups --freeze --reason 'disk is full'
   conclave once report --every 1h -- false || true
-  conclave once report --every 1h -- true
+  conclave once report --every 1h --attempts 2 -- true
   in_background 127.0.0.1:81 register web 127.0.0.1:81 --zone rack-1 --weight 7 --version 2 --meta colour=blue
   in_background 127.0.0.1:82 register web 127.0.0.1:82 --id second --go-naming go --skydns example.internal
   conclave override web second --status down --reason 'bad disk'
@@ -294,7 +294,7 @@ store_recipes_of_0_8() {
     --until 'test -e repaired' -- false || true
   await shows check= get --prefix +svc/checked/
 
-  conclave once untidy --every 1h -- sh -c 'sleep 600 &'
+  conclave once untidy --every 1h --max-runtime 1s -- sh -c 'sleep 600 &' || true
 
   # The report of a stuck renderer has a short lease, so it moves to one that outlasts a test.
   while shows address. get --prefix +missing/; do sleep 1; done
@@ -344,8 +344,8 @@ store_recipes_of_0_9() {
   in_background 127.0.10.1:80 register web 127.0.10.1:80
   conclave discover web --copy large-copy
   conclave tasks add videos staged.mov
-  conclave once report --every 1h -- true
-  conclave once report --every 24h -- false
+  conclave once report --every 1h --label report -- true
+  conclave once report --every 24h --label report -- false
   conclave rollout start upgrades --version v1 --fleet 1 --ignore-groups
   "${on_machine[@]}" staged conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --id rebooting --reboot -- true
 }

@@ -8,7 +8,7 @@ import tempfile
 
 from rig import BIN, Rig
 
-LINGER_S = 10  # how long a job's last processes may go on
+LINGER_S = 10  # when a job's last processes are named
 # Ignores SIGTERM, and ends only when the test lets it.
 STUBBORN = "trap 'touch told' TERM; touch runs; until [ -e go ]; do sleep 0.1; done; touch clean"
 
@@ -37,16 +37,69 @@ class Ending(Rig):
             self.assertEqual((self.folder / "dump").read_text(), verb + "\n")
         self.assertNotIn("terminated", self.recent() + self.output("once", "--list"))
 
-    def test_a_tail_that_is_terminated_is_reported(self) -> None:
-        self.do("once", "backup", "--every", "1s", "--", "bash", "-c",
-                self.agent("dirmngr") + self.agent("ssh", words="-W db:22 bastion") + "sleep 600 &")
-        self.assertRegex(self.output("once", "--list"), r"succeeded .* were terminated: .*\d+ \(sleep\)")
+    def test_a_long_tail_is_named_and_keeps_the_turn(self) -> None:
+        self.do("tasks", "add", "uploads", "one")
+        verbs = "once a --every 1d", "lock b", "semaphore c --limit 1", "tasks work uploads --until-empty"
+        script = "(until [ -e go ]; do sleep 0.1; done; echo sent >> uploads) &"
+        jobs = [self.conclave(*verb.split(), "--", "sh", "-c", script) for verb in verbs]
+        self.until("the names", lambda: (self.folder / "log").read_text().count("give --leave-running") == len(verbs))
+        self.assertEqual(self.conclave("lock", "b", "--timeout", 0, "--", "true").wait(), 120)
+        (self.folder / "go").touch()
+        self.assertEqual([job.wait(60) for job in jobs], [0] * len(verbs), self.recent())
+        self.assertEqual((self.folder / "uploads").read_text(), "sent\n" * len(verbs))
+
+    def test_a_run_whose_tail_is_terminated_has_failed(self) -> None:
+        script = self.agent("dirmngr") + self.agent("ssh", words="-W db:22 bastion") + "sleep 600 &"
+        self.assertEqual(self.conclave("once", "backup", "--every", "1d", "--max-runtime", "5s", "--", "bash", "-c", script).wait(), 124)
+        self.assertRegex(self.output("once", "--list"), r"failed \(124\) .* were terminated: .*\d+ \(sleep\)")
         (run,) = json.loads(self.output("once", "--list", "-w", "json"))["jobs"][0]["runs"]
         self.assertEqual(sorted(re.findall(r"\((.*?)\)", run["terminated"])), ["sleep", "ssh"])
         self.assertEqual(self.conclave("status").wait(), 2)
-        self.assertIn("may be incomplete", self.recent())
-        self.do("once", "backup", "--every", "1s", "--", "true")
-        self.assertNotIn("may be incomplete", self.output("status"))
+
+    def with_tail(self, *words: object) -> subprocess.Popen[bytes]:
+        """Starts a job that has exited, and whose last process answers SIGTERM with status 0."""
+        tail = 'trap "exit 0" TERM; while kill -0 $1; do sleep 0.1; done; sleep 1; touch lingers; while :; do sleep 0.1; done'
+        job = self.conclave(*words, "--", "sh", "-c", f"sh -c '{tail}' tail $$ &")
+        self.appears("lingers")
+        return job
+
+    def test_a_stop_during_the_tail_is_no_success(self) -> None:
+        for verb in "once a --every 1d", "lock b", "semaphore c --limit 1":
+            job = self.with_tail(*verb.split())
+            job.terminate()
+            self.assertEqual(job.wait(60), -15, verb)
+
+    def test_an_outage_during_the_tail_is_no_success(self) -> None:
+        job = self.with_tail("lock", "a", "--ttl", 5)
+        self.store.kill()
+        self.assertEqual(job.wait(60), 121)
+
+    def test_a_job_that_was_stopped_is_not_done(self) -> None:
+        def stop(verb: str, first_step: str = "true") -> int:
+            script = f"trap 'exit 0' TERM; {first_step}; touch runs; while :; do sleep 0.1; done"
+            job = self.conclave(*verb.split(), "--", "sh", "-c", script)
+            self.appears("runs")
+            job.terminate()
+            return job.wait(60)
+        self.assertEqual(stop("lock a"), 0)
+        self.assertEqual(stop("once b --every 1d"), -15)
+        self.assertIn("failed (143)", self.output("once", "--list"))
+        for name, flags in ("plain", ""), ("durable", "--durable"):
+            verb = f"semaphore {name} --limit 1 --failure-budget 1 --id job --timeout 1m {flags}"
+            self.assertEqual(stop(verb, f"{BIN}/conclave checkpoint put half"), -15)
+            self.assertEqual(self.output(*verb.split(), "--", BIN / "conclave", "checkpoint", "get").strip(), "half")
+
+    def test_a_period_that_is_skipped_fails_on_one_machine(self) -> None:
+        self.stubborn("once", "a", "--every", "1s")
+        self.until("a skipped period", lambda: self.conclave("once", "a", "--every", "1s", "--", "true").wait() == 120)
+        (self.folder / "go").touch()
+
+    def test_a_daemon_outlives_its_rollout(self) -> None:
+        self.do("rollout", "start", "plan", "--version", "v1")
+        self.do("rollout", "run", "plan", "--state-dir", "state", "--", "sh", "-c", f'flock alive sh -c "{STUBBORN}" &')
+        self.assertFalse((self.folder / "told").exists())
+        (self.folder / "go").touch()
+        self.appears("clean")
 
     def agent(self, name: str, title: str = "", words: str = "") -> str:
         """A shell line that leaves a process of that name behind. The file `ended` then shows that it got SIGTERM."""
@@ -83,11 +136,11 @@ class Ending(Rig):
 
     def test_a_tail_that_somebody_else_kills_is_reported(self) -> None:
         tail = "while kill -0 $1; do sleep 0.1; done; sleep 3; kill -9 $$"
-        self.do("once", "backup", "--every", "1d", "--", "sh", "-c", f"sh -c '{tail}' tail $$ &")
+        self.assertEqual(self.conclave("once", "backup", "--every", "1d", "--", "sh", "-c", f"sh -c '{tail}' tail $$ &").wait(), 124)
         self.assertIn("were terminated", self.output("once", "--list"))
 
     def test_a_signal_during_the_tail_ends_the_run_but_repeats_no_upgrade(self) -> None:
-        tail = "while kill -0 $1; do sleep 0.1; done; sleep 2; touch lingers; exec sleep 600"
+        tail = "while kill -0 $1; do sleep 0.1; done; sleep 2; touch lingers; until [ -e go ]; do sleep 0.1; done"
         for plan, flags, status in (("checked", ("--until", "test -e healthy"), -15), ("plain", (), 0),
                                     ("drained", ("--drain-host", "127.0.0.1", "--drain-time", "0"), -15)):
             self.do("rollout", "start", plan, "--version", "v1")
@@ -99,6 +152,7 @@ class Ending(Rig):
             (self.folder / "healthy").touch()
             self.do(*words)
             self.assertEqual((self.folder / plan).read_text(), "ran\n")
+        (self.folder / "go").touch()
 
     def test_a_hand_over_waits_for_kill_after(self) -> None:
         self.stubborn("elect", "db", "old", "--kill-after", "1h")

@@ -32,7 +32,7 @@ class OnceTest : public CommandTest {
   // The same line in the crontab of a machine. Each run of `script` leaves a line in the file
   // `name`.
   Process& ask(const std::string& name, const std::string& script, const Words& flags = {}) {
-    Words words{"once", name, "--every", "1h"};
+    Words words{"once", name, "--every", "1h", "--label", "job"};
     words.insert(words.end(), flags.begin(), flags.end());
     words.insert(words.end(), {"--", "sh", "-c", "echo x >> " + file(name) + "; " + script});
     return conclave(std::move(words));
@@ -68,7 +68,8 @@ TEST_F(OnceTest, WhoWaitsThroughAnOutageRepeatsARunThatDiedInIt) {
   Process& first = ask(name_, "sleep 1000", {"--ttl", "5"});
   ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << first.output();
   server_->kill(SIGSTOP);
-  Process& second = ask(name_, "true", {"--ttl", "5", "--command-timeout", "1s"});
+  Process& second =
+      ask(name_, "true", {"--ttl", "5", "--command-timeout", "1s", "--attempts", "2"});
   EXPECT_TRUE(says(second, "the cluster is unreachable")) << second.output();
   first.kill(SIGKILL);
   server_->kill(SIGCONT);
@@ -107,11 +108,29 @@ TEST_F(OnceTest, TheExitStatusIsRecordedAndAFailedRunRepeated) {
   EXPECT_THAT(history(), HasSubstr("failed (7)"));
   EXPECT_THAT(run({"once", "--list", name_, "-w", "json"}).output,
               HasSubstr("\"state\":\"failed\",\"status\":7,"));
-  EXPECT_EQ(status_of(ask(name_, "kill -TERM $$")), 128 + SIGTERM);
+  Process& later = ask(name_, "true");
+  EXPECT_EQ(status_of(later), 1) << "nobody has asked for a repetition, and the work is not done";
+  EXPECT_THAT(later.output(), HasSubstr("add --attempts 2"));
+  EXPECT_EQ(status_of(ask(name_, "kill -TERM $$", {"--attempts", "2"})), 128 + SIGTERM);
   EXPECT_THAT(history(), HasSubstr("failed (143)"));
-  EXPECT_EQ(status_of(ask(name_, "[ $CONCLAVE_ATTEMPT = 3 ]")), 0);
+  EXPECT_EQ(status_of(ask(name_, "[ $CONCLAVE_ATTEMPT = 3 ]", {"--standby"})), 0);
   EXPECT_EQ(status_of(ask(name_, "exit 7")), 0) << "it was done";
   EXPECT_EQ(runs(name_), 3);
+}
+
+TEST_F(OnceTest, AnotherCommandUnderTheSameNameFails) {
+  const auto dump = [&](const Words& arguments) {
+    Words words{"once", name_, "--every", "1h", "--quiet", "--", "true"};
+    words.insert(words.end(), arguments.begin(), arguments.end());
+    return run(std::move(words));
+  };
+  EXPECT_EQ(dump({"sesame", "orders"}).status, 0);
+  EXPECT_EQ(dump({"sesame", "orders"}).status, 0);
+  EXPECT_EQ(dump({"sesame orders"}).status, 1);
+  const Ended other = dump({"sesame", "users"});
+  EXPECT_EQ(other.status, 1);
+  EXPECT_THAT(other.output, HasSubstr("give each job its own name"));
+  EXPECT_THAT(run({"get", "--prefix", "+once/"}).output, ::testing::Not(HasSubstr("sesame")));
 }
 
 TEST_F(OnceTest, WhatCannotBeMeantIsRefusedAndNamed) {

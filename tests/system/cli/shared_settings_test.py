@@ -4,7 +4,7 @@ from elect_test import A, B, C, Candidates
 
 class Jobs(Candidates):
     def start_job(self, every: str, *flags: str) -> str:
-        done = self.ask("once", "backup", "--every", every, *flags, "--", "touch", every)
+        done = self.ask("once", "backup", "--every", every, "--label", "backup", *flags, "--", "touch", every)
         self.assertEqual((done.returncode, done.stdout), (0, ""), done.stderr)
         return done.stderr
 
@@ -18,6 +18,11 @@ class Jobs(Candidates):
         self.assertRegex(self.output("status"), text)
         self.do("once", "backup", "--retire")
         self.assertEqual(self.output("get", "--prefix", "+once/"), "")
+
+    def test_a_fallback_may_have_a_command_of_its_own(self) -> None:
+        self.start_job("1h")
+        for flags, status in ((), 1), (("--quiet",), 0):
+            self.assertEqual(self.ask("once", "backup", "--every", "1d", *flags, "--", "false").returncode, status)
 
     def test_the_notice_outlasts_other_runs(self) -> None:
         self.start_job("1s")

@@ -320,7 +320,7 @@ class Pages(Acting):
 
     def test_jobs_and_keys(self) -> None:
         for command in ["false", "true"]:
-            self.conclave("once", MARKUP, "--every", "1h", "--label", MARKUP, "--", command).wait()
+            self.conclave("once", MARKUP, "--every", "1h", "--attempts", 2, "--label", MARKUP, "--", command).wait()
         self.visit("jobs")
         self.click("2 runs")
         self.sees("Failed with 1")

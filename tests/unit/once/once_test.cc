@@ -11,7 +11,9 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/base/bytes.h"
 #include "conclave/once/entries.h"
+#include "conclave/session/store_calls.h"
 
 #include "tests/support/completion.h"
 #include "tests/support/forgetful_store.h"
@@ -27,6 +29,12 @@ const std::chrono::system_clock::time_point kNoon{1'000'000h};
 
 OnceOptions hourly(std::chrono::milliseconds after_noon = 0ms) {
   return {.every = 1h, .label = "test", .asked_at = kNoon + after_noon};
+}
+
+OnceOptions standing_by(std::chrono::milliseconds after_noon) {
+  OnceOptions options = hourly(after_noon);
+  options.standby = true;
+  return options;
 }
 
 // One machine: a session of its own.
@@ -78,12 +86,55 @@ TEST(Once, OneOfManyRunsTheJob) {
   EXPECT_EQ(newest(store).number, 5);
 }
 
+TEST(Once, AFailedRunIsNotRepeatedUnasked) {
+  test::LocalStore store;
+  EXPECT_TRUE(Machine(store).ask(hourly())->run->finish(3));
+  EXPECT_EQ(Machine(store).ask(hourly(1min))->state, TickState::given_up);
+}
+
+TEST(Once, AHostThatAsksWithTwoCommandsInOneTickIsTold) {
+  test::LocalStore store;
+  Machine machine(store);
+  const auto ask = [&](std::chrono::milliseconds after_noon, const std::string& digest) {
+    OnceOptions options = hourly(after_noon);
+    options.command_digest = digest;
+    return machine.ask(options).value();
+  };
+  const auto move_run_to_another_host = [&](const std::string& digest) {
+    JobRun run = newest(store);
+    run.info.host = "elsewhere";
+    run.command_digest = digest;
+    const Put put{.key = once::Keys("job").run(run.number), .value = once::encode(run)};
+    EXPECT_TRUE(session::commit(store, {.success = {put}}));
+  };
+  EXPECT_TRUE(ask(0h, "orders").run->finish(0));
+  EXPECT_FALSE(ask(1min, "orders").is_other_job);
+  EXPECT_TRUE(ask(1min, "users").is_other_job);
+  EXPECT_FALSE(ask(1min, "").is_other_job);
+
+  move_run_to_another_host("orders");
+  EXPECT_FALSE(ask(2min, "users").is_other_job) << "hosts may spell one job differently";
+  EXPECT_FALSE(ask(2min, "users").is_other_job);
+  EXPECT_TRUE(ask(2min, "orders").is_other_job);
+
+  TickAnswer next = ask(1h, "monday");
+  EXPECT_FALSE(ask(2h, "tuesday").is_other_job) << "the run is that of an earlier tick";
+  EXPECT_TRUE(next.run->finish(0));
+  const std::string starts = once::Keys("job").root + "starts/";
+  EXPECT_TRUE(session::read(store, {.key = starts, .range_end = prefix_end(starts)})->kvs.empty());
+
+  EXPECT_TRUE(ask(3h, "orders").run->finish(0));
+  move_run_to_another_host("");  // as an earlier release writes it
+  EXPECT_FALSE(ask(3h, "users").is_other_job);
+  EXPECT_TRUE(ask(3h, "orders").is_other_job);
+}
+
 TEST(Once, AFailedRunIsRepeatedUpToTheLimit) {
   test::LocalStore store;
   Machine machine(store);
   std::int64_t tick_ms = 0;
   for (int attempt = 1; attempt <= 5; ++attempt) {
-    Result<TickAnswer> answer = machine.ask(hourly(attempt * 1min));
+    Result<TickAnswer> answer = machine.ask(standing_by(attempt * 1min));
     ASSERT_TRUE(answer && answer->run) << attempt;
     EXPECT_EQ(answer->run->record().attempt, attempt);
     if (attempt == 1) tick_ms = answer->run->record().tick_ms;
@@ -93,7 +144,7 @@ TEST(Once, AFailedRunIsRepeatedUpToTheLimit) {
       EXPECT_TRUE(answer->run->finish(3));
     }
   }
-  const Result<TickAnswer> given_up = machine.ask(hourly(10min));
+  const Result<TickAnswer> given_up = machine.ask(standing_by(10min));
   ASSERT_TRUE(given_up);
   EXPECT_EQ(given_up->state, TickState::given_up);
   EXPECT_EQ(given_up->newest->status, 3);

@@ -5,11 +5,14 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "conclave/base/digest.h"
 #include "conclave/cli/once/once_text.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/once/summary.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::cli {
 namespace {
@@ -28,6 +31,13 @@ struct OnceFlags {
   OnceOptions job{};
 };
 
+// Arguments may hold a password, so the digest is too short to identify them.
+std::string command_digest(const std::vector<std::string>& command, const std::string& label) {
+  std::string words;
+  for (const std::string& word : command) words += word + '\0';
+  return session::hex16(digest_of(label.empty() ? words : label)).substr(8);
+}
+
 Result<OnceFlags> once_flags(const Arguments& arguments) {
   const std::string name = arguments.operands.empty() ? "" : arguments.operands.front();
   if (arguments.get(kListFlag)) {
@@ -43,10 +53,13 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
   if (arguments.command.empty()) return usage_error("once needs a COMMAND to run, after --");
   const std::string label = arguments.get(kLabelFlag);
   OnceOptions options{.every = arguments.get(kEveryFlag),
-                      .attempts = static_cast<int>(
-                          std::clamp<std::int64_t>(arguments.get(kAttemptsFlag), 0, 1'000'000)),
                       .standby = arguments.get(kStandbyFlag),
-                      .label = label.empty() ? arguments.command.front() : label};
+                      .label = label.empty() ? arguments.command.front() : label,
+                      .command_digest = command_digest(arguments.command, label)};
+  if (arguments.has(kAttemptsFlag)) {
+    options.attempts =
+        static_cast<int>(std::clamp<std::int64_t>(arguments.get(kAttemptsFlag), 0, 1'000'000));
+  }
   if (auto good = Once::check(name, options); !good) return good.error();
   return OnceFlags{.name = name, .job = options};
 }
@@ -80,7 +93,8 @@ constexpr Flag kOnceFlags[] = {
      {.help = "wait while another machine runs COMMAND, and take over if that run fails or its "
               "machine dies"}},
     {kAttemptsFlag,
-     {.fallback = "5", .help = "how many times a failing COMMAND is tried in one period"}},
+     {.help = "how many times a failing COMMAND is tried in one period (default: 1, or 5 with "
+              "--standby)"}},
     {kTtlFlag,
      {.fallback = "10",
       .help = "time after which another machine can take over if this one dies; at most 8760h"}},
@@ -92,7 +106,9 @@ constexpr Flag kOnceFlags[] = {
     {kQuietFlag,
      {.letter = 'q',
       .help = "print no messages about waiting, or about why COMMAND does not run here"}},
-    {kLabelFlag, {.help = "the text that --list shows for this run (default: COMMAND's name)"}},
+    {kLabelFlag,
+     {.help = "the text that --list shows for this run (default: COMMAND's name); commands with "
+              "the same label count as one job"}},
     {kLeaveRunningFlag,
      {.help = "let processes that COMMAND leaves behind keep running, even during the next run"}},
     {kListFlag,
@@ -116,9 +132,9 @@ constexpr std::string_view kOnceDetails =
     "If you start this command by hand less than half a period before the next scheduled run, "
     "your run replaces that one. For an extra run, start COMMAND directly.\n"
     "\n"
-    "If COMMAND fails or its machine dies, another machine repeats the run. That is either a "
-    "machine that waits with --standby, or one that starts this command within half a period. "
-    "So COMMAND must be idempotent. If it is not, use --attempts 1.\n"
+    "If COMMAND fails, is stopped or its machine dies, the run is repeated only with --standby or "
+    "--attempts. COMMAND must then be idempotent. The run is repeated by a machine that waits "
+    "with --standby, or by one that starts this command within half a period.\n"
     "\n"
     "Each run holds a lock. If a run takes longer than --every, the runs that were due "
     "meanwhile are skipped. One machine reports this on stderr, and --list shows it. Use "
@@ -135,9 +151,13 @@ constexpr std::string_view kOnceDetails =
     "If COMMAND ran on this machine, conclave exits with COMMAND's status or signal, or with "
     "one of these statuses:\n"
     "  121  the cluster was unreachable for too long, and COMMAND was terminated\n"
-    "  124  COMMAND ran for longer than --max-runtime, and was terminated\n"
+    "  124  COMMAND ran for longer than --max-runtime, or its last processes were terminated\n"
     "  126  COMMAND cannot be executed\n"
-    "  127  COMMAND was not found";
+    "  127  COMMAND was not found\n"
+    "\n"
+    "If COMMAND did not run here, conclave exits with status 0, except in these cases:\n"
+    "  1    the job has failed in this period, or NAME was used for another command\n"
+    "  120  an earlier run is still going, so this period is skipped";
 
 constexpr Verb kOnceVerbs[] = {
     {.name = "once",

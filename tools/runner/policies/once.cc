@@ -19,7 +19,7 @@ namespace {
 // The longest wait for others, so that its end can be represented as a time.
 constexpr std::chrono::milliseconds kLongestJobWait = std::chrono::hours(8760);
 // How long to try to record the end of a run while the store cannot be reached. Without the record,
-// the job is repeated.
+// the run counts as dead.
 constexpr std::chrono::seconds kRecordRunFor(60);
 // For an election, and for the store to notice that a lease has expired.
 constexpr std::chrono::seconds kLeaseSlack(5);
@@ -30,6 +30,7 @@ Result<TickAnswer> ask_for_job(Session& session, WaitOptions waiting, const std:
   // A store that returns starts all leases anew, also that of a run which the outage has ended. So
   // only a run that outlives its lease is under way.
   if (waiting.after_outage && !job.standby) {
+    job.attempts = job.most_attempts();  // This wait is no request for repetitions.
     job.standby = true;
     const Instant expired = BootClock::now() + ttl + kLeaseSlack;
     waiting.deadline = std::min(waiting.deadline.value_or(expired), expired);
@@ -49,7 +50,7 @@ Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRu
                       {"CONCLAVE_ATTEMPT", std::to_string(run.record().attempt)}}};
   const CommandEnd end = supervisor.run_command(turn);
   run.note_terminated(as_utf8(end.leftovers.data()));
-  Outcome outcome = supervisor.outcome_of(end, turn);
+  Outcome outcome = outcome_of_work(end, supervisor.outcome_of(end, turn));
   // If the store cannot be reached, a signal ends the process after StopOnSignal::kPatience.
   supervisor.interruptible([&](const std::stop_token&) {
     Result<void> recorded = run.finish(outcome.status, kRecordRunFor);
@@ -59,9 +60,28 @@ Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRu
     }
     if (recorded) return;
     remark(name_text(name) +
-           " may be repeated: the store does not know how it ended: " + recorded.error().message);
+           " counts as dead: the store does not know how it ended: " + recorded.error().message);
   });
   return outcome;
+}
+
+Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions& job,
+                                     const TickAnswer& tick, bool quiet, bool tells) {
+  const bool has_two_schedules =
+      tick.newest && once::has_other_period(*tick.newest, job.every.count());
+  // A line with another period and --quiet is meant as a fallback, which may have its own command.
+  if (tick.is_other_job && !(has_two_schedules && quiet)) {
+    return Error{Errc::refused, other_job_text(name)};
+  }
+  if (tick.state == TickState::given_up) return Error{Errc::refused, not_here_text(name, tick)};
+  // A period that is left out is worth a mail from one of the machines.
+  if (tells || (tick.first_to_notice && !quiet)) try_to_tell(not_here_text(name, tick));
+  if (has_two_schedules && !quiet) {
+    remark("warning: " + name_text(name) + " " +
+           once::skipped_text(
+               {HolderInfo::of_this_process({}), job.every.count(), tick.newest->every_ms}));
+  }
+  return Outcome{.status = tick.first_to_notice ? static_cast<int>(ExitStatus::timed_out) : 0};
 }
 
 }  // namespace
@@ -84,17 +104,7 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
     const auto waited = supervisor.wait("the job " + name_text(name), ask, period);
     if (waited.signal != 0) return Outcome{.signal = waited.signal};
     if (!waited.acquired) return waited.acquired.error();
-    if (!tick.run) {
-      // A period that is left out is worth a mail from one of the machines.
-      if (tells || (tick.first_to_notice && !options.quiet)) try_to_tell(not_here_text(name, tick));
-      if (!options.quiet && tick.newest &&
-          once::has_other_period(*tick.newest, job.every.count())) {
-        remark("warning: " + name_text(name) + " " +
-               once::skipped_text(
-                   {HolderInfo::of_this_process({}), job.every.count(), tick.newest->every_ms}));
-      }
-      return Outcome{};
-    }
+    if (!tick.run) return report_skipped_start(name, job, tick, options.quiet, tells);
     if (tells) supervisor.tell(early_text(name, tick.run->record()));
     return run_and_record(supervisor, name, *tick.run, period_end);
   });

@@ -2,7 +2,6 @@
 
 #include <ctime>
 
-#include "conclave/base/text/key_namespace.h"
 #include "conclave/runner/supervisor/queue_text.h"
 
 namespace conclave::runner {
@@ -36,13 +35,19 @@ std::string not_here_text(const std::string& name, const TickAnswer& answer) {
     case TickState::left_out:
       return job + " is left out this time: " + machine + " still runs it for an earlier period";
     case TickState::given_up:
-      return job + " is given up until the next period: it has failed too often, last on " +
-             machine + "; see " + advised_command("once", {}, {{"--list"}});
+      return job + " has failed in this period, last on " + machine +
+             ", and is not repeated; to run it again, add --attempts " +
+             std::to_string(answer.newest ? answer.newest->attempt + 1 : 2);
     case TickState::due:
     case TickState::under_way:
       break;
   }
   return job + " is under way: " + machine + " runs it";
+}
+
+std::string other_job_text(const std::string& name) {
+  return "the command was not run, because another one was started as " + name_text(name) +
+         " in this period; give each job its own name, or the same --label if they are one job";
 }
 
 std::string early_text(const std::string& name, const JobRun& run) {
