@@ -219,7 +219,10 @@ Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time)
     Result<Newest> read = read_newest(store, Keys(name_));
     if (!read || !read->run) return read;
     if (Result<void> looked = look_for_death(store, *read->run); !looked) return looked.error();
-    return read;
+    if (read->run->state != JobRun::State::died) return read;
+    // The run may have recorded its end, and released the lock, between the two reads.
+    Result<Newest> again = read_newest(store, Keys(name_));
+    return again && again->stored.mod_revision == read->stored.mod_revision ? read : again;
   }();
   if (!newest) return newest.error();
   const once::Ask asked = ask_of(options_, *newest);
