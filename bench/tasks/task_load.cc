@@ -173,7 +173,8 @@ class Bystanders {
   Bystanders(const Settings& settings, std::int64_t count, bool keep_running) : worker_(settings) {
     add_tasks(conclave::TaskQueue(worker_.client, settings.queue), count);
     for (std::int64_t i = 0; i < count; ++i) {
-      conclave::Task task = checked(worker_.tasks.take());
+      // Unlike take(), this call does not pause after failures in a row.
+      conclave::Task task = checked(worker_.tasks.try_take());
       if (keep_running) {
         running_.push_back(std::move(task));
       } else {

@@ -21,6 +21,7 @@ from ._errors import (
     ProgramError,
     Refused,
     Stopped,
+    TaskConflict,
     Timeout,
     Unavailable,
     UnknownOutcome,
@@ -30,7 +31,7 @@ from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._keys import Entry, Listing
 from ._monitoring import Counters
 from ._registry import Instance, Registration, Service
-from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, Work
+from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, TasksFailed, Work
 from ._views import Changes
 
 __version__ = "0.11.0"
@@ -68,8 +69,10 @@ __all__ = [
     "Stop",
     "Stopped",
     "Task",
+    "TaskConflict",
     "TaskQueue",
     "TaskQueueStatus",
+    "TasksFailed",
     "Term",
     "Terms",
     "Timeout",

@@ -55,6 +55,10 @@ class NoTask(Error, LookupError):
     """
 
 
+class TaskConflict(Refused):
+    """The queue or the list has an id with another payload. The other tasks were added."""
+
+
 class ProgramError(Error):
     """The program `conclave` is missing, is too old, or does not start."""
 
@@ -96,6 +100,8 @@ def error_of(op: str, code: str, message: str) -> Error:
         return NoInstance(message)
     if op in ("take", "retry_tasks") and code == "not_found":
         return NoTask(message)
+    if (op, code) == ("add_tasks", "mismatch"):
+        return TaskConflict(message)
     is_write = op in WRITES
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)

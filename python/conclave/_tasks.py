@@ -15,6 +15,7 @@ from ._errors import (
     InvalidArgument,
     Lost,
     NoTask,
+    TaskConflict,
     Unavailable,
     UnknownOutcome,
     is_stop,
@@ -221,17 +222,19 @@ class Work:
 
 
 @contextmanager
-def _counting(outcomes: list[AddOutcome]) -> Iterator[None]:
-    """The child's message counts only the tasks of its own request."""
+def _counting(outcomes: list[AddOutcome], conflicts: list[str], request: Message) -> Iterator[None]:
+    """The child's message counts only the tasks of its own request. A conflict is put off."""
     try:
         yield
+    except TaskConflict as conflict:
+        conflicts.append(str(conflict))
+        outcomes += ["already_queued"] * len(request["ids"])  # These only keep the numbering.
     except Error as error:
         if outcomes:
             text = re.sub(r"^task (\d+)", lambda n: f"task {len(outcomes) + int(n[1])}", str(error))
             text = text.removesuffix("; nothing was added")
-            error.args = (
-                f"after adding {outcomes.count('added')} tasks, for the next ones: {text}",
-            )
+            added = f"{'at least ' if conflicts else ''}{outcomes.count('added')}"
+            error.args = (f"after adding {added} tasks, for the next ones: {text}",)
         raise
 
 
@@ -249,6 +252,12 @@ class TaskQueueStatus(NamedTuple):
     limit: int  # 0: none
     paused: bool
     exists: bool  # False: nobody has used a queue with this name
+
+
+class TasksFailed(Error):
+    """No task waits or runs, but the queue has failed tasks. `status` has the counts."""
+
+    status: TaskQueueStatus
 
 
 def _status_of(ticket: Ticket) -> TaskQueueStatus:
@@ -269,6 +278,8 @@ class TaskQueue:
         """Adds a task with a payload of up to 64 KiB, unless the queue has a task with this id.
 
         skip_done: also leave it out if this id has finished recently, even in an earlier batch.
+
+        Raises TaskConflict if the queue has this id with another payload.
         """
         return self.add_many([(id, payload)], skip_done=skip_done)[0]
 
@@ -280,21 +291,28 @@ class TaskQueue:
     def add_many(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
         """Takes ids, pairs of id and payload, or a mapping. Returns an outcome for each task.
 
-        After an error the first tasks may have been added. Repeat the same call: that loses no
-        task, but runs those again that have finished meanwhile. Do not turn `skip_done` on for
+        Raises TaskConflict for ids with another payload, after it has added the other tasks.
+        After any other error the first tasks may have been added. Repeat the same call: that loses
+        no task, but runs those again that have finished meanwhile. Do not turn `skip_done` on for
         the repeat, because it also leaves out the ids that an earlier batch has finished.
         """
         outcomes: list[AddOutcome] = []
-        with _counting(outcomes):
-            for request in self._batches(tasks, skip_done):
+        conflicts: list[str] = []
+        for request in self._batches(tasks, skip_done):
+            with _counting(outcomes, conflicts, request):
                 outcomes += self._link.call(request).answer["outcomes"]
+        if conflicts:
+            raise TaskConflict("\n".join(conflicts))
         return outcomes
 
     async def add_many_async(self, tasks: NewTasks, *, skip_done: bool = False) -> list[AddOutcome]:
         outcomes: list[AddOutcome] = []
-        with _counting(outcomes):
-            for request in self._batches(tasks, skip_done):
+        conflicts: list[str] = []
+        for request in self._batches(tasks, skip_done):
+            with _counting(outcomes, conflicts, request):
                 outcomes += (await self._link.call_async(request)).answer["outcomes"]
+        if conflicts:
+            raise TaskConflict("\n".join(conflicts))
         return outcomes
 
     def _batches(self, tasks: NewTasks, skip_done: bool) -> list[Message]:
@@ -349,13 +367,14 @@ class TaskQueue:
         return _status_of(await self._link.call_async(self._status_request()))
 
     def wait(self, *, timeout: float | None = None, stop: Stop | None = None) -> TaskQueueStatus:
-        """Waits until no task waits or runs, also through outages. Look at the result's `failed`.
+        """Waits until no task waits or runs, also through outages.
 
         timeout: raise Timeout after this many seconds, or Unavailable if the cluster is
             unreachable then. 0 looks once, and None waits for ever.
         stop: raise Stopped once its is_set() is true.
 
-        Raises NoTask if there is no such queue, so that a mistyped name does not look like success.
+        Raises TasksFailed if the queue has failed tasks, also from an earlier batch. Raises NoTask
+        if there is no such queue, so that a mistyped name does not look like success.
         """
         return self._end_of_wait(self._link.call(self._wait_request(timeout), stop=stop))
 
@@ -389,6 +408,11 @@ class TaskQueue:
         status = _status_of(ticket)
         if not status.exists and not self._has_had_batch:
             raise NoTask(f"there is no queue {self._name}")
+        if status.failed:
+            advice = "call retry(), or run `conclave tasks remove` with `--state failed`"
+            error = TasksFailed(f"{status.failed} of the tasks of {self._name} failed; {advice}")
+            error.status = status
+            raise error
         return status
 
     def _retry_request(self, id: str | None) -> Message:

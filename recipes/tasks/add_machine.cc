@@ -8,9 +8,10 @@
 #include "conclave/tasks/add_machine.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
@@ -35,6 +36,10 @@ bool has_nonce(std::string_view receipt, std::string_view nonce) {
     if (receipt.substr(at, kNonceSize) == nonce) return true;
   }
   return false;
+}
+
+std::string last_nonces(const std::string& nonces) {
+  return nonces.substr(nonces.size() - std::min(nonces.size(), kNonceSize * kNoncesPerReceipt));
 }
 
 }  // namespace
@@ -82,9 +87,11 @@ Txn AddMachine::read_batch() {
   std::size_t bytes = 0;
   for (batch_size_ = 0; first_ + batch_size_ < tasks_.size(); ++batch_size_) {
     if (batch_size_ == kLargestBatch || bytes >= kBatchBytes) break;
+    if (txn.success.size() >= kFirstTask + 3 * kLargestBatch) break;  // skip_done needs 4 per task
     const NewTask& task = tasks_[first_ + batch_size_];
     bytes += task.payload.size();
     txn.success.emplace_back(Get{.key = keys_.task(task.id)});
+    txn.success.emplace_back(Get{.key = keys_.payload(task.id)});
     if (!options_.skip_done) continue;
     for (const int folder : {0, 1}) txn.success.emplace_back(Get{keys_.done(folder, task.id)});
   }
@@ -143,18 +150,20 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   const std::string number = hex16(static_cast<std::uint64_t>(tail.version));
   Write write{.nonce = hex16(random_.next())};
   Txn txn;
-  std::set<std::string_view> added;
+  std::map<std::string_view, const std::string*> added;  // the payloads, by id
   for (std::size_t i = 0; i < batch_size_; ++i) {
     const NewTask& task = tasks_[first_ + i];
-    const std::size_t at = kFirstTask + i * (options_.skip_done ? 3 : 1);
+    const std::size_t at = kFirstTask + i * (options_.skip_done ? 4 : 2);
     const auto has = [&answer](std::size_t index) { return key_at(answer, index).version != 0; };
     if (has(at) || added.contains(task.id)) {
-      write.outcomes.push_back(AddOutcome::already_queued);
-    } else if (options_.skip_done && (has(at + 1) || has(at + 2))) {
+      const std::string& queued = has(at) ? key_at(answer, at + 1).value : *added.at(task.id);
+      const bool is_same = queued == task.payload;
+      write.outcomes.push_back(is_same ? AddOutcome::already_queued : AddOutcome::conflict);
+    } else if (options_.skip_done && (has(at + 2) || has(at + 3))) {
       write.outcomes.push_back(AddOutcome::recently_done);
     } else if (room > 0) {
       --room;
-      added.insert(task.id);
+      added.emplace(task.id, &task.payload);
       write.outcomes.push_back(AddOutcome::added);
       add_task(txn, task, number + "-" + write.nonce + "-" + hex16(i).substr(kNonceSize - 2));
     } else {
@@ -179,9 +188,7 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   txn.compares.push_back(
       {.key = keys_.tail(), .relation = Compare::Relation::greater, .number = tail.version - 1});
   txn.compares.push_back(modified_at(receipt_key_, receipt_.mod_revision));
-  std::string nonces = receipt_.value + write.nonce;
-  nonces.erase(0, nonces.size() - std::min(nonces.size(), kNonceSize * kNoncesPerReceipt));
-  txn.success.emplace_back(Put{receipt_key_, std::move(nonces)});
+  txn.success.emplace_back(Put{receipt_key_, last_nonces(receipt_.value + write.nonce)});
   counted.set(BatchStart::kLastNumber, tail.version);
   txn.success.emplace_back(Put{keys_.tail(), counted.encode()});
   txn.success.emplace_back(lower_head(keys_, number));
@@ -207,7 +214,16 @@ void AddMachine::finish_batch(Instant now, const std::vector<AddOutcome>& outcom
   refusal_.reset();
   is_in_doubt_ = false;
   deadline_ = options_.timeout.deadline_from(now);
-  if (first_ == tasks_.size()) end(std::move(report_));
+  if (first_ < tasks_.size()) return;
+  std::vector<std::string> ids;
+  for (std::size_t i = 0; i < tasks_.size(); ++i) {
+    if (report_.outcomes[i] == AddOutcome::conflict) ids.push_back(quoted_excerpt(tasks_[i].id));
+  }
+  const std::string advice = "; use another id, or remove the queued task first";
+  if (!ids.empty())
+    report_.error = {Errc::mismatch,
+                     "already queued with another payload: " + joined(ids, ", ") + advice};
+  end(std::move(report_));
 }
 
 // A write may be applied despite a "store full" error, so continue and check the receipt key.

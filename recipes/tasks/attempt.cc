@@ -82,6 +82,7 @@ void Attempt::end(End end, const AsyncOptions& options, Handler<TxnResult> done)
   end.output = last_of_output(end.output);
   end.is_quick = end.kind == End::Kind::put_back &&
                  claim_->executor().now() < state_->granted_at + kQuickPutBack;
+  if (end.kind != End::Kind::put_back) state_->has_failed = end.kind == End::Kind::fail;
   state_->is_ending = has_end_under_way_ = true;
   const auto machine = std::make_shared<EndMachine>(
       state_, std::move(end), options.deadline.value_or(Instant::max()), is_end_in_doubt_);

@@ -18,6 +18,7 @@ using session::hex16;
 constexpr std::string_view kRetryFolder = "retry/";
 constexpr std::string_view kDeathReason = "its worker has died";
 constexpr std::size_t kMostDeadSlots = 32;
+constexpr std::size_t kMostFailedBy = 16;
 
 enum StatusRead : std::uint8_t {
   kWaitingCount,
@@ -90,6 +91,7 @@ void Record::describe(session::FieldCodec& codec) {
   codec.if_set("attempts", attempts);
   codec.if_set("deaths", deaths);
   codec.if_set("dead_slots", dead_slots);
+  codec.if_set("failed_by", failed_by);
   codec.if_set("reason", reason);
   codec.if_set("has_output", has_output);
   codec.if_set("quick_put_backs", quick_put_backs);
@@ -124,6 +126,10 @@ std::chrono::milliseconds Record::pause() const {
   return std::min(std::min(retry_pause, kLongestPause) * (1 << doublings), kLongestPause);
 }
 
+std::string name_of_worker(const HolderInfo& worker) {
+  return worker.host + ":" + std::to_string(worker.pid);
+}
+
 std::vector<Op> move_to(const Keys& keys, Record record, const std::string& key) {
   const std::string former = std::exchange(record.place, key.substr(keys.root().size()));
   std::vector<Op> ops;
@@ -145,6 +151,9 @@ std::vector<Op> erase(const Keys& keys, const Record& record) {
 std::vector<Op> after_failure(const Keys& keys, Record record, std::string reason,
                               std::string output, std::int64_t wall_ms) {
   record.reason = std::move(reason);
+  std::erase(record.failed_by, name_of_worker(record.worker));
+  if (record.failed_by.size() >= kMostFailedBy) record.failed_by.erase(record.failed_by.begin());
+  record.failed_by.push_back(name_of_worker(record.worker));
   record.quick_put_backs = 0;
   const bool had_output = std::exchange(record.has_output, !output.empty());
   std::vector<Op> ops = move_to(keys, record, place_after_attempt(keys, record, wall_ms));
@@ -209,6 +218,7 @@ Txn retry_txn(const Keys& keys, const KeyValue& kv) {
   Record record = Record::of(kv);
   record.attempts = record.deaths = record.quick_put_backs = 0;
   record.dead_slots.clear();
+  record.failed_by.clear();
   return {.compares = {modified_at(kv.key, kv.mod_revision)},
           .success = move_to(keys, record, keys.retry(kDueAtOnce, record.order))};
 }

@@ -72,6 +72,7 @@ struct Record {
   std::int64_t attempts = 0;
   std::int64_t deaths = 0;
   std::vector<std::string> dead_slots{};  // the ids of attempts whose worker seems to have died
+  std::vector<std::string> failed_by{};   // the workers that have failed it; see name_of_worker()
   std::string reason{};
   // Whether `output/ID` has the latest failure's output. If false, that key may exist but is stale.
   bool has_output = false;
@@ -89,6 +90,7 @@ struct Record {
   std::chrono::milliseconds pause() const;
 };
 
+std::string name_of_worker(const HolderInfo& worker);  // "HOST:PID"
 std::vector<Op> move_to(const Keys& keys, Record record, const std::string& key);
 std::vector<Op> erase(const Keys& keys, const Record& record);
 

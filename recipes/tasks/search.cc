@@ -1,6 +1,7 @@
 #include "conclave/tasks/search.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -15,6 +16,7 @@ using Kind = SearchResult::Kind;
 using session::hex16;
 
 enum SearchRead : std::uint8_t { kState, kStarted, kClaims, kRetries, kFarRetries, kWaiting };
+constexpr std::size_t kWorkers = kWaiting + 1;  // only with `reads_workers_`
 
 // A transaction may have 128 operations, and moving one task takes three.
 constexpr std::size_t kMostMoves = 40;
@@ -50,15 +52,19 @@ Txn Search::request(std::int64_t wall_ms) {
       reads_all_ ? prefix_end(keys_.waiting()) : keys_.waiting(hex16(window_begin_ + hints_.width));
   Get waiting = first_of(keys_.waiting(hex16(window_begin_)), window_end);
   if (!hints_.group_nonces.empty()) waiting.limit = kLargestGroup;
-  return {.success = {
+  Get retries = first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due));
+  if (reads_workers_) retries.limit = 100;  // The first ones may be left to other workers.
+  Txn txn{.success = {
               read_prefix(keys_.state()), read_slots(keys_.started()), read_slots(keys_.claim()),
-              first_of(keys_.retry(), reads_all_ ? end : keys_.retry(not_due)),
+              std::move(retries),
               // A due time this far ahead comes from a wrong clock, so treat the task as due.
               first_of(keys_.retry(not_due + 2 * kLongestPause.count()), end), std::move(waiting)}};
+  if (reads_workers_) txn.success.emplace_back(read_prefix(keys_.worker()));
+  return txn;
 }
 
-SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
-  const bool has_listed_started = std::exchange(lists_started_, false);
+SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms, Instant now) {
+  const bool has_listed_started = std::exchange(lists_started_, reads_workers_);
   const bool has_read_all = std::exchange(reads_all_, false);
   const GetResult& state = read_at(answer, kState);
   const std::int64_t running = read_at(answer, kClaims).count;
@@ -69,15 +75,23 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
   }
   if (std::optional<SearchResult> tidy = forget_old_ids(state)) return *std::move(tidy);
 
+  const Record retry = Record::of(key_at(answer, kRetries));
+  const std::int64_t pause_ms = retry.due_ms() - std::max(wall_ms, kDueAtOnce);
+  Restraint& restraint = hints_.restraint;
+  if (reads_workers_) {
+    restraint.look(read_at(answer, kStarted).kvs, pause_ms > 0 ? "" : retry.place, now);
+  } else if (is_restrained_ &&
+             (restraint.failures > 0 || Restraint::nearness(retry, restraint.self) > 0)) {
+    reads_workers_ = lists_started_ = true;
+    return {Kind::read_again};
+  }
+
   const std::int64_t limit = number_in(key_in(state, keys_.limit()));
   const bool may_start =
       number_in(key_in(state, keys_.paused())) == 0 && (limit <= 0 || running < limit);
   if (!may_start && running > 0) return {Kind::wait};
 
-  const KeyValue& retry = key_at(answer, kRetries);
-  const std::int64_t pause_ms = Record::of(retry).due_ms() - std::max(wall_ms, kDueAtOnce);
-  std::span<const KeyValue> places =
-      read_at(answer, retry.version != 0 && pause_ms <= 0 ? kRetries : kFarRetries).kvs;
+  std::span<const KeyValue> places = next_retry(answer, wall_ms, now);
   if (places.empty()) {
     move_window(state, read_at(answer, kWaiting), has_read_all);
     if (window_begin_ > hints_.head) return {Kind::read_again};
@@ -85,6 +99,9 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
   }
   if (!places.empty()) {
     if (!may_start) return {Kind::wait};
+    const auto pause = std::chrono::ceil<std::chrono::milliseconds>(restraint.pause_left(now));
+    if (reads_workers_ && pause > 0ms)
+      return {.kind = pause > 500ms ? Kind::step_back : Kind::wait, .pause = pause};
     std::size_t others = std::min(places.size() - 1, hints_.group_nonces.size());
     if (limit > 0) others = std::min(others, static_cast<std::size_t>(limit - running - 1));
     return start(places.first(1 + others), state);
@@ -94,8 +111,21 @@ SearchResult Search::read(const TxnResult& answer, std::int64_t wall_ms) {
     reads_all_ = window_begin_ == hints_.head;
     return {Kind::read_again};
   }
-  if (retry.version != 0) return {.kind = Kind::wait, .pause = std::chrono::milliseconds(pause_ms)};
-  return {running > 0 ? Kind::wait : Kind::empty};
+  if (retry.id.empty()) return {running > 0 ? Kind::wait : Kind::empty};
+  return {.kind = pause_ms > 0 ? Kind::wait : Kind::step_back, .pause = pause_ms * 1ms};
+}
+
+// Returns the first retry that is due and that this worker does not leave to others, or none.
+std::span<const KeyValue> Search::next_retry(const TxnResult& answer, std::int64_t wall_ms,
+                                             Instant now) const {
+  for (const KeyValue& place : read_at(answer, kRetries).kvs) {
+    const Record task = Record::of(place);
+    if (task.due_ms() > std::max(wall_ms, kDueAtOnce)) break;
+    if (!reads_workers_ || task.due_ms() <= kDueAtOnce ||
+        !hints_.restraint.leaves(task, read_at(answer, kWorkers).kvs, now, wall_ms))
+      return {&place, 1};
+  }
+  return read_at(answer, kFarRetries).kvs;
 }
 
 // Requeues or fails the started tasks that have no claim key, because their workers have died. The

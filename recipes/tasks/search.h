@@ -10,6 +10,7 @@
 
 #include "conclave/base/clock.h"
 #include "conclave/tasks/entries.h"
+#include "conclave/tasks/restraint.h"
 
 namespace conclave::tasks {
 
@@ -25,6 +26,7 @@ struct Hints {
   std::vector<std::uint64_t> group_nonces{};  // one nonce per call waiting for a group start
   Instant no_groups_until = Instant::min();   // set when the store refuses a group start
   std::optional<Error> outage{};  // set if the latest request failed with a transient error
+  Restraint restraint{};
 };
 
 // A queue remembers finished ids in two folders. It empties the older folder whenever this many new
@@ -37,10 +39,11 @@ struct DoneBounds {
 struct SearchResult {
   enum class Kind : std::uint8_t {
     read_again,
-    tidy,   // commit `txn`, which requeues dead workers' tasks or deletes old finished ids
-    start,  // start `tasks`, in a transaction that includes `txn`
-    wait,   // wait until the queue changes, or until `pause` has passed
-    empty,  // every task has finished or failed
+    tidy,       // commit `txn`, which requeues dead workers' tasks or deletes old finished ids
+    start,      // start `tasks`, in a transaction that includes `txn`
+    wait,       // wait until the queue changes, or until `pause` has passed
+    step_back,  // leave the lock to other workers, and search again half a second later
+    empty,      // every task has finished or failed
   };
   Kind kind = Kind::read_again;
   Txn txn{};
@@ -52,14 +55,16 @@ struct SearchResult {
 // search normally reads only a short range of waiting tasks, and only the retries that are due.
 class Search {
  public:
-  Search(Keys keys, Hints& hints, DoneBounds bounds)
-      : keys_(std::move(keys)), hints_(hints), bounds_(bounds) {}
+  Search(Keys keys, Hints& hints, DoneBounds bounds, bool is_restrained = false)
+      : keys_(std::move(keys)), hints_(hints), bounds_(bounds), is_restrained_(is_restrained) {}
 
   // Returns the next read to send. The caller may append its own reads.
   Txn request(std::int64_t wall_ms);
-  SearchResult read(const TxnResult& answer, std::int64_t wall_ms);
+  SearchResult read(const TxnResult& answer, std::int64_t wall_ms, Instant now = {});
 
  private:
+  std::span<const KeyValue> next_retry(const TxnResult& answer, std::int64_t wall_ms,
+                                       Instant now) const;
   SearchResult move_dead_tasks(const TxnResult& answer, std::int64_t wall_ms) const;
   std::optional<SearchResult> forget_old_ids(const GetResult& state) const;
   void move_window(const GetResult& state, const GetResult& waiting, bool has_read_all);
@@ -69,6 +74,8 @@ class Search {
   Keys keys_;
   Hints& hints_;
   DoneBounds bounds_;
+  bool is_restrained_;          // whether the search obeys Hints::restraint
+  bool reads_workers_ = false;  // once set, each read has what the restraint needs
   std::uint64_t window_begin_ = 0;
   bool lists_started_ = false;
   bool reads_all_ = false;  // whether the next read covers all retries and all waiting tasks

@@ -70,7 +70,7 @@ TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<A
              .value = worker_.owner.encode(),
              .lease = lock_lease,
              .nonce = nonce}),
-      search_(keys_, *hints_, worker_.done_bounds) {
+      search_(keys_, *hints_, worker_.done_bounds, /*is_restrained=*/!take.only_if_free) {
   state_->slot = slot_of(lease, nonce);
   state_->lock_key = lock_.key();
 }
@@ -167,13 +167,15 @@ void TaskMachine::search(Moment moment) {
 }
 
 void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
-  SearchResult found = search_.read(answer, moment.wall_clock_ms);
+  SearchResult found = search_.read(answer, moment.wall_clock_ms, moment.now);
   if (found.kind == Kind::read_again) return search(moment);
   if (leaves_without_task(found) || step_ == Step::lock) return;
   if (key_at(answer, answer.results.size() - 1).create_revision != lock_fence_.revision) {
     return take_again({Errc::not_held, "the queue's lock was lost"});
   }
   if (found.kind == Kind::start) return start_task(moment, std::move(found));
+  if (found.kind == Kind::step_back)
+    return take_again({Errc::would_block, "this worker pauses after failures"});
   if (found.kind != Kind::tidy) return wait_for_change(moment, answer.revision, found);
   step_ = Step::tidy;
   send(moment.now, std::move(found.txn));

@@ -38,15 +38,16 @@ struct AddOptions {
 
 enum class AddOutcome : std::uint8_t {
   added,
-  already_queued,  // a task with this id is waiting, running or failed; it was not changed
+  already_queued,  // a task with this id and payload is waiting, running or failed
   recently_done,   // see AddOptions::skip_done
   not_added,       // the call failed without adding this task; see AddReport::error
   unknown,         // the error is unknown_outcome, and the task may have been added
+  conflict,        // the queue has this id with another payload; that task was not changed
 };
 
 struct [[nodiscard]] AddReport {
   std::vector<AddOutcome> outcomes{};  // one outcome per task, in the order of the input
-  std::optional<Error> error{};        // set if the call failed before it had handled all tasks
+  std::optional<Error> error{};  // set if the call has failed part of the way, or has a conflict
 
   std::size_t count(AddOutcome outcome) const;
 };
@@ -134,6 +135,7 @@ class TaskQueue {
   // invalid_argument (a bad id or payload; nothing was added); resource_exhausted (`max_backlog` is
   // reached, or the store is full). After unknown_outcome, add the tasks marked unknown or
   // not_added again. If such a task was in fact added and has already finished, it runs twice.
+  // mismatch: the queue or the list has an id with another payload; the other tasks were added.
   AddReport add(std::vector<NewTask> tasks, const AddOptions& options = {}) const;
   // Adds a single task. The outcome is added, already_queued or recently_done.
   Result<AddOutcome> add(std::string id, std::string payload, const AddOptions& options = {}) const;

@@ -54,6 +54,9 @@ struct TakeOptions {
 // order: tasks of dead workers (once their session expires), put-back tasks, due retries, and new
 // tasks. If a task's worker dies a second time or more, the task first waits for its retry pause.
 //
+// After three failures in a row, take() pauses, longer each time. For a limited time, it leaves a
+// task that has failed here to a process that has not tried it. try_take() does neither.
+//
 // With a lasting session (session.h), the worker survives any outage. Reuse one TaskWorker for all
 // your take() calls, because the queue counts each object as a worker. The first take() creates a
 // second lease, with a TTL of 5 s, for the queue's lock. So a worker that freezes while it waits

@@ -12,7 +12,7 @@
 namespace conclave::tasks {
 namespace {
 
-// How long to wait before a retry if a lease could not be granted, or the store was full.
+// How long to wait before a retry if no lease was granted, the store was full, or we stepped back.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
 constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
@@ -53,6 +53,7 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
     session_ = session;
     session_->enlist(shared_from_this());
     hints_ = std::make_shared<Hints>();
+    hints_->restraint = {name_of_worker(config_.owner), config_.options.retry_pause};
   }
   Executor& executor = store_.executor();
   const auto take = std::make_shared<Take>();
@@ -232,15 +233,15 @@ void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspec
 }
 
 void Worker::on_setback(const Error& error) {
-  const bool is_full = machine::is_store_full(error);
+  const bool must_wait = machine::is_store_full(error) || error.code == Errc::would_block;
   if (!is_registered_) close_lock_session();
-  if (!is_full && !machine::is_transient(error.code) && error.code != Errc::not_found) {
+  if (!must_wait && !machine::is_transient(error.code) && error.code != Errc::not_found) {
     for (const std::shared_ptr<Take>& take : std::vector(takes_)) {
       if (!take->claim) finish(take, error);
     }
     return;
   }
-  last_error_ = {is_full ? Errc::timed_out : Errc::unavailable, error.message, error.reason};
+  last_error_ = {must_wait ? Errc::timed_out : Errc::unavailable, error.message, error.reason};
   if (pause_timer_ != 0) return;
   pause_timer_ = store_.executor().run_at(store_.executor().now() + kPauseAfterSetback,
                                           machine::if_alive(*this, [this] {
@@ -321,7 +322,8 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
   if (take->config.only_if_free && error.code == Errc::timed_out) {
     error = {Errc::would_block, "another worker has kept the lock of " + config_.name};
   }
-  if (machine::is_store_full(error)) on_setback(error);
+  if (machine::is_store_full(error) || (takes_again && error.code == Errc::would_block))
+    on_setback(error);
   // Begin to requeue an unused task before we reply, because the user may call take() right away.
   clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
@@ -354,6 +356,7 @@ void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<At
 }
 
 void Worker::clean_up(const Core& session, const std::shared_ptr<AttemptState>& state) {
+  if (state->has_failed) hints_->restraint.on_end(*state->has_failed, store_.executor().now());
   if (state->owes_give_back && !state->has_ended) {
     ++open_give_backs_;
     const auto give_back = std::make_shared<GiveBackMachine>(state);

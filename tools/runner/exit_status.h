@@ -9,6 +9,7 @@ namespace conclave {
 enum class ExitStatus : int {
   success = 0,
   failed = 1,            // the store refused, or an operation on this machine failed
+  tasks_failed = 119,    // a worker has found its queue empty, except for failed tasks
   timed_out = 120,       // the lock or the leadership was not acquired in time
   lost = 121,            // it was lost while it was held; the command has been ended
   unreachable = 122,     // no server answered, or it is unknown whether the request was carried out

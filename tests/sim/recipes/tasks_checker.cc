@@ -406,8 +406,13 @@ void TasksChecker::added(std::size_t number, const AddReport& report) {
         simulation_.count("add in doubt");
         continue;
       case AddOutcome::already_queued:
+        // Each offer has a payload of its own.
+        fail(payload + " is lost: the queue had its id with another payload");
+        break;
+      case AddOutcome::conflict:
         if (last_queued_[id] < call.began) fail(id + " is lost: it was not in the queue");
-        simulation_.count("already queued");
+        if (!report.error) fail(payload + " has a conflict, and there is no error");
+        simulation_.count("conflict");
         break;
       case AddOutcome::recently_done:
         if (!call.skip_done || !finished_ids_.contains(id)) fail(id + " is lost: it was skipped");

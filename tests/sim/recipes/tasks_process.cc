@@ -34,12 +34,15 @@ TasksProcess::TasksProcess(TasksSetting& setting, Weather weather, std::uint64_t
       threads_(threads) {
   const QueueRules& rules = checker_.rules();
   executor_.set_wall_clock_error(world_.between(-rules.clock_error_max, rules.clock_error_max));
+  const int pid = setting.has_names ? ++setting.processes : 0;
   worker_ = std::make_shared<tasks::Worker>(
-      client_, tasks::WorkerConfig{.name = rules.name,
-                                   .options = {.retries = rules.retries,
-                                               .retry_pause = rules.retry_pause,
-                                               .group_starts = group_starts},
-                                   .done_bounds = rules.done_bounds});
+      client_, tasks::WorkerConfig{
+                   .name = rules.name,
+                   .options = {.retries = rules.retries,
+                               .retry_pause = rules.retry_pause,
+                               .group_starts = group_starts},
+                   .owner = {.label = "", .host = "host" + std::to_string(pid % 3), .pid = pid},
+                   .done_bounds = rules.done_bounds});
   for (Thread& thread : threads_) rest(thread);
 }
 
@@ -155,6 +158,10 @@ void TasksProcess::on_no_task(const Error& error, const tasks::TakeConfig& confi
 }
 
 void TasksProcess::work(Thread& thread) {
+  if (routine_) {
+    const tasks::End how{.kind = routine_->first, .reason = "as always"};
+    return after(routine_->second, [this, &thread, how] { end(thread, how); });
+  }
   Duration longest = world_.chance(1, 2) ? 5ms : 500ms;
   if (!setting_.simulation.ending && world_.chance(1, 15))
     longest = !setting_.is_calm && world_.chance(1, 4) ? 30s : 6s;
@@ -207,6 +214,9 @@ void TasksProcess::end(Thread& thread, const tasks::End& how) {
     narrate(world_, *thread.attempt, result ? "ended" : result.error().message);
     checker_.ended(*thread.attempt, result);
     const Errc code = result ? Errc::not_held : result.error().code;
+    if (result && how.kind == tasks::End::Kind::finish) failures_ = 0;
+    if (code == Errc::not_held && how.kind == tasks::End::Kind::fail && ++failures_ >= 3)
+      pauses_until_ = world_.now() + checker_.rules().retry_pause + 100ms;
     if (code == Errc::not_held) return drop(thread);
     if (code == Errc::mismatch) return work(thread);
     // A store that has forgotten the task may never tell the outcome.

@@ -5,8 +5,10 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "conclave/tasks/worker.h"
@@ -23,9 +25,11 @@ struct TasksSetting {
   // No call gives up, and no worker hangs.
   bool is_calm = false;
   bool may_lack_right = false;
+  bool has_names = false;  // Without names, all processes count as one worker; see restraint.h.
   std::function<void()> on_exit{};
   int sessions_lost = 0;
   int payloads = 0;
+  int processes = 0;
 };
 
 // A process that adds tasks, and works on them in several threads. The payload says what a task
@@ -38,10 +42,14 @@ class TasksProcess final : public RecipeProcess {
   // `kind` is "good", "fails" or "kills".
   NewTask make_task(const std::string& id, const std::string& kind);
   void add(std::vector<NewTask> tasks);
+  // From now on, each task takes this long, and then fails or finishes, whatever its payload says.
+  void always(tasks::End::Kind kind, Duration time) { routine_ = {kind, time}; }
   void die();
   // Puts its tasks back, and exits.
   void stop();
   bool is_waiting() const;
+  // Whether it may be in its pause after failures in a row.
+  bool may_pause() const { return world_.now() < pauses_until_ && !executor_.crashed(); }
   bool is_adding() const { return adds_ > 0 && !executor_.crashed(); }
   bool is_stopping() const { return is_stopping_ && !executor_.crashed(); }
 
@@ -68,6 +76,9 @@ class TasksProcess final : public RecipeProcess {
   TasksChecker& checker_;
   std::shared_ptr<tasks::Worker> worker_;
   std::list<Thread> threads_;
+  std::optional<std::pair<tasks::End::Kind, Duration>> routine_;
+  int failures_ = 0;  // in a row
+  Instant pauses_until_{};
   int adds_ = 0;
   bool is_stopping_ = false;
 };

@@ -138,6 +138,7 @@ class StormyQueue final : public QueueSimulation {
  public:
   StormyQueue(std::uint64_t seed, bool has_groups)
       : QueueSimulation(seed, /*is_calm=*/false, has_groups) {
+    setting_.has_names = true;
     if (!has_groups) return;
     refuses_groups_ = world.chance(1, 8);
     setting_.may_lack_right = world.chance(1, 4);
@@ -232,7 +233,7 @@ class StormyQueue final : public QueueSimulation {
   std::map<std::string, int> refused_groups_;
 };
 
-// Nothing fails, so no task may wait while a worker waits too.
+// Only tasks fail, so no task may wait while a worker waits too, except in a pause after failures.
 class CalmQueue final : public QueueSimulation {
  public:
   explicit CalmQueue(std::uint64_t seed, bool has_groups = false)
@@ -323,8 +324,9 @@ class CalmQueue final : public QueueSimulation {
 
   void check() override {
     checker_.check_handles();
-    const bool is_stalled =
-        checker_.has_task_to_start() && std::ranges::any_of(processes_, &TasksProcess::is_waiting);
+    const bool is_stalled = checker_.has_task_to_start() &&
+                            std::ranges::any_of(processes_, &TasksProcess::is_waiting) &&
+                            std::ranges::none_of(processes_, &TasksProcess::may_pause);
     const int starts = report.counts["started"];
     if (!is_stalled || starts != starts_) stalled_since_ = Instant::max();
     if (is_stalled) stalled_since_ = std::min(stalled_since_, world.now());
@@ -337,6 +339,50 @@ class CalmQueue final : public QueueSimulation {
   int starts_ = 0;
   Instant stalled_since_ = Instant::max();
 };
+
+// Some workers fail each task at once, and the others finish each task.
+class BrokenMachines final : public QueueSimulation {
+ public:
+  explicit BrokenMachines(std::uint64_t seed)
+      : QueueSimulation(seed, /*is_calm=*/true, /*has_groups=*/seed % 4 == 0) {
+    setting_.has_names = true;
+    ending = true;  // so that no call gives up
+  }
+
+  // With a sound worker, no task may be set aside. Without one, the batch must still end soon.
+  SimReport run(bool has_sound_worker) {
+    const std::int64_t retries = checker_.rules().retries;
+    const Duration time = world.between(10ms, world.chance(1, 2) ? 2s : 30s);
+    if (has_sound_worker) add_worker(tasks::End::Kind::finish, time);
+    // Each broken worker may use one attempt.
+    const auto broken = has_sound_worker ? std::min<std::int64_t>(retries, 2) : 1 + retries % 3;
+    for (std::int64_t i = 0; i < broken; ++i) add_worker(tasks::End::Kind::fail, 5ms);
+    set(checker_.keys().limit(), below(3));
+    advance(1s);
+    constexpr int kTasks = 10;
+    for (int i = 0; i < kTasks; ++i)
+      processes_.front().add({processes_.front().make_task("t" + std::to_string(i), "good")});
+    const Instant end = world.now() + 20s + kTasks * (has_sound_worker ? time + 2s : 6s);
+    for (advance(1s); !failed() && checker_.unfinished_task(); advance(500ms)) {
+      if (world.now() > end) fail("the batch takes too long");
+    }
+    if (has_sound_worker && report.counts["set aside after a failure"] > 0)
+      fail("a broken worker has set a sound task aside");
+    return report;
+  }
+
+ private:
+  void check() override { checker_.check_handles(); }
+
+  void add_worker(tasks::End::Kind kind, Duration time) {
+    processes_.emplace_back(setting_, weather_, 1 + below(3), checker_.rules().has_groups)
+        .always(kind, time);
+  }
+};
+
+SimReport run_with_sound_worker(std::uint64_t seed) {
+  return BrokenMachines(seed).run(/*has_sound_worker=*/true);
+}
 
 SimReport run_stormy(std::uint64_t seed) {
   return StormyQueue(seed, /*has_groups=*/false).run();
@@ -359,7 +405,7 @@ TEST(TasksSimulation, HoldsUnderFaults) {
                       {"finished",
                        "resumed",
                        "added again",
-                       "already queued",
+                       "conflict",
                        "recently done",
                        "no room",
                        "add in doubt",
@@ -384,6 +430,16 @@ TEST(TasksSimulation, HoldsUnderFaults) {
 
 TEST(TasksSimulation, NobodyOversleeps) {
   expect_no_violation(50, run_calm, {"finished", "paused after a failure", "stopped"});
+}
+
+TEST(TasksSimulation, BrokenMachinesSetNoSoundTaskAside) {
+  expect_no_violation(40, run_with_sound_worker, {"finished", "paused after a failure"});
+}
+
+TEST(TasksSimulation, ABatchEndsAlthoughAllWorkersFail) {
+  expect_no_violation(
+      40, [](std::uint64_t seed) { return BrokenMachines(seed).run(/*has_sound_worker=*/false); },
+      {"set aside after a failure"});
 }
 
 TEST(TasksSimulation, HoldsWithGroups) {
@@ -420,6 +476,7 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
                     {{PLANTED_BUG(tasks, acknowledge_lost_add), "never stored"},
                      {PLANTED_BUG(tasks, ignore_receipt), "added twice"},
                      {PLANTED_BUG(tasks, replace_queued_task), "changed the task"},
+                     {PLANTED_BUG(tasks, drop_other_payload), "with another payload"},
                      {PLANTED_BUG(tasks, forget_finished_id), "not skipped"},
                      {PLANTED_BUG(tasks, overfill_backlog), "backlog is beyond"},
                      {PLANTED_BUG(tasks, reverse_batch), "arrived earlier"},
@@ -442,6 +499,8 @@ TEST(TasksSimulation, FindsEachPlantedBug) {
                      {PLANTED_BUG(tasks, keep_output_after_death), "another failure"},
                      {PLANTED_BUG(tasks, outage_uses_attempt), "survived an outage"},
                      {PLANTED_BUG(tasks, overlook_restore), "never finishes"}});
+  expect_bugs_found(40, run_with_sound_worker,
+                    {{PLANTED_BUG(tasks, retry_own_failure), "a sound task aside"}});
   expect_bugs_found(50, run_calm,
                     {{PLANTED_BUG(tasks, keep_lost_handle), "outlasts"},
                      {PLANTED_BUG(tasks, sleep_through_new_task), "sleeps"}});

@@ -3,6 +3,7 @@ import json
 import pathlib
 import signal
 import subprocess
+import time
 
 from rig import BIN, PEERS
 from tasks_test import TasksRig
@@ -45,7 +46,7 @@ class OnConclaved(TasksRig):
                                   ("add q", b"a\ncaf\xe9", r'line 2, "caf\xe9"'), ("add q", b"a\0b\0", "give -0"),
                                   ("add q -0", b"a\0two\nlines\0", r'entry 2, "two\nlines"'), ("add q -0", b"a\nb\n", "leave out -0"),
                                   ("add q -0 a", b"", "--null"), ("work q -j 0 -- true", b"", "--jobs"),
-                                  ("work q -I {} -- sh -c rm{}", b"", "sh {}"), ("work q -I % -- rm {}", b"", "no argument"),
+                                  ("work q -I {} -- sh -c rm{}", b"", "sh {}"), ("work q -I {} -- rm %", b"", "no argument"),
                                   ("work q --exit-after-failures 0 -- true", b"", "at least 1"),
                                   ("remove q --state done", b"", "or failed"), ("remove q a --all", b"", "either")):
             self.assertIn(cause, self.run_conclave("tasks", *line.split(), data=data, status=123), line)
@@ -55,9 +56,43 @@ class OnConclaved(TasksRig):
         worker = self.start("/usr/bin/prlimit", "--nofile=100", BIN / "conclave", "tasks", "work", "q", "-j", 50, "--", "true")
         self.assertEqual((worker.wait(60), "ulimit -n" in self.recent()), (123, True))
 
-    def test_braces_without_the_flag_stay_and_get_a_warning(self) -> None:
+    def test_braces_without_the_flag_are_refused_unless_another_placeholder_is_chosen(self) -> None:
         self.run_conclave("tasks", "add", "q", "a")
-        self.assertRegex(self.run_conclave("tasks", "work", "q", "--until-empty", "--", "echo", "{}"), r"warning: .*-I \{\}\n\{\}\n$")
+        self.assertIn("add -I {}", self.run_conclave("tasks", "work", "q", "--until-empty", "--", "echo", "{}", status=123))
+        self.assertEqual(self.run_conclave("tasks", "work", "q", "--until-empty", "-I", "@ID@", "--", "echo", "{}"), "{}\n")
+
+    def test_a_worker_whose_output_is_closed_puts_its_task_back_and_exits(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a", "b")
+        for stream, script in ("stdout", "echo x"), ("stdout", "trap '' PIPE; echo x"), ("stderr", "echo x >&2"):
+            line = [BIN / "conclave", "--endpoints", self.endpoints, "tasks", "work", "q", "--until-empty", "--retries", "0", "--", "sh", "-c",
+                    f"touch runs; until [ -e go ]; do sleep 0.05; done; rm runs go; {script}"]
+            with subprocess.Popen(line, cwd=self.folder, **{stream: subprocess.PIPE}) as worker:
+                self.addCleanup(worker.kill)
+                self.until("the command", (self.folder / "runs").exists)
+                getattr(worker, stream).close()
+                (self.folder / "go").touch()
+                self.assertEqual((worker.wait(60), self.states()), (1, {"a": ("retrying", 0), "b": ("waiting", 0)}))
+
+    def test_a_broken_worker_leaves_its_failures_to_a_busy_sound_one(self) -> None:
+        self.run_conclave("tasks", "add", "q", *"abcde")
+        sound = self.work(HOLD_EACH, "--until-empty")
+        self.commands("a")
+        broken = self.work("false", "--until-empty", "--retries", 1, "--retry-pause", "1ms")
+        self.until("four failures", lambda: list(self.states().values()).count(("retrying", 1)) == 4)
+        self.run_conclave("tasks", "wait", "q", "--timeout", "3s", status=120)
+        (self.folder / "go").touch()
+        self.assertEqual((sound.wait(60), broken.wait(60), sorted(self.notes())), (0, 0, ["a 1", "b 2", "c 2", "d 2", "e 2"]))
+
+    def test_a_stop_that_arrives_twice_lets_tasks_finish(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a")
+        worker = self.work(HOLD_EACH, "--finish-on-stop")
+        self.commands("a")
+        # Equal signals would merge while the worker is stopped. Unequal ones arrive together, however loaded the machine is.
+        for number in signal.SIGSTOP, signal.SIGINT, signal.SIGTERM, signal.SIGCONT:
+            worker.send_signal(number)
+        self.until("the notice", lambda: "finishing the running tasks" in self.recent())
+        (self.folder / "go").touch()
+        self.assertEqual((worker.wait(60), self.notes(), self.states()), (-signal.SIGTERM, ["a 1"], {}))
 
     def test_jobs_have_their_own_slots_and_keep_the_limit(self) -> None:
         self.run_conclave("tasks", "add", "q", *"abcde")
@@ -127,6 +162,7 @@ class OnConclaved(TasksRig):
         self.assertEqual(idle.wait(60), -signal.SIGTERM)
         worker.terminate()
         self.until("the notice", lambda: "finishing the running tasks" in self.recent())
+        time.sleep(0.5)  # An earlier signal would count as an echo of the first.
         worker.terminate()
         self.assertEqual((worker.wait(60), self.states()), (-signal.SIGTERM, {"a": ("retrying", 0)}))
 
@@ -143,7 +179,7 @@ class OnConclaved(TasksRig):
     def test_show_has_the_end_of_standard_error(self) -> None:
         self.run_conclave("tasks", "add", "q", "bad", "good", "--payload", "720p")
         script = 'conclave checkpoint put half; [ "$CONCLAVE_TASK_ID" = good ] && exit; seq 30000 >&2; printf "1%%\\r2%%\\r\\nstate: done" >&2; exit 3'
-        self.drain(script, "--keep-errors", "--retries", 0)
+        self.drain(script, "--keep-errors", "--retries", 0, status=119)
         self.assertIn("\n".join(map(str, range(1, 30001))), (self.folder / "log").read_text())
         self.assertRegex(self.run_conclave("tasks", "show", "q", "bad"),
                          r"^id: +bad\nstate: +failed, attempt 1\npayload: +720p\ncheckpoint: half\nworker: .*\nerror: +exit status 3\n"
@@ -160,33 +196,33 @@ class OnConclaved(TasksRig):
     def test_errors_are_not_stored_without_the_flag_and_stale_ones_are_swept(self) -> None:
         self.run_conclave("tasks", "add", "q", "a")
         self.do("put", "+tasks/q/output/gone", "stale")
-        self.drain("echo secret >&2; false", "--retries", 0)
+        self.drain("echo secret >&2; false", "--retries", 0, status=119)
         self.assertEqual(self.output("get", "--prefix", "+tasks/q/output/"), "")
 
     def test_no_steering_character_reaches_the_terminal(self) -> None:
         odd = "a" + STEERING[:-1]
         printed = self.run_conclave("tasks", "add", "q", "--payload", STEERING, data=odd.encode())
-        printed += self.run_conclave("tasks", "work", "q", "--until-empty", "--retries", 0, "--keep-errors", "--", "false")
+        printed += self.run_conclave("tasks", "work", "q", "--until-empty", "--retries", 0, "--keep-errors", "--", "false", status=119)
         for line, status in (("list q", 0), ("list q -w json", 0), (f"show q {odd}", 0), (f"show q {odd} -w json", 0), (f"retry q {odd}x", 1)):
             printed += self.run_conclave("tasks", *line.split(" "), status=status)
         printed += self.run_conclave("status", status=2)
         self.assertEqual(set(printed) & set(STEERING), set(), printed)
         self.assertEqual(list(self.states()), [odd])
 
-    def test_a_worker_that_keeps_failing_says_so_once_or_exits(self) -> None:
+    def test_a_worker_that_keeps_failing_exits_if_asked(self) -> None:
         self.run_conclave("tasks", "add", "q", *range(20))
-        broken = ("--until-empty", "--retries", 0, "--", "false")
+        broken = ("--until-empty", "--retries", 0, "--retry-pause", "1ms", "--", "false")
         self.run_conclave("tasks", "work", "q", "--exit-after-failures", 3, *broken, status=125)
         self.assertEqual(self.queue()["failed"], 3)
-        self.assertEqual(self.run_conclave("tasks", "work", "q", *broken).count("--exit-after-failures"), 1)
+        self.run_conclave("tasks", "work", "q", *broken, status=119)
         self.assertIn("20 of the 20 failed tasks have made their last attempt on", self.run_conclave("tasks", "wait", "q", status=1))
         # These have failed before, so they say nothing about this machine.
         self.run_conclave("tasks", "retry", "q", "--all")
-        self.run_conclave("tasks", "work", "q", "--exit-after-failures", 3, *broken)
+        self.run_conclave("tasks", "work", "q", "--exit-after-failures", 3, *broken, status=119)
 
     def test_a_success_ends_a_row_of_failures(self) -> None:
         self.run_conclave("tasks", "add", "q", *range(1, 13))
-        self.drain("[ $((CONCLAVE_TASK_ID % 3)) = 0 ]", "--exit-after-failures", 3, "--retries", 2, "--retry-pause", "1ms")
+        self.drain("[ $((CONCLAVE_TASK_ID % 3)) = 0 ]", "--exit-after-failures", 3, "--retries", 2, "--retry-pause", "1ms", status=119)
         self.assertEqual([self.queue()[field] for field in ("failed", "finished")], [8, 4])
 
     def test_remove_all_takes_tasks_in_every_state(self) -> None:

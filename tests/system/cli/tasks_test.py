@@ -26,8 +26,8 @@ class TasksRig(Rig):
         return self.start("/usr/bin/env", "--default-signal", f"PATH={BIN}:{os.environ['PATH']}", "conclave", "--endpoints",
                           self.endpoints, "tasks", "work", "q", *flags, "--", "sh", "-c", script)
 
-    def drain(self, script: str = NOTE, *flags: object) -> None:
-        self.assertEqual(self.work(script, "--until-empty", *flags).wait(120), 0, self.recent())
+    def drain(self, script: str = NOTE, *flags: object, status: int = 0) -> None:
+        self.assertEqual(self.work(script, "--until-empty", *flags).wait(120), status, self.recent())
 
     def hold(self, *flags: object, before: str = "") -> tuple[Process, pathlib.Path]:
         """A worker, and the folder in /proc of its command, which has saved a checkpoint."""
@@ -80,6 +80,21 @@ class OnConclaved(TasksRig):
             self.assertIn("there is no queue q", self.run_conclave("tasks", *line.split(), status=1))
         self.assertEqual(self.run_conclave("tasks", "list"), "")
 
+    def test_an_id_with_another_payload_fails_and_the_others_are_added(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a", "--payload", "720p")
+        said = self.run_conclave("tasks", "add", "q", data=b"a\t1080p\nb\t1\nb\t2\nc\n", status=1)
+        self.assertRegex(said, 'added 2 tasks to q\n.*another payload: "a", "b";')
+        self.drain('echo "$CONCLAVE_TASK_ID $CONCLAVE_TASK_PAYLOAD" >> notes')
+        self.assertEqual(self.notes(), ["a 720p", "b 1", "c"])
+
+    def test_failed_tasks_fail_each_batch_until_they_are_removed(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a")
+        self.drain("false", "--retries", 0, "-j", 3, status=119)
+        self.run_conclave("tasks", "add", "q", "b")
+        self.assertIn("conclave tasks remove q --state failed", self.run_conclave("tasks", "work", "q", "--until-empty", "--", "true", status=119))
+        self.run_conclave("tasks", "remove", "q", "--state", "failed")
+        self.drain()
+
     def test_an_empty_batch_is_done(self) -> None:
         for line in ("add q", "work q --until-empty -- false", "wait q"):
             self.run_conclave("tasks", *line.split())
@@ -109,7 +124,7 @@ class OnConclaved(TasksRig):
     def test_a_task_fails_and_is_retried(self) -> None:
         self.run_conclave("tasks", "add", "q", data=b"bad\ngood\nkilled\nslow\nzero\ta\0b\n")
         self.drain(f'{NOTE}; conclave checkpoint put kept; case $CONCLAVE_TASK_ID in bad) exit 3;; killed) kill $$;; slow) sleep 600;; esac',
-                   "--retries", 1, "--retry-pause", "50ms", "--max-runtime", "3s")
+                   "--retries", 1, "--retry-pause", "50ms", "--max-runtime", "3s", status=119)
         self.assertEqual({one["id"]: (one["state"], one["attempts"], one["reason"][:18]) for one in self.queue()["tasks"]},
                          {"bad": ("failed", 2, "exit status 3"), "killed": ("failed", 2, "killed by signal 1"),
                           "slow": ("failed", 2, "ran for longer tha"), "zero": ("failed", 2, "its payload has a ")})
@@ -192,7 +207,7 @@ class OnConclaved(TasksRig):
         script = (f"{own} checkpoint put task && {own} semaphore in --limit 1 --id i -- sh -c '{own} checkpoint put permit' && "
                   f"{own} --namespace /b/ semaphore in --limit 1 -- {own} checkpoint get && false")
         self.assertIn("task", self.run_conclave("semaphore", "out", "--limit", 1, "--id", "o", "--", own, "--namespace", "/a/", "tasks", "work", "q",
-                                                "--until-empty", "--retries", 0, "--", "sh", "-c", f"({script}) > notes"))
+                                                "--until-empty", "--retries", 0, "--", "sh", "-c", f"({script}) > notes", status=119))
         self.assertEqual(self.notes(), ["task"])
         self.assertIn("see conclave --namespace /a/ tasks list q", self.run_conclave("--namespace", "/a/", "status", status=2))
 
@@ -208,12 +223,12 @@ class OnConclaved(TasksRig):
         self.run_conclave("tasks", "pause", "q")
         self.assertEqual(self.problems(0), {"paused": False})
         self.run_conclave("tasks", "resume", "q")
-        self.drain("false", "--retries", 0)
+        self.drain("false", "--retries", 0, status=119)
         self.assertEqual(self.problems(2), {"failed": True})
         self.run_conclave("silence", "add", "queue", "q", "failed", "--duration", "1h", "--reason", "known")
         self.assertEqual(self.problems(0), {"failed": False})
         self.run_conclave("tasks", "add", "q", "b")
-        self.drain("false", "--retries", 0)
+        self.drain("false", "--retries", 0, status=119)
         self.assertEqual(self.problems(2), {"failed": True})
         self.run_conclave("tasks", "add", "q", "c", "d", "e", "f")
         self.hold()

@@ -72,7 +72,7 @@ class Silences(ConsoleRig):
     def test_removing_a_failed_task_ends_no_silence_and_hides_no_later_failure(self) -> None:
         def fail(*ids: object) -> None:
             self.do("tasks", "add", "q", *ids)
-            self.do("tasks", "work", "q", "--until-empty", "--retries", 0, "--", "false")
+            self.assertEqual(self.conclave("tasks", "work", "q", "--until-empty", "--retries", 0, "--retry-pause", "1ms", "--", "false").wait(), 119)
         fail(*range(10, 63))
         self.do("silence", "add", "queue", "q", "failed", *TERMS)
         for task in 10, 61, 62:

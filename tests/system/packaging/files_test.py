@@ -1,5 +1,6 @@
 """The files that the packages bring: man pages, units, alert rules and the dashboard."""
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -102,6 +103,29 @@ class Files(Rig):
         unit = (PACKAGING / "systemd/conclave-mirror@.service").read_text()
         [final] = re.findall("^RestartPreventExitStatus=(.*)", unit, re.M)
         self.assertIn(str(status), final.split())
+
+    def test_a_worker_whose_batch_has_failed_is_not_started_again(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("tasks", "add", "q", "a")
+        status = self.conclave("tasks", "work", "q", "--until-empty", "--retries", 0, "--", "false").wait()
+        [final] = re.findall("^RestartPreventExitStatus=(.*)", (PACKAGING / "systemd/conclave-tasks@.service").read_text(), re.M)
+        self.assertIn(str(status), final.split())
+
+    def test_a_workers_stop_has_a_limit_unless_infinity_is_chosen(self) -> None:
+        unit = (PACKAGING / "systemd/conclave-tasks@.service").read_text().replace("\\\n", " ").replace("$$", "$")
+
+        def succeeds(key: str, limit: str, pid: int = 0) -> bool:
+            variables = {**os.environ, "FINISH_TIMEOUT": limit, "MAINPID": str(pid)}
+            return all(subprocess.run(["sh", "-c", line], env=variables, capture_output=True, timeout=60).returncode == 0
+                       for line in re.findall(f"^{key}=-?(.*)", unit, re.M))
+
+        limits = ["0", "0s", "0.0m", "00h", "", "5min", "10s", "0.5h", "infinity"]
+        self.assertEqual([limit for limit in limits if succeeds("ExecStartPre", limit)], ["10s", "0.5h", "infinity"])
+        # The file was edited after the start.
+        worker = self.start("/usr/bin/env", "--ignore-signal=TERM", "sleep", 600)
+        self.until("a worker that ignores the signal", lambda: pathlib.Path(f"/proc/{worker.pid}/comm").read_text() == "sleep\n")
+        self.addCleanup(worker.kill)
+        self.assertTrue(succeeds("ExecStop", "0s", worker.pid))
 
     def test_a_render_that_an_early_reload_ends_is_started_again(self) -> None:
         self.assertIn("\nRestartForceExitStatus=SIGHUP\n", (PACKAGING / "systemd/conclave-render@.service").read_text())

@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import json
+import pickle
 import re
 import signal
 import subprocess
@@ -56,7 +57,8 @@ class Tasks(PythonRig):
     def test_tasks_start_in_their_order_and_finish_with_their_writes(self) -> None:
         given = {"b": b"\0\xff", "été": b"", "a/'$x'": bytes(65536)}
         self.assertEqual(self.tasks.add_many(given), ["added"] * 3)
-        self.assertEqual(self.tasks.add("b", "another"), "already_queued")
+        self.assertEqual(self.tasks.add("b", given["b"]), "already_queued")
+        self.assertRaises(conclave.TaskConflict, self.tasks.add, "b", "another")
         seen = []
         for task in self.tasks.work(until_empty=True):
             with task:
@@ -70,6 +72,12 @@ class Tasks(PythonRig):
     def test_a_batch_may_be_larger_than_a_request(self) -> None:
         self.assertEqual(self.tasks.add_many((str(n), bytes(60_000)) for n in range(80)), ["added"] * 80)
         self.assertEqual(len(self.queue("+tasks/q/waiting")), 80)
+
+    def test_conflicts_are_named_after_all_other_tasks_are_added(self) -> None:
+        tasks = [("a", "1"), ("a", "2"), *((str(n), bytes(60_000)) for n in range(10)), ("0", "other"), ("z", "")]
+        for add in self.tasks.add_many, lambda tasks: asyncio.run(self.tasks.add_many_async(tasks)):
+            self.assertRaisesRegex(conclave.TaskConflict, '(?s)"a".*"0"', add, tasks)
+            self.assertEqual(self.tasks.status().waiting, 12)
 
     def test_a_wrong_call_adds_nothing(self) -> None:
         for tasks in ("ab", [7], [""], ["a", "b\n"], {"a": 7}, {"a": bytes(65537)}, ["\udc80"]):
@@ -131,7 +139,8 @@ class Tasks(PythonRig):
             self.assertFalse(end.done())
             for task in tasks.work(until_empty=True):
                 task.fail("no")
-            self.assertEqual(end.result()[:4], (0, 0, 3, 1))
+            self.assertRaisesRegex(conclave.TasksFailed, "3 of the tasks of q", end.result)
+            self.assertEqual(pickle.loads(pickle.dumps(end.exception())).status[:4], (0, 0, 3, 1))
         for id in ("a", ""):
             self.assertRaises(conclave.NoTask, tasks.retry, id)
         for wrong in (lambda: tasks.retry(7), lambda: tasks.wait(timeout=-1), self.c.tasks("q" * 257).status):

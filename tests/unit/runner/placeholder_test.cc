@@ -1,5 +1,6 @@
 #include "conclave/runner/tasks/placeholder.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -50,17 +51,42 @@ TEST(Placeholder, IsAllowedAsAnArgumentOfCode) {
 }
 
 TEST(Placeholder, MustBeInAnArgument) {
-  EXPECT_FALSE(check_placeholder({"rm", "{}"}, "%"));
+  EXPECT_FALSE(check_placeholder({"rm", "%"}, "{}"));
   EXPECT_FALSE(check_placeholder({"{}"}, "{}"));
   EXPECT_FALSE(check_placeholder({"rm", "{}"}, ""));
 }
 
-TEST(Placeholder, BracesThatNothingReplacesGetAWarning) {
-  EXPECT_THAT(warning_of_braces({"rm", "old/{}"}, ""), ::testing::HasSubstr("add -I {}"));
-  EXPECT_THAT(warning_of_braces({"cp", "{}", "{.}.bak"}, "{}"), ::testing::HasSubstr("{.}"));
-  EXPECT_EQ(warning_of_braces({"sh", "-c", "echo ${#}", "sh", "{}"}, "{}"), "");
-  EXPECT_EQ(warning_of_braces({"curl", "-d", "{}", "ID"}, "ID"), "");
-  EXPECT_EQ(warning_of_braces({"sh", "-c", "echo {} > \"$CONCLAVE_TASK_ID\""}, ""), "");
+TEST(Placeholder, IsRefusedInWhatSshGivesToAShell) {
+  for (const CommandWords& command : std::vector<CommandWords>{
+           {"ssh", "store", "rm", "-f", "{}"},
+           {"/usr/bin/ssh", "-tp", "22", "store", "rm '{}'"},
+           {"sshpass", "-e", "ssh", "store", "--", "{}"},
+           {"ssh", "-oProxyCommand=nc {} 22", "store"},
+           {"timeout", "9", "ssh", "store", "-l", "me", "sh", "-c", "rm $1", "sh", "{}"},
+           {"ssh", "-o", "remotecommand=rm {}", "store"}}) {
+    const Result<void> checked = check_placeholder(command, "{}");
+    ASSERT_FALSE(checked) << ::testing::PrintToString(command);
+    EXPECT_THAT(checked.error().message, ::testing::HasSubstr("${1@Q}"));
+  }
+  for (const CommandWords& command :
+       std::vector<CommandWords>{{"ssh", "{}", "uptime"},
+                                 {"ssh", "-i", "keys/{}", "-p22", "root@{}", "uptime"},
+                                 {"rsync", "-e", "ssh", "in/", "{}"},
+                                 {"bash", "-c", "ssh store rm \"${1@Q}\"", "bash", "{}"}}) {
+    EXPECT_TRUE(check_placeholder(command, "{}")) << ::testing::PrintToString(command);
+  }
+}
+
+TEST(Placeholder, BracesThatNothingReplacesAreRefused) {
+  EXPECT_THAT(check_placeholder({"rm", "old/{}"}, std::nullopt).error().message,
+              ::testing::HasSubstr("add -I {}"));
+  EXPECT_THAT(check_placeholder({"cp", "{}", "{.}.bak"}, "{}").error().message,
+              ::testing::HasSubstr("{.}"));
+  EXPECT_FALSE(check_placeholder({"rm", "{/}"}, std::nullopt));
+  EXPECT_TRUE(check_placeholder({"sh", "-c", "echo ${#}", "sh", "{}"}, "{}"));
+  EXPECT_TRUE(check_placeholder({"curl", "-d", "{}", "ID"}, "ID"));
+  EXPECT_TRUE(check_placeholder({"find", "-exec", "rm", "{}", "+"}, "@ID@"));
+  EXPECT_TRUE(check_placeholder({"sh", "-c", "echo {} > \"$CONCLAVE_TASK_ID\""}, std::nullopt));
 }
 
 }  // namespace

@@ -21,10 +21,26 @@ using Queue = test::TasksFixture;
 TEST_F(Queue, AddingAnAlreadyQueuedIdChangesNothing) {
   EXPECT_EQ(queue_.add("a/b", "first").value(), AddOutcome::added);
   EXPECT_THAT(
-      queue_.add({{"a/b", "second"}, {"c"}, {"c"}}).outcomes,
+      queue_.add({{"a/b", "first"}, {"c"}, {"c"}}).outcomes,
       ElementsAre(AddOutcome::already_queued, AddOutcome::added, AddOutcome::already_queued));
   EXPECT_EQ(queue_.payload("a/b").value(), "first");
   EXPECT_THAT(drain(), ElementsAre("a/b", "c"));
+}
+
+TEST_F(Queue, AnIdWithAnotherPayloadIsAConflictAndTheOtherTasksAreAdded) {
+  add({{"a", "720p"}});
+  for (const bool skip_done : {false, true}) {
+    std::vector<NewTask> tasks = numbered(40);
+    tasks.insert(tasks.begin(), {{"a", "1080p"}, {"a"}, {"b", "x"}, {"b", "y"}});
+    tasks.push_back({"t0", "late"});
+    const AddReport report = queue_.add(tasks, {.skip_done = skip_done});
+    EXPECT_EQ(report.error.value().code, Errc::mismatch);
+    EXPECT_THAT(report.error.value().message, HasSubstr(R"(: "a", "a", "b", "t0";)"));
+    EXPECT_EQ(report.count(AddOutcome::conflict), 4);
+    EXPECT_EQ(report.count(skip_done ? AddOutcome::already_queued : AddOutcome::added), 41);
+  }
+  EXPECT_EQ(queue_.add("a", "1080p").error().code, Errc::mismatch);
+  EXPECT_EQ(queue_.payload("a").value(), "720p");
 }
 
 TEST_F(Queue, AFinishedIdRunsAgainUnlessItIsSkipped) {
@@ -132,7 +148,7 @@ TEST_F(Queue, AnOperatorListsRetriesAndRemoves) {
   const std::vector<TaskInfo> page = queue_.list(TaskState::waiting, 2).value();
   EXPECT_EQ(queue_.list(TaskState::waiting, 1, page.at(1).position).value().at(0).id, "t2");
   {
-    TaskHost host(store_, {.retries = 0, .label = "blue"});
+    TaskHost host(store_, {.retries = 0, .retry_pause = 0ms, .label = "blue"});
     for (int i = 0; i < 120; ++i) ASSERT_TRUE(host.take().fail("no disk"));
     const Task running = host.take();
     EXPECT_EQ(queue_.find("t120").value().worker.label, "blue");

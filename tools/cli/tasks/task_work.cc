@@ -69,8 +69,9 @@ int run_tasks_add(const Arguments& arguments) {
   }
   const AddReport report = queue.add(std::move(tasks), {.skip_done = arguments.get(kSkipDoneFlag),
                                                         .timeout = arguments.get(kTimeoutFlag)});
-  if (!report.error) {
-    return print(*json ? added_json(report).line() : added_text(queue.name(), report));
+  if (!report.error || report.error->code == Errc::mismatch) {
+    const int status = print(*json ? added_json(report).line() : added_text(queue.name(), report));
+    return report.error ? fail(*report.error) : status;
   }
   const int status = fail(*report.error);
   if (report.count(AddOutcome::added) + report.count(AddOutcome::unknown) == 0) return status;
@@ -100,8 +101,9 @@ Result<void> take_job_flags(const Arguments& arguments, runner::WorkRequest& req
   if (arguments.has(kExitAfterFailuresFlag) && request.exit_after_failures < 1)
     return usage_error("--exit-after-failures is at least 1");
   request.placeholder = arguments.get(kPlaceholderFlag);
-  if (!arguments.has(kPlaceholderFlag)) return {};
-  return runner::check_placeholder(arguments.command, request.placeholder);
+  return runner::check_placeholder(arguments.command, arguments.has(kPlaceholderFlag)
+                                                          ? std::optional(request.placeholder)
+                                                          : std::nullopt);
 }
 
 int run_tasks_work(const Arguments& arguments) {
@@ -121,8 +123,6 @@ int run_tasks_work(const Arguments& arguments) {
   if (auto good = take_job_flags(arguments, request); !good) return fail(good.error());
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
-  const std::string warning = runner::warning_of_braces(arguments.command, request.placeholder);
-  if (!warning.empty() && !options->quiet) say(warning);
   return finish(arguments, runner::work_on_tasks(*options, request));
 }
 
@@ -205,8 +205,8 @@ constexpr Flag kTasksWorkFlags[] = {
      {.help = "how many tasks may run at once, on all workers together; it is stored only if the "
               "queue has no limit yet"}},
     {kUntilEmptyFlag,
-     {.help =
-          "exit with status 0 once no task waits or runs, or with 1 if there is no such queue"}},
+     {.help = "exit once no task waits or runs: with status 119 if the queue has failed tasks, "
+              "with 1 if there is no such queue, and otherwise with 0"}},
     {kRetriesFlag,
      {.fallback = "3",
       .help = "how often a task is tried again after it fails or its worker dies"}},
@@ -225,8 +225,7 @@ constexpr Flag kTasksWorkFlags[] = {
     kTtlRow,
     {kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and count that as a failure"}},
     kKillAfterRow,
-    {kQuietFlag,
-     {.letter = 'q', .help = "print no messages about waiting for the cluster, or about braces"}},
+    {kQuietFlag, {.letter = 'q', .help = "print no messages about waiting for the cluster"}},
 };
 
 constexpr Flag kTasksWaitFlags[] = {
@@ -242,7 +241,8 @@ constexpr std::string_view kTasksWorkDetails =
     "If COMMAND exits with status 0, the task is finished. Otherwise the task is tried again after "
     "a pause, and set aside as failed after its last attempt. If a worker dies, another one takes "
     "its task over after --ttl. So COMMAND must be idempotent. It can record how far it has come "
-    "with conclave checkpoint.\n"
+    "with conclave checkpoint. A worker whose tasks keep failing pauses, and leaves their retries "
+    "to other workers.\n"
     "\n"
     "SIGTERM or Ctrl-C stops COMMAND and the worker, and puts the task back without using an "
     "attempt. If the cluster is unreachable for too long, COMMAND is terminated, no attempt is "
@@ -263,12 +263,14 @@ constexpr Verb kTaskWorkVerbs[] = {
      .operand_kinds = {ValueKind::exclusive_name, ValueKind::key_part},
      .checks_format = true,
      .summary = "add tasks to a queue",
-     .details = "Without an ID, it reads one task from each line of standard input: the id, and "
-                "optionally a tab and the payload. Empty lines are skipped. An id has 1 to 256 "
-                "bytes.\n"
-                "\n"
-                "An id that is still in the queue is left as it is, even if its task has failed. "
-                "An id that has finished runs again, unless you give --skip-done.",
+     .details =
+         "Without an ID, it reads one task from each line of standard input: the id, and "
+         "optionally a tab and the payload. Empty lines are skipped. An id has 1 to 256 "
+         "bytes.\n"
+         "\n"
+         "An id that is still in the queue is left as it is, even if its task has failed. "
+         "If it has another payload there, the other tasks are added, and the exit status is 1. "
+         "An id that has finished runs again, unless you give --skip-done.",
      .example = "  conclave tasks add videos *.mov\n"
                 "  conclave tasks add videos < list.txt\n"
                 "  find in -name '*.mov' -print0 | conclave tasks add videos -0",

@@ -12,8 +12,9 @@
 namespace conclave::runner {
 namespace {
 
-// One Ctrl-C can arrive twice: from the terminal, and from a parent such as `timeout --foreground`.
-constexpr std::chrono::milliseconds kSameKey{250};
+// One request to stop can arrive twice: as a signal to the process group, and from a parent that
+// passes signals on, such as a start script or `timeout`.
+constexpr std::chrono::milliseconds kSameStop{250};
 
 }  // namespace
 
@@ -91,8 +92,8 @@ void Jobs::on_signal(int signal) {
   if (asks_for_end(signal)) {
     note_signal(signal);
     const Instant now = BootClock::now();
-    if (signal == SIGINT && spared_at_ && now < *spared_at_ + kSameKey) return;
     const bool may_spare = finishes_on_stop_ && (signal == SIGTERM || signal == SIGINT);
+    if (may_spare && spared_at_ && now < *spared_at_ + kSameStop) return;
     if (may_spare && !spared_at_ && !stopped_.stop_requested()) {
       spared_at_ = now;
       if (std::ranges::any_of(runs_, [](const Run* run) { return run && run->command; }))

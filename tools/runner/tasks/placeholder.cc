@@ -23,6 +23,7 @@ constexpr Interpreter kInterpreters[] = {
     {" su runuser flock ", "c", "EgGsw", 1},
     {" python ", "c", "WX", 0},
     {" perl ruby node ", "eE", "I", 0},
+    {" ssh ", "", "BbcDEeFIiJLlmOoPpQRSWw", 1},  // It needs no flag to run code.
 };
 constexpr std::string_view kLongFlagsWithValue =
     " --rcfile --init-file --timeout --wait --conflict-exit-code --shell --group ";
@@ -64,6 +65,30 @@ bool any_has(Words words, std::string_view text) {
       words, [text](const std::string& word) { return word.find(text) != word.npos; });
 }
 
+// ssh gives all words after the host to a shell, and also the values of its options named …Command.
+bool has_in_remote_code(Words arguments, const Interpreter& ssh, std::string_view placeholder) {
+  for (std::size_t i = 0, operands = 0; i < arguments.size(); ++i) {
+    const std::string& word = arguments[i];
+    const bool is_flag = word.starts_with('-');
+    if (!is_flag && ++operands > 1) return any_has(arguments.subspan(i), placeholder);
+    if (is_flag && word.find_first_of(ssh.with_value) == word.size() - 1) ++i;
+    if (is_flag && i < arguments.size() && any_has(arguments.subspan(i, 1), placeholder) &&
+        any_has(arguments.subspan(i, 1), "ommand"))
+      return true;
+  }
+  return false;
+}
+
+// Returns a placeholder of xargs or GNU parallel that COMMAND has, other than `own`, or "".
+std::string unreplaced_braces(Words command, std::string_view own) {
+  for (const char* const text : {"{}", "{.}", "{/}", "{//}", "{/.}", "{#}", "{%}"}) {
+    // In a shell, ${#} counts the arguments.
+    if (text != own && any_has(command, text) && !any_has(command, std::string("$") + text))
+      return text;
+  }
+  return {};
+}
+
 }  // namespace
 
 void put_id(std::vector<std::string>& command, std::string_view placeholder, std::string_view id) {
@@ -74,42 +99,38 @@ void put_id(std::vector<std::string>& command, std::string_view placeholder, std
 }
 
 Result<void> check_placeholder(const std::vector<std::string>& command,
-                               const std::string& placeholder) {
+                               const std::optional<std::string>& placeholder) {
   const auto refusal = [](const std::string& text) {
     return Error{Errc::invalid_argument, printable(text)};
   };
-  if (placeholder.empty()) return refusal("--placeholder must not be empty");
-  const std::string word = placeholder == "{}" ? placeholder : shell_word(placeholder);
-  if (!any_has(Words(command).subspan(1), placeholder))
+  const std::string braces = unreplaced_braces(command, placeholder.value_or(""));
+  // Whoever reads the task's variables means something else by the braces, such as JSON.
+  if (!placeholder && (braces.empty() || any_has(command, "CONCLAVE_TASK_"))) return {};
+  if (!placeholder || (placeholder == "{}" && !braces.empty())) {
+    return refusal("nothing replaces " + braces +
+                   " in COMMAND; for the task's id, write {} and add -I {}; to keep the braces, "
+                   "choose another placeholder, such as -I @ID@");
+  }
+  if (placeholder->empty()) return refusal("--placeholder must not be empty");
+  const std::string word = placeholder == "{}" ? *placeholder : shell_word(*placeholder);
+  // Another placeholder declares that braces are plain text, so it need not be used.
+  if (braces.empty() && !any_has(Words(command).subspan(1), *placeholder))
     return refusal("no argument of COMMAND has the placeholder " + word);
   // The interpreter may follow another program, such as nice or env.
   for (std::size_t i = 0; i < command.size(); ++i) {
     const Interpreter* const interpreter = interpreter_named(command[i]);
-    if (!interpreter || !has_in_code(Words(command).subspan(i + 1), *interpreter, placeholder))
+    const bool is_remote = interpreter && interpreter->code_flags.empty();
+    if (is_remote && any_has(Words(command).first(i), "rsync")) continue;  // as in rsync -e ssh
+    const auto has_in = is_remote ? has_in_remote_code : has_in_code;
+    if (!interpreter || !has_in(Words(command).subspan(i + 1), *interpreter, *placeholder))
       continue;
     return refusal(std::string(word)
                        .append(" is inside the code that ")
                        .append(command[i])
                        .append(" runs, where an id would become code; pass it as an argument, ")
-                       .append("as in sh -c '… \"$1\"' sh ")
+                       .append(is_remote ? "quoted as in bash -c 'ssh HOST … \"${1@Q}\"' bash "
+                                         : "as in sh -c '… \"$1\"' sh ")
                        .append(word));
-  }
-  return {};
-}
-
-std::string warning_of_braces(const std::vector<std::string>& command,
-                              const std::string& placeholder) {
-  // Whoever reads the task's variables means something else by the braces, such as JSON.
-  if (placeholder.empty() && any_has(command, "CONCLAVE_TASK_")) return {};
-  if (placeholder.empty() && any_has(command, "{}"))
-    return "warning: COMMAND gets {} as it is; to put the task's id there, add -I {}";
-  for (const std::string_view other : {"{.}", "{/}", "{//}", "{/.}", "{#}", "{%}"}) {
-    // In a shell, ${#} counts the arguments.
-    if (other == placeholder || !any_has(command, other) ||
-        any_has(command, "$" + std::string(other)))
-      continue;
-    return "warning: COMMAND gets " + std::string(other) +
-           " as it is; only the text after -I is replaced, by the whole id";
   }
   return {};
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,13 +13,9 @@ namespace conclave::runner {
 // Replaces each `placeholder` in the arguments. Text that the id brings along is left as it is.
 void put_id(std::vector<std::string>& command, std::string_view placeholder, std::string_view id);
 
-// Errors: invalid_argument: no argument has the placeholder, or an id would become code.
+// `placeholder` is nullopt without -I. Errors: invalid_argument: an id would become code, -I has no
+// effect, or COMMAND has a placeholder of xargs or GNU parallel that nothing replaces.
 Result<void> check_placeholder(const std::vector<std::string>& command,
-                               const std::string& placeholder);
-
-// Returns a warning if COMMAND has a placeholder of xargs or GNU parallel that nothing replaces.
-// `placeholder` is empty if -I is not given.
-std::string warning_of_braces(const std::vector<std::string>& command,
-                              const std::string& placeholder);
+                               const std::optional<std::string>& placeholder);
 
 }  // namespace conclave::runner

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -24,6 +25,7 @@
 #include "conclave/runner/tasks/jobs.h"
 #include "conclave/runner/tasks/placeholder.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/tasks/summary.h"
 #include "conclave/tasks/task_queue.h"
 
 namespace conclave::runner {
@@ -34,9 +36,14 @@ constexpr std::chrono::seconds kTaskEndTimeout(3);
 // A shutdown signals the processes one by one, so COMMAND may die before this process hears of it.
 constexpr std::chrono::milliseconds kShutdownSpread(200);
 constexpr std::chrono::minutes kSweepInterval(10);
-// Without --exit-after-failures, a worker warns after this many failed first attempts in a row.
-constexpr std::int64_t kSuspectFailures = 5;
 constexpr const char* kTaskIdVariable = "CONCLAVE_TASK_ID";
+
+// Without a reader, every task that prints would fail. poll() reports that without being asked.
+bool is_output_closed() {
+  pollfd outputs[] = {{STDOUT_FILENO, 0, 0}, {STDERR_FILENO, 0, 0}};
+  ::poll(outputs, 2, 0);
+  return ((outputs[0].revents | outputs[1].revents) & (POLLERR | POLLHUP)) != 0;
+}
 
 // run() is for the main thread. It calls work() on the thread of each job.
 class TaskLoop {
@@ -81,7 +88,7 @@ class TaskLoop {
       if (!task) {
         if (jobs_.closed().stop_requested()) return;
         if (task.error().code != Errc::not_found) return exit_with(task.error());
-        if (jobs_.close()) sweep(jobs_.stopped());
+        if (jobs_.close()) end_batch();
         return;
       }
       compare_limit(/*is_stored=*/true, jobs_.stopped());
@@ -96,6 +103,18 @@ class TaskLoop {
     const std::lock_guard lock(mutex_);
     if (!exit_) exit_ = std::move(outcome);
     jobs_.close();
+  }
+
+  // All failed tasks count, whichever worker has tried them.
+  void end_batch() {
+    sweep(jobs_.stopped());
+    const Result<TaskQueueStatus> status = read_status(jobs_.stopped());
+    if (!status && !jobs_.stopped().stop_requested()) exit_with(status.error());
+    if (!status || status->failed == 0) return;
+    remark(name_text(request_.name) + " has set aside " + counted_tasks(status->failed) +
+           " as failed; use tasks retry, or " +
+           advised_command("tasks remove", {request_.name}, {{"--state", "failed"}}));
+    exit_with(Outcome{.status = static_cast<int>(ExitStatus::tasks_failed)});
   }
 
   // Deaths and workers of 0.9 leave kept errors behind. If this fails, a later sweep finds them.
@@ -192,6 +211,10 @@ class TaskLoop {
     if (ends_worker(*end)) exit_with(outcome);
     ending.result = task_result_of(*end);
     ending.has_run = true;
+    if (!ending.result.failure.empty() && is_output_closed()) {
+      exit_with(Error{Errc::io, "nobody reads the output any more; " + turn.what + " is put back"});
+      ending.result = {.frees = false};
+    }
     return ending;
   }
 
@@ -201,16 +224,11 @@ class TaskLoop {
     if (result.is_success()) failures_in_a_row_ = 0;
     if (result.failure.empty() || !task.last_failure().empty()) return;
     const std::int64_t failures = ++failures_in_a_row_;
-    const std::string suspicion =
-        (failures == 1 ? "a task has" : std::to_string(failures) + " tasks in a row have") +
-        " failed in the first attempt, so this machine or COMMAND may be at fault; ";
-    if (failures == request_.exit_after_failures) {
-      remark(suspicion + "this worker takes no more tasks");
-      exit_with(Outcome{.status = static_cast<int>(ExitStatus::worker_unfit)});
-    } else if (request_.exit_after_failures == 0 && failures == kSuspectFailures &&
-               !has_warned_.exchange(true)) {
-      remark("warning: " + suspicion + "--exit-after-failures stops such a worker");
-    }
+    if (failures != request_.exit_after_failures) return;
+    remark((failures == 1 ? "a task has" : std::to_string(failures) + " tasks in a row have") +
+           " failed in the first attempt, so this machine or COMMAND may be at fault; this worker "
+           "takes no more tasks");
+    exit_with(Outcome{.status = static_cast<int>(ExitStatus::worker_unfit)});
   }
 
   // Tells the queue how the attempt has ended. Tries for as long as the cluster is unreachable or
@@ -254,7 +272,6 @@ class TaskLoop {
   Jobs jobs_;
   std::atomic<Instant> sweep_at_ = Instant::min();
   std::atomic<std::int64_t> failures_in_a_row_ = 0;
-  std::atomic<bool> has_warned_ = false;
 
   std::mutex mutex_;                     // guards these two
   std::optional<Result<Outcome>> exit_;  // set if this worker cannot go on

@@ -1,0 +1,74 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "conclave/tasks/entries.h"
+
+namespace conclave::tasks {
+
+using namespace std::chrono_literals;
+
+// Keeps a broken machine, which fails at once and so is always free, from using up the attempts of
+// sound tasks. Corrupt inputs look the same, so the worker only slows down. No I/O is done.
+struct Restraint {
+  // A worker that is free takes a task within this time. One that does not is not waited for.
+  static constexpr Duration kTimeToTake = 2s;
+
+  void on_end(bool has_failed, Instant now) {
+    failures = has_failed ? failures + 1 : 0;
+    ended_at = now;
+  }
+
+  // Takes the keys in started/, and the place of the first retry if that is due. A task that ran at
+  // the previous look may have ended only now.
+  void look(std::span<const KeyValue> started, const std::string& due, Instant now) {
+    if (std::exchange(first_due, due) != due) retries_move_until = now + kTimeToTake;
+    const bool are_busy = std::ranges::any_of(started, [this](const KeyValue& kv) {
+      return name_of_worker(Record::of(kv).worker) != self;
+    });
+    if (std::exchange(saw_others_busy, are_busy) || are_busy) others_busy_until = now + kTimeToTake;
+  }
+
+  // If nobody else does the work, a long pause would only delay a batch with many corrupt inputs.
+  Duration pause_left(Instant now) const {
+    if (failures < 3) return {};
+    const Duration longest = now < others_busy_until ? 5min : std::min<Duration>(retry_pause, 1s);
+    return ended_at + std::min<Duration>(250ms * doubling(3), longest) - now;
+  }
+
+  // Whether to leave a due retry to one of the other `workers`, which are the keys in worker/.
+  bool leaves(const Record& retry, std::span<const KeyValue> workers, Instant now,
+              std::int64_t wall_ms) const {
+    if (now >= std::max(others_busy_until, retries_move_until)) return false;
+    if (wall_ms - retry.due_ms() >= 1min * doubling(0) / 1ms) return false;
+    return std::ranges::any_of(workers, [&](const KeyValue& kv) {
+      const auto other = HolderInfo::decode(kv.value);
+      return other && nearness(retry, name_of_worker(*other)) < nearness(retry, self);
+    });
+  }
+
+  // Returns 2 if the worker has failed the task, 1 if another one on its host has, and otherwise 0.
+  static int nearness(const Record& task, const std::string& worker) {
+    const std::string host = worker.substr(0, worker.rfind(':') + 1);
+    if (std::ranges::count(task.failed_by, worker) > 0) return 2;
+    const auto is_here = [&host](const std::string& one) { return one.starts_with(host); };
+    return std::ranges::any_of(task.failed_by, is_here) ? 1 : 0;
+  }
+  std::int64_t doubling(int from) const { return 1 << std::min<std::int64_t>(failures - from, 11); }
+
+  std::string self{};
+  Duration retry_pause{};
+  std::int64_t failures = 0;  // in a row
+  Instant ended_at{};         // of the latest attempt
+  std::string first_due{};    // While it keeps changing, somebody takes the retries.
+  Instant retries_move_until = Instant::min();
+  bool saw_others_busy = false;
+  Instant others_busy_until = Instant::min();
+};
+
+}  // namespace conclave::tasks
