@@ -11,6 +11,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/signal_mask.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/client/client_impl.h"
@@ -18,6 +19,7 @@
 #include "conclave/client/endpoint.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/grpc/tls_files.h"
+#include "conclave/client/settings/variables.h"
 
 namespace conclave {
 
@@ -179,6 +181,9 @@ Result<Client> Client::connect(ClientOptions options) {
   }
   if (options.auto_sync_interval < options.auto_sync_interval.zero()) {
     return Error{Errc::invalid_argument, "auto_sync_interval must not be negative"};
+  }
+  if (!options.bare_namespace && is_bare_namespace(options.key_namespace)) {
+    return client::bare_namespace_error("key_namespace", options.key_namespace);
   }
   if (const Result<void> usable = check_fork(options); !usable) return usable.error();
   client::note_client_began();

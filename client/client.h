@@ -62,15 +62,18 @@ struct ClientOptions {
   std::function<void(const ClientEvent&)> on_event{};
   // The client puts these bytes before every key that it sends, and takes them off every key that
   // it receives, as etcd's Go package `namespace` does. So it sees no key outside the namespace,
-  // and its user needs no right there. No separator is added: "team-a" also contains the keys of
-  // "team-ab", so write "team-a/". Revisions, compaction, lease ids, members, users and roles
-  // belong to the whole cluster. Empty: no namespace.
+  // and its user needs no right there. It must end in a separator, as "team-a/" does. Revisions,
+  // compaction, lease ids, members, users and roles belong to the whole cluster. Empty: no
+  // namespace.
   std::string key_namespace{};
   // How often the client asks the cluster for its members, whose addresses it then uses when those
   // in `endpoints` fail. It first asks soon after its first call. It uses an address only after a
   // member of the same cluster has answered there, and never without TLS if an endpoint has TLS. A
   // failure to learn or to reach an address is not reported. 0: the client uses only `endpoints`.
   std::chrono::milliseconds auto_sync_interval{0};
+  // Accepts a `key_namespace` that ends in a letter or a digit. No separator is added, so "team-a"
+  // then also contains the keys of "team-ab".
+  bool bare_namespace = false;
 };
 
 struct CallOptions {

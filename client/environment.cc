@@ -2,9 +2,7 @@
 
 #include <cerrno>
 #include <chrono>
-#include <filesystem>
 #include <string_view>
-#include <system_error>
 #include <vector>
 
 #include <fcntl.h>
@@ -31,20 +29,6 @@ constexpr const char* kUserVariable = "CONCLAVE_USER";
 constexpr const char* kPasswordVariable = "CONCLAVE_PASSWORD";
 constexpr const char* kPasswordFileVariable = "CONCLAVE_PASSWORD_FILE";
 
-// Having found no settings file is an error if one was named, or if one may be hidden from this
-// user. The default address may be another store, with other locks.
-Result<void> check_no_file_is_meant(const std::optional<std::string>& named) {
-  if (named && (client::counts_as_unset(*named) || *named == "/dev/null")) return {};
-  const std::string path = named.value_or(client::kClientSettingsPath);
-  std::error_code failure;
-  const std::filesystem::file_type type = std::filesystem::symlink_status(path, failure).type();
-  if (!named && type == std::filesystem::file_type::not_found) return {};
-  const std::string origin = named ? std::string(client::kSettingsFileVariable) + ": " : "";
-  const std::string reason =
-      failure ? read_failure_text(path, failure.value()) : "it is not a regular file";
-  return Error{Errc::io, printable(origin + "cannot read " + path + ": " + reason)};
-}
-
 // Turns variables into options. Each method leaves the default if its variable is not set.
 class OptionsReader {
  public:
@@ -60,6 +44,7 @@ class OptionsReader {
     if (done) done = read_path(kCertVariable, options.tls.cert_file);
     if (done) done = read_path(kKeyVariable, options.tls.key_file);
     if (done) done = read_login(options);
+    if (done) done = read_boolean("CONCLAVE_BARE_NAMESPACE", options.bare_namespace);
     if (!done) return done.error();
     options.key_namespace = as_line(variables_.value("CONCLAVE_NAMESPACE"));
     return options;
@@ -90,9 +75,16 @@ class OptionsReader {
     if (given.empty()) return {};
     const std::string text(without_padding(given));
     const auto parsed = client::parse_duration(text);
-    if (!parsed)
-      return wrong(name, std::string(" ") + client::kDurationComplaint + '"' + text + '"');
+    if (!parsed) return wrong(name, " " + (client::kDurationComplaint + ('"' + text + '"')));
     duration = *parsed;
+    return {};
+  }
+
+  Result<void> read_boolean(const char* name, bool& value) const {
+    const std::string given = variables_.value(name);
+    const auto parsed = given.empty() ? value : client::parse_boolean(without_padding(given));
+    if (!parsed) return wrong(name, " takes true or false");
+    value = *parsed;
     return {};
   }
 
@@ -151,14 +143,7 @@ Result<ClientOptions> client_options_from_environment(
   const client::Variables::Reader environment =
       variable ? variable : client::Variables::Reader(client::process_variable);
   client::Variables variables(environment);
-  if (variables.value(kEndpointsVariable).empty()) {
-    const Result<bool> added = variables.add_settings_file();
-    if (!added) return added.error();
-    if (!*added) {
-      const Result<void> meant = check_no_file_is_meant(environment(client::kSettingsFileVariable));
-      if (!meant) return meant.error();
-    }
-  }
+  if (const Result<void> added = variables.add_settings_file(); !added) return added.error();
   return OptionsReader(variables).read();
 }
 

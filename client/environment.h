@@ -17,7 +17,7 @@ namespace conclave {
 //   CONCLAVE_USER                                    user, as NAME or NAME:PASSWORD
 //   CONCLAVE_PASSWORD, CONCLAVE_PASSWORD_FILE        password, password_file (- is standard input)
 //   CONCLAVE_DIAL_TIMEOUT, CONCLAVE_COMMAND_TIMEOUT  dial_timeout, request_timeout, such as 500ms
-//   CONCLAVE_NAMESPACE                               key_namespace
+//   CONCLAVE_NAMESPACE, CONCLAVE_BARE_NAMESPACE      key_namespace, bare_namespace (true or false)
 //   CONCLAVE_AUTO_SYNC_INTERVAL                      auto_sync_interval, such as 1m; 0s is off
 //
 // An empty variable counts as unset. If CONCLAVE_ENDPOINTS is unset, a settings file supplies the
@@ -25,12 +25,12 @@ namespace conclave {
 // another. It has NAME=VALUE lines in shell syntax; see docs/install.md. A user or a certificate
 // from the environment is never combined with a password or a key from the file.
 //
-// If CONCLAVE_ENDPOINTS is set, the call ignores the file, so that the file's credentials never go
-// to another cluster. If you rely on the file's namespace, you must then set CONCLAVE_NAMESPACE.
+// If CONCLAVE_ENDPOINTS is set, the call takes nothing from the file, so that the file's
+// credentials never go to another cluster. If the file has a namespace, you must then set
+// CONCLAVE_NAMESPACE too. In this case it may be empty, which means no namespace.
 //
 // No file is read if the default file does not exist, or if CONCLAVE_SETTINGS_FILE is "" or
-// /dev/null. Unset options then keep their defaults. Unlike the command, this call fails if
-// CONCLAVE_SETTINGS_FILE names a missing file, or if access to the file's directory is denied.
+// /dev/null. Unset options then keep their defaults.
 //
 // If `conclave` reads its password from a pipe, it passes the password to your program in a private
 // file. If your program runs as another user, it cannot read that file and needs its own password
@@ -40,8 +40,10 @@ namespace conclave {
 // process's environment. Otherwise no other thread may call setenv() during the call.
 //
 // Errors name the variable, and also the file and line if the variable was set in a file.
-// - invalid_argument: a value is malformed, or a user has no password or two passwords.
-// - io: a file cannot be read, or the settings file has no CONCLAVE_ENDPOINTS.
+// - invalid_argument: a value is malformed, a user has no password or two passwords, the namespace
+//   must be given, or only a variable such as ETCDCTL_ENDPOINTS names a cluster.
+// - io: a file is missing or cannot be read, or the settings file has no CONCLAVE_ENDPOINTS or has
+//   a line that is not understood.
 //
 //   Result<ClientOptions> options = client_options_from_environment();
 //   if (!options) return options.error();

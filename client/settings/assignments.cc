@@ -29,7 +29,8 @@ class AssignmentReader {
                                                  ", its variables become " +
                                                  over_limit_text(kParsedBytesMax)};
       }
-      take_until(rest_, '\n');
+      const int line = line_number();
+      if (!has_no_effect(take_until(rest_, '\n'))) found_.push_back({"", "", line, true});
     }
     return std::move(found_);
   }
@@ -61,6 +62,19 @@ class AssignmentReader {
     return next.size() < text.size() && (next.front() == '#' || is_assignment);
   }
 
+  // Whether `text` is a comment, what follows `export` for variables of the lines above, or an
+  // option for a shell that loads the file.
+  bool has_no_effect(std::string_view text) const {
+    text = trimmed(text.substr(0, text.find('#')));
+    if (text == "set -o allexport" || text == "set +o allexport") return true;
+    if (text.starts_with("set -") || text.starts_with("set +")) {
+      return is_alphanumeric_or(text.substr(5), "");
+    }
+    return std::ranges::all_of(split_at(text, ' '), [this](std::string_view word) {
+      return word.empty() || latest_.contains(std::string(word));
+    });
+  }
+
   // Returns false if the rest of the line sets nothing.
   bool read_assignment() {
     rest_ = after_blanks(rest_);
@@ -72,7 +86,8 @@ class AssignmentReader {
       const std::string_view next = after_blanks(rest_.substr(word.size()));
       if (next.size() + word.size() < rest_.size()) rest_ = next;
     }
-    Assignment assignment{std::string(name_at(rest_)), "", line_number()};
+    Assignment& assignment = current_;
+    assignment = {std::string(name_at(rest_)), "", line_number()};
     const std::string_view sign = after_blanks(rest_.substr(assignment.name.size()));
     if (assignment.name.empty() || !sign.starts_with('=')) return false;
     rest_ = sign.substr(1);
@@ -81,8 +96,10 @@ class AssignmentReader {
         assignment.name.ends_with("_PASSWORD") ||
         (assignment.name.ends_with("_USER") && written.find(':') < written.find_first_of("#{"));
     assignment.value = is_password ? read_password() : read_value();
-    values_[assignment.name] = assignment.value;
-    found_.push_back(std::move(assignment));
+    // A missing blank or a stray quote can make the next setting a part of this value.
+    if (assignment.value.find("CONCLAVE_NAMESPACE=") != kNowhere) assignment.has_bad_syntax = true;
+    latest_[assignment.name] = found_.size();
+    found_.push_back(assignment);
     return true;
   }
 
@@ -132,6 +149,7 @@ class AssignmentReader {
       rest_ = after_blanks(rest_);
       const std::size_t end = closing_quote();
       if (end == kNowhere) {
+        if (starts_with_quote(rest_)) current_.has_bad_syntax = true;
         take_letter(rest_, " \n\"'\\$#;", value);
         continue;
       }
@@ -171,6 +189,8 @@ class AssignmentReader {
           text.starts_with(with_default) && end != kNowhere) {
         const std::string known = value_of(name).value_or("");
         const std::string_view otherwise = text.substr(0, end).substr(with_default.size());
+        if (known.empty() && otherwise.find_first_of("$`") != kNowhere)
+          current_.has_bad_syntax = true;
         value += known.empty() ? otherwise : std::string_view(known);
         return text.remove_prefix(end + 1);
       }
@@ -179,7 +199,9 @@ class AssignmentReader {
         value += *known;
         return text.remove_prefix(written.size());
       }
+      if (!name.empty() || has_braces) current_.has_unset_variable = true;
     }
+    if (text.starts_with("$(") || text.starts_with('`')) current_.has_bad_syntax = true;
     value += text.front();
     text.remove_prefix(1);
   }
@@ -187,7 +209,12 @@ class AssignmentReader {
   std::optional<std::string> value_of(const std::string& name) {
     if (name.empty() || expanded_bytes_ > kParsedBytesMax) return std::nullopt;
     std::optional<std::string> value = environment_ ? environment_(name) : std::nullopt;
-    if (const auto earlier = values_.find(name); earlier != values_.end()) value = earlier->second;
+    if (const auto place = latest_.find(name); place != latest_.end()) {
+      Assignment& earlier = found_[place->second];
+      earlier.is_used_below = true;
+      if (earlier.has_unset_variable) current_.has_unset_variable = true;
+      value = earlier.value;
+    }
     if (value) expanded_bytes_ += value->size();
     return value;
   }
@@ -196,9 +223,10 @@ class AssignmentReader {
   std::string_view rest_;
   const Lookup& environment_;
   std::vector<Assignment> found_;
-  std::map<std::string, std::string> values_;
-  std::size_t expanded_bytes_ = 0;  // each line A=$A$A doubles them
-  std::size_t counted_bytes_ = 0;   // line_number() has looked at these
+  Assignment current_;
+  std::map<std::string, std::size_t> latest_;  // by name, the place in found_
+  std::size_t expanded_bytes_ = 0;             // each line A=$A$A doubles them
+  std::size_t counted_bytes_ = 0;              // line_number() has looked at these
   int lines_ = 1;
 };
 

@@ -11,14 +11,17 @@
 namespace conclave::client {
 
 struct Assignment {
-  std::string name;
+  std::string name;  // empty for a line that is not understood
   std::string value;
   int line_number = 0;
+  bool has_bad_syntax = false;      // such as a command or an open quote
+  bool has_unset_variable = false;  // of its own, or through a line above
+  bool is_used_below = false;       // as $NAME
 };
 
 // Reads a file of shell variables, without running anything; docs/install.md has the format.
 // $NAME is taken from the lines above, or else from `environment`. What cannot be resolved stays in
-// the value as it was written, so that the error about that value shows it. Pure.
+// the value as it was written. Pure.
 // Errors: invalid_argument: the text, or what its variables stand for, exceeds a limit.
 Result<std::vector<Assignment>> assignments_in(
     std::string_view text,

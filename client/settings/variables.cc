@@ -1,18 +1,78 @@
 #include "conclave/client/settings/variables.h"
 
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
 #include <vector>
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/invisible.h"
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/base/text/spelling.h"
 #include "conclave/base/text/split.h"
+#include "conclave/base/text/text.h"
 #include "conclave/client/settings/assignments.h"
 
 namespace conclave::client {
+namespace {
+
+// The variables of the command's common flags.
+const std::vector<std::string_view>& setting_names() {
+  static const auto names = split_at(
+      "CONCLAVE_ENDPOINTS CONCLAVE_NAMESPACE CONCLAVE_BARE_NAMESPACE CONCLAVE_AUTO_SYNC_INTERVAL "
+      "CONCLAVE_COMMAND_TIMEOUT CONCLAVE_DIAL_TIMEOUT CONCLAVE_WRITE_OUT CONCLAVE_HEX "
+      "CONCLAVE_CACERT CONCLAVE_CERT CONCLAVE_KEY CONCLAVE_USER CONCLAVE_PASSWORD "
+      "CONCLAVE_PASSWORD_FILE",
+      ' ');
+  return names;
+}
+
+// Says why a line is not understood, or nothing. It quotes no value, which may be a password.
+std::string flaw_of_line(const Assignment& one, std::string_view text) {
+  if (one.name.empty()) {
+    const std::string invisible = invisible_character_in(
+        split_at(text, '\n').at(static_cast<std::size_t>(one.line_number) - 1));
+    return invisible.empty() ? "is not of the form NAME=VALUE" : "has " + invisible;
+  }
+  if (one.has_bad_syntax) return "has a command, an open quote or another setting in its value";
+  if (one.is_used_below || std::ranges::count(setting_names(), one.name) > 0) return {};
+  const std::string name = one.name == "NAMESPACE" ? "CONCLAVE_NAMESPACE" : one.name;
+  const auto meant = nearest_word(name, setting_names());
+  // Any other name may be meant for a script or a unit that loads the same file.
+  if (!lower_cased(name).starts_with("conclave") && (!meant || edit_distance(name, *meant) > 2))
+    return {};
+  return "sets the unknown variable " + one.name +
+         (meant ? "; did you mean " + std::string(*meant) + "?" : "");
+}
+
+}  // namespace
+
+std::optional<bool> parse_boolean(std::string_view text) {
+  for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
+    if (text == yes) return true;
+  }
+  for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
+    if (text == no) return false;
+  }
+  return std::nullopt;
+}
+
+Error bare_namespace_error(const std::string& origin, const std::string& key_namespace) {
+  constexpr const char* kWaysOn =
+      " too; end a new namespace with a /, or keep this one's keys and locks with "
+      "--bare-namespace, CONCLAVE_BARE_NAMESPACE=true or the option bare_namespace";
+  const std::string cause = origin + " is " + shell_word(key_namespace) + ", which would contain ";
+  return {Errc::invalid_argument, printable(cause + shell_word(key_namespace + "2/") + kWaysOn)};
+}
 
 std::pair<std::string, std::string> setting_of(std::string_view line) {
   const Result<std::vector<Assignment>> found = assignments_in(line, {});
@@ -26,47 +86,81 @@ std::optional<std::string> process_variable(const std::string& name) {
   return std::string(value);
 }
 
-Result<bool> Variables::add_settings_file() {
-  const std::string path = environment_(kSettingsFileVariable).value_or(kClientSettingsPath);
-  std::error_code unknown;
-  if (!std::filesystem::is_regular_file(path, unknown)) return false;
+Result<void> Variables::add_settings_file() {
+  const bool has_endpoints = !value("CONCLAVE_ENDPOINTS").empty();
+  if (has_endpoints && (environment_("CONCLAVE_NAMESPACE") || is_overridden("CONCLAVE_NAMESPACE")))
+    return {};
+  const std::optional<std::string> named = environment_(kSettingsFileVariable);
+  const std::string path = named.value_or(kClientSettingsPath);
+  std::error_code failure;
+  const auto type = std::filesystem::symlink_status(path, failure).type();
+  const bool is_absent = named ? counts_as_unset(path) || path == "/dev/null"
+                               : type == std::filesystem::file_type::not_found;
+  if (is_absent) return has_endpoints ? Result<void>() : check_default_address_is_meant();
+  // A service's own user is given endpoints because the machine's file may be private.
+  if (has_endpoints && !named && ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 &&
+      errno == EACCES) {
+    return {};
+  }
+  if (!std::filesystem::is_regular_file(path, failure)) {
+    const std::string reason =
+        failure ? read_failure_text(path, failure.value()) : "it is not a regular file";
+    return Error{Errc::io, printable((named ? kSettingsFileVariable + std::string(": ") : "") +
+                                     "cannot read " + path + ": " + reason)};
+  }
+  if (Result<void> read = read_settings(path); !read) return read;
+  if (!has_endpoints) {
+    if (!value("CONCLAVE_ENDPOINTS").empty()) return {};
+    return Error{Errc::io, path + " has no " + origin("CONCLAVE_ENDPOINTS")};
+  }
+  // Neither reading is safe to guess: the endpoints may be those of the file's cluster, or not.
+  const std::string key_namespace = value("CONCLAVE_NAMESPACE");
+  const std::string setting = origin("CONCLAVE_NAMESPACE") + " is " + shell_word(key_namespace);
+  from_file_.clear();
+  if (key_namespace.empty()) return {};
+  return Error{
+      Errc::invalid_argument,
+      printable(setting + ", but giving endpoints turns that file off; give the "
+                          "namespace too, as --namespace or CONCLAVE_NAMESPACE, or '' for none")};
+}
+
+// A server at the default address would grant locks that the named cluster knows nothing of.
+Result<void> Variables::check_default_address_is_meant() const {
+  for (const std::string other : {"ETCDCTL_ENDPOINTS", "ETCDCTL_ENDPOINT", "ETCDCTL_PEERS",
+                                  "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"}) {
+    const std::string list(trimmed(value(other)));
+    const auto has = [&list](const char* address) { return list.find(address) != list.npos; };
+    if (list.empty() || has("127.0.0.1:2379") || has("localhost:2379")) continue;
+    return Error{Errc::invalid_argument,
+                 other +
+                     " is set, but Conclave reads CONCLAVE_ENDPOINTS; set that variable to "
+                     "the same addresses, or to 127.0.0.1:2379 for this machine's server"};
+  }
+  return {};
+}
+
+Result<void> Variables::read_settings(const std::string& path) {
   const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, bytes.error().message};
   const std::string text = saved_text(*bytes);
   Result<std::vector<Assignment>> found = assignments_in(text, environment_);
   if (!found) return Error{Errc::io, path + ": " + found.error().message};
+  const bool needs_only_namespace = is_overridden("CONCLAVE_ENDPOINTS");
   for (Assignment& one : *found) {
-    if (is_overridden(one.name)) continue;
-    from_file_[one.name] = {std::move(one.value), path + ":" + std::to_string(one.line_number)};
+    std::string place = path + ":" + std::to_string(one.line_number);
+    std::string flaw = flaw_of_line(one, text);
+    const bool is_needed = std::ranges::count(setting_names(), one.name) > 0 &&
+                           !is_overridden(one.name) &&
+                           (!needs_only_namespace || one.name == "CONCLAVE_NAMESPACE");
+    if (flaw.empty() && is_needed && one.has_unset_variable) flaw = "uses an unset variable";
+    if (!flaw.empty()) return Error{Errc::io, printable(place.append(" ").append(flaw))};
+    if (is_needed) from_file_[one.name] = {std::move(one.value), std::move(place)};
   }
   if (const auto user = from_file_.find("CONCLAVE_USER"); user != from_file_.end()) {
     std::string& login = user->second.value;
     if (is_overridden("CONCLAVE_PASSWORD")) login = login.substr(0, login.find(':'));
   }
-  if (const std::string list = value("CONCLAVE_ENDPOINTS");
-      list.find_first_of("$`\"'") != std::string::npos) {
-    return Error{Errc::io,
-                 printable(origin("CONCLAVE_ENDPOINTS") +
-                           " has an unset variable, a command or an open quote: " + list)};
-  }
-  std::string complaint = path + " has no CONCLAVE_ENDPOINTS";
-  std::string advice;
-  int line_number = 0;
-  for (std::string_view line : split_at(text, '\n')) {
-    const std::string place = path + ":" + std::to_string(++line_number);
-    line = line.substr(0, line.find('#'));
-    const std::string_view name = line.substr(0, line.find('='));
-    const std::string invisible = invisible_character_in(name);
-    if (!invisible.empty() && name.find("CONCLAVE") != name.npos) {
-      warnings_.push_back((place + " is ignored, because it has ").append(invisible));
-      complaint += "; " + warnings_.back();
-    } else if (advice.empty() && line.find("ENDPOINT") != line.npos) {
-      advice = "; write " + place + " as CONCLAVE_ENDPOINTS=HOST:PORT";
-    }
-  }
-  // The default address may be another store, with other locks.
-  if (!value("CONCLAVE_ENDPOINTS").empty()) return true;
-  return Error{Errc::io, complaint + advice};
+  return {};
 }
 
 // A password belongs to its user, and a key to its certificate. A certificate names a user too,
@@ -75,6 +169,7 @@ bool Variables::is_overridden(const std::string& name) const {
   const auto is_set = [this](const std::string& variable) {
     return !counts_as_unset(environment_(variable).value_or(""));
   };
+  if (name == "CONCLAVE_NAMESPACE" && is_set(kNoNamespaceVariable)) return true;
   const bool is_password = name == "CONCLAVE_PASSWORD" || name == "CONCLAVE_PASSWORD_FILE";
   if (is_password && (is_set("CONCLAVE_USER") || is_set("CONCLAVE_PASSWORD") ||
                       is_set("CONCLAVE_PASSWORD_FILE"))) {

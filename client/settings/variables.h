@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "conclave/base/result.h"
 
@@ -17,6 +16,8 @@ namespace conclave::client {
 inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
 // Names another file in its place.
 inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
+// An empty variable counts as unset, so this one passes --namespace '' on to a child.
+inline constexpr char kNoNamespaceVariable[] = "CONCLAVE_NO_NAMESPACE";
 
 // Returns the name and the value of a line NAME=VALUE, as assignments_in() reads it. The name is
 // empty for a line that sets nothing, such as a comment.
@@ -26,6 +27,12 @@ std::pair<std::string, std::string> setting_of(std::string_view line);
 inline bool counts_as_unset(std::string_view value) {
   return value.empty() || value == "\r";
 }
+
+// A boolean may be spelled as Go's flags allow.
+std::optional<bool> parse_boolean(std::string_view text);
+
+// Refuses a namespace for which is_bare_namespace() is true. `origin` says what has set it.
+Error bare_namespace_error(const std::string& origin, const std::string& key_namespace);
 
 // Returns a variable of this process. No other thread may change the environment meanwhile.
 std::optional<std::string> process_variable(const std::string& name);
@@ -39,17 +46,16 @@ class Variables {
 
   explicit Variables(Reader environment) : environment_(std::move(environment)) {}
 
-  // Reads the settings file, and returns false if there is none. Call this only if the user has
-  // given no endpoints, so that the file's credentials go to no other cluster.
-  // Errors: io: the file cannot be read, or has no endpoints.
-  Result<bool> add_settings_file();
+  // Reads the settings file, if there is one. If the environment has endpoints, it takes nothing
+  // from the file, so that the file's credentials go to no other cluster.
+  // Errors: io: the file is missing, cannot be read, has a line that is not understood, or has no
+  // endpoints. invalid_argument: the environment leaves open which cluster or namespace is meant.
+  Result<void> add_settings_file();
 
   // Empty if the variable is not set.
   std::string value(const std::string& name) const;
   // Names the variable in a message: "CONCLAVE_KEY", or "CONCLAVE_KEY (FILE:LINE)".
   std::string origin(const std::string& name) const;
-  // The lines of the settings file that look like a setting, but are ignored.
-  const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
   struct Setting {
@@ -57,11 +63,12 @@ class Variables {
     std::string place;  // FILE:LINE
   };
 
+  Result<void> read_settings(const std::string& path);
+  Result<void> check_default_address_is_meant() const;
   bool is_overridden(const std::string& name) const;
 
   Reader environment_;
   std::map<std::string, Setting> from_file_;  // only the variables that the environment lacks
-  std::vector<std::string> warnings_;
 };
 
 }  // namespace conclave::client

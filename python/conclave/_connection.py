@@ -33,6 +33,7 @@ def connect(
     program: str | os.PathLike[str] | None = None,
     namespace: str | None = None,
     auto_sync_interval: float | None = None,
+    bare_namespace: bool = False,
 ) -> Connection:
     """Returns at once. The first call starts the child process, which then connects.
 
@@ -41,6 +42,7 @@ def connect(
     get its locks after `ttl`. `program` is the path of `conclave`.
 
     namespace: a prefix such as "/team-a/", which is put before all keys. "" means none.
+    bare_namespace: accept a namespace such as "/app", although it contains the keys of "/app2/".
     auto_sync_interval: how often to ask for the members, which are used if the endpoints fail.
     """
     environment = dict(os.environ)
@@ -56,6 +58,8 @@ def connect(
     for name, text in texts.items():
         if text is not None:
             environment[f"CONCLAVE_{name}"] = text
+    if bare_namespace:
+        environment["CONCLAVE_BARE_NAMESPACE"] = "true"
     for name, seconds in {
         "COMMAND_TIMEOUT": command_timeout,
         "DIAL_TIMEOUT": dial_timeout,
@@ -64,7 +68,7 @@ def connect(
         if seconds is not None:
             environment[f"CONCLAVE_{name}"] = f"{milliseconds(name.lower(), seconds)}ms"
     files = {"CACERT": cacert, "CERT": cert, "KEY": key, "PASSWORD_FILE": password_file}
-    for name, path in files.items():
+    for name, path in (*files.items(), ("SETTINGS_FILE", None)):
         # A child may be started after this process has changed its directory.
         if path := path or environment.get(f"CONCLAVE_{name}"):
             environment[f"CONCLAVE_{name}"] = os.path.abspath(path)

@@ -22,6 +22,9 @@ SETTINGS = tuple(
     for name in ("ENDPOINTS", "CACERT", "CERT", "KEY", "USER", "PASSWORD", "PASSWORD_FILE")
 )
 
+# The machine's settings file is about another cluster.
+_NO_FILE = {"CONCLAVE_SETTINGS_FILE": os.devnull}
+
 _START_TIMEOUT_S = 60
 
 _private_endpoints: set[str] = set()
@@ -43,7 +46,9 @@ class Server:
 
     def connect(self, *, ttl: float = 10, namespace: str | None = None) -> Connection:
         """A further connection, for example to play a second process."""
-        return connect(self.endpoint, ttl=ttl, namespace=namespace)
+        connection = connect(self.endpoint, ttl=ttl, namespace=namespace, bare_namespace=True)
+        connection._link._environment = {**connection._link._environment, **_NO_FILE}
+        return connection
 
     @contextmanager
     def as_default(self) -> Iterator[None]:
@@ -53,19 +58,22 @@ class Server:
         cluster they name. Only those to another Server stay as they are. Each keeps the
         namespace that it got as an argument or from CONCLAVE_NAMESPACE.
         """
-        saved = {name: os.environ.pop(name) for name in SETTINGS if name in os.environ}
-        os.environ["CONCLAVE_ENDPOINTS"] = self.endpoint
+        names = (*SETTINGS, *_NO_FILE)
+        saved = {name: os.environ.pop(name) for name in names if name in os.environ}
+        os.environ.update(_NO_FILE, CONCLAVE_ENDPOINTS=self.endpoint)
         replaced = [
             (link, link.stand_in)
             for link in all_links
             if link._environment.get("CONCLAVE_ENDPOINTS") not in _private_endpoints
         ]
         for link, _ in replaced:
-            link.stand_in = Link(link._command, dict(os.environ))
+            bare = link._environment.get("CONCLAVE_BARE_NAMESPACE", "")
+            link.stand_in = Link(link._command, dict(os.environ, CONCLAVE_BARE_NAMESPACE=bare))
         try:
             yield
         finally:
-            os.environ.pop("CONCLAVE_ENDPOINTS", None)
+            for name in ("CONCLAVE_ENDPOINTS", *_NO_FILE):
+                os.environ.pop(name, None)
             os.environ.update(saved)
             for link, former in replaced:
                 if link.stand_in:

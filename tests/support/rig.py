@@ -15,6 +15,10 @@ from processes import kill_all_working_in
 BIN = pathlib.Path(os.environ["CONCLAVE_BIN"])
 PEERS = pathlib.Path(os.environ["CONCLAVE_PEERS"])
 Process = subprocess.Popen[bytes]
+# Flags with one value, for which some rig has a default.
+RIG_FLAGS = ("--endpoints", "--command-timeout", "--dial-timeout", "--ttl", "--timeout", "--id", "--state-dir", "--listen", "--register",
+             "--check-interval", "--check-timeout", "--on-leader", "--on-follower", "--on-demote", "--priority-from", "--max-lag",
+             "--drain-time", "--until", "--retries", "--retry-pause")
 
 
 def get(port: int, path: str, method: str = "GET", body: bytes | None = None) -> tuple[int, str, str]:
@@ -66,13 +70,23 @@ class Rig(unittest.TestCase):
         return process
 
     def conclave(self, *words: object) -> Process:
-        return self.start(BIN / "conclave", "--endpoints", self.endpoints, *words)
+        return self.start(BIN / "conclave", *self.with_endpoints(words))
+
+    def with_endpoints(self, words: tuple[object, ...]) -> list[object]:
+        """The command refuses two values for a flag, so a test's own value replaces that of its rig."""
+        line = ["--endpoints", self.endpoints, *words]
+        for flag in RIG_FLAGS:
+            own = line[:line.index("--")] if "--" in line else line
+            places = [at for at, word in enumerate(own) if str(word).partition("=")[0] == flag]
+            for at in reversed(places[:-1]):
+                del line[at:at + (2 if line[at] == flag else 1)]
+        return line
 
     def do(self, *words: object) -> None:
         self.assertEqual(self.conclave(*words).wait(), 0, self.recent())
 
     def output(self, *words: object) -> str:
-        process = self.start(BIN / "conclave", "--endpoints", self.endpoints, *words, output="output")
+        process = self.start(BIN / "conclave", *self.with_endpoints(words), output="output")
         self.assertEqual(process.wait(), 0, self.recent())
         return (self.folder / "output").read_text()
 

@@ -1,8 +1,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <span>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "conclave/base/os/program_start.h"
@@ -33,11 +35,20 @@ std::span<char> command_line(int argc, char** argv) {
 // Every program that we start inherits these, so a `conclave` in a hook works on the same keys.
 void export_inherited_flags(const conclave::cli::Arguments& arguments) {
   using namespace conclave::cli;  // NOLINT: the command's own main
-  for (const FlagId flag : {FlagId(kNamespaceFlag), FlagId(kAutoSyncIntervalFlag)}) {
-    if (!arguments.has(flag)) continue;
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): one thread yet
-    ::setenv(variable_of(flag).c_str(), arguments.raw_text(flag).c_str(), 1);
+  const auto set = [](const std::string& name, const std::string& value) {
+    ::setenv(name.c_str(), value.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): one thread yet
+  };
+  for (const FlagId flag :
+       {FlagId(kNamespaceFlag), FlagId(kBareNamespaceFlag), FlagId(kAutoSyncIntervalFlag)}) {
+    if (arguments.has(flag)) set(variable_of(flag), arguments.raw_text(flag));
   }
+  if (arguments.has(kNamespaceFlag) && arguments.get(kNamespaceFlag).empty())
+    set(conclave::client::kNoNamespaceVariable, "true");
+  // The program may change its directory.
+  const std::string file = process_variable(conclave::client::kSettingsFileVariable).value_or("");
+  std::error_code missing;
+  if (std::filesystem::is_regular_file(file, missing))
+    set(conclave::client::kSettingsFileVariable, std::filesystem::absolute(file, missing));
 }
 
 }  // namespace
@@ -85,7 +96,7 @@ int main(int argc, char** argv) {
   conclave::explain_remarks_with(take_explanation);
   // `setup` finds its cluster in its own files, and `completion` runs while the user types.
   if (!arguments->verb->name.starts_with("setup ") && arguments->verb->name != "completion") {
-    comment_on_connecting(*arguments, default_address_warnings(*arguments, process_variable));
+    comment_on_connecting(*arguments);
   }
   for (const std::string& warning : arguments->warnings) say("warning: " + warning);
   for (const std::string& hint : likely_mistakes(*arguments)) say("hint: " + hint);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/tls/common_name.h"
@@ -82,6 +83,8 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
   settings.insert(
       {{"CONCLAVE_USER", ""}, {"CONCLAVE_PASSWORD", ""}, {"CONCLAVE_PASSWORD_FILE", ""}});
   if (bundle.key_namespace) settings[kNamespaceSetting] = *bundle.key_namespace;
+  if (is_bare_namespace(bundle.key_namespace.value_or("")))
+    settings["CONCLAVE_BARE_NAMESPACE"] = "true";
   const auto with_ours = [&](const std::string& text) {
     // The operator's own interval stays. So does the lack of one at a renewal: the operator may
     // have removed the line, or the workstation may no longer have had the former bundle.

@@ -1,6 +1,7 @@
 #include "conclave/base/text/key_namespace.h"
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "conclave/base/bytes.h"
@@ -30,6 +31,13 @@ std::string namespace_tag(std::string_view key_namespace) {
   return tag + "-" + hex(digest_of(key_namespace));
 }
 
+bool is_bare_namespace(std::string_view key_namespace) {
+  if (key_namespace.empty()) return false;
+  // Beyond ASCII, nearly every character is a letter.
+  const auto last = static_cast<unsigned char>(key_namespace.back());
+  return last >= 0x80 || std::isalnum(last) != 0;
+}
+
 void set_namespace_of_advice(std::string key_namespace) {
   namespace_of_advice = std::move(key_namespace);
 }
@@ -40,7 +48,10 @@ std::string advised_command(std::string_view verb, const std::vector<std::string
   if (!key_namespace.empty()) chosen = key_namespace;
   std::string command = "conclave";
   // Roles belong to the whole cluster.
-  if (chosen && !verb.starts_with("role ")) command += flag_text({"--namespace", chosen});
+  if (chosen && !verb.starts_with("role ")) {
+    command += flag_text({"--namespace", chosen});
+    if (is_bare_namespace(*chosen)) command += " --bare-namespace";
+  }
   command.append(" ").append(verb);
   std::string operand_words;
   for (const std::string& operand : operands) operand_words += " " + shell_word(operand);

@@ -12,6 +12,9 @@ namespace conclave {
 // by it, so it must never change.
 std::string namespace_tag(std::string_view key_namespace);
 
+// Whether it ends in a letter or a digit, and so contains its neighbours: "/app" has "/app2/".
+bool is_bare_namespace(std::string_view key_namespace);
+
 // For a program that works in one namespace. Call it before any thread starts.
 void set_namespace_of_advice(std::string key_namespace);
 

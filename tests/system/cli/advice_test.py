@@ -135,12 +135,12 @@ class Advice(Rig):
         name = "a no-break space (U+00A0)"
         self.assertIn(name, self.said("lock a --ttl\u00a05 -- true", 123))
         endpoints = f"CONCLAVE_ENDPOINTS={self.endpoints}\n"
-        for text, status, line in (f"export\u00a0{endpoints}", 1, 1), (f"{endpoints}\u00a0CONCLAVE_NAMESPACE=a\n", 0, 2):
+        for text, status, line in (f"export\u00a0{endpoints}", 1, 1), (f"{endpoints}\u00a0CONCLAVE_NAMESPACE=a\n", 1, 2):
             (self.folder / "settings").write_text(text, encoding="utf-8")
             done = subprocess.run([BIN / "conclave", "get", "a"], cwd=self.folder, env={"CONCLAVE_SETTINGS_FILE": "settings"},
                                   capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual(done.returncode, status, done.stderr)
-            self.assertIn(f"settings:{line} is ignored, because it has {name}", done.stderr)
+            self.assertIn(f"settings:{line} has {name}", done.stderr)
 
     def test_tls_to_a_plain_server(self) -> None:
         self.endpoints = "https://" + self.endpoints

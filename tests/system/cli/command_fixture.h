@@ -36,7 +36,7 @@ class CommandTest : public ::testing::Test {
   }
 
   Process& start(const std::string& program, Words words) {
-    // A second --endpoints would add a warning to the output.
+    // A second --endpoints would be refused.
     const bool has_endpoints =
         std::any_of(words.begin(), std::find(words.begin(), words.end(), "--"),
                     [](const std::string& word) { return word.starts_with("--endpoints"); });

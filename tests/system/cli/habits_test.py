@@ -51,9 +51,9 @@ class Habits(Rig):
         self.start_store(BIN / "conclaved")
         self.assertIn("nothing was run", self.in_pipe("lock backup touch ran -h db1", 123))
         for line in "lock backup --list -- touch ran", "elect db --list -- touch ran":
-            self.assertIn('"touch" is not started', self.in_pipe(line, 0))
+            self.assertIn("runs no COMMAND: touch", self.in_pipe(line, 123))
+        self.assertIn("conclave lock backup --ttl 30 -- touch ran", self.in_pipe("lock backup touch ran --ttl 30", 123))
         self.assertFalse((self.folder / "ran").exists())
-        self.assertRegex(self.in_pipe("lock backup echo ran --ttl 30", 0), "^ran\nconclave: warning: --ttl is read by conclave")
 
     def test_help_after_a_word_too_many(self) -> None:
         self.start_store(BIN / "conclaved")

@@ -24,7 +24,7 @@ class OnStore(Rig):
         self.shell("conclave setup client app --for 'lock deploy' --command-timeout 60s")
 
     def shell(self, line: str, status: int = 0) -> subprocess.CompletedProcess[str]:
-        variables = {"PATH": f"{BIN}:/usr/bin:/bin", "HOME": str(self.folder), "CONCLAVE_SETTINGS_FILE": f"{self.folder}/none"}
+        variables = {"PATH": f"{BIN}:/usr/bin:/bin", "HOME": str(self.folder), "CONCLAVE_SETTINGS_FILE": "/dev/null"}
         done = subprocess.run(line, shell=True, cwd=self.folder, env=variables, text=True, capture_output=True, timeout=120, check=False)
         self.assertEqual(done.returncode, status, f"{line}\n{done.stderr}\n{self.recent()}")
         return done
@@ -45,8 +45,9 @@ class OnStore(Rig):
         return json.loads(self.shell(f"curl -sS {TLS} {flags} {url} -d '{json.dumps(body)}'").stdout)
 
     def test_passwd_warns_only_if_the_login_stays_refused(self) -> None:
-        self.assertIn("discards the given password", self.admin("conclave user add bob:unused --no-password").stderr)
-        self.assertEqual(self.admin("conclave user add cyd --no-password").stderr, "")
+        self.assertIn("exclude each other", self.admin("conclave user add bob:unused --no-password", 123).stderr)
+        self.assertIn("both give a password", self.admin("conclave user add bob:a --new-user-password b", 123).stderr)
+        self.assertEqual(self.admin("conclave user add bob --no-password").stderr, "")
         for user, role in [("root", "root\n"), ("app", "ROLE (conclave user get app"), ("bob", "ROLE (conclave user get bob")]:
             self.assertIn(CURE + role, self.passwd(user, "new"))
             self.assertIn("authentication failed", self.admin(f"conclave --user {user}:new get x", 1).stderr)

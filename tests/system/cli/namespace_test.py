@@ -156,18 +156,32 @@ class OneHost(NamespaceRig):
     def test_a_namespace_that_only_looks_right_is_refused(self) -> None:
         self.assertIn("CONCLAVE_NAMESPACE must not", self.ask("lock", "x", "--", "true", status=123, CONCLAVE_NAMESPACE=A + " "))
 
-    def test_it_warns_if_the_files_namespace_is_dropped(self) -> None:
+    def test_the_files_namespace_is_never_dropped_unasked(self) -> None:
         (self.folder / "settings").write_text(f"CONCLAVE_ENDPOINTS={self.endpoints}\nCONCLAVE_NAMESPACE={A}\n")
 
-        def said(*words: str) -> str:
-            return self.ask(*words, CONCLAVE_SETTINGS_FILE="settings", CONCLAVE_ENDPOINTS="")
+        def said(line: str, status: int = 0) -> str:
+            return self.ask(*shlex.split(line), status=status, CONCLAVE_SETTINGS_FILE="settings", CONCLAVE_ENDPOINTS="")
 
-        self.assertEqual(said("put", "k", "v"), "OK\n")
-        self.assertEqual(self.keys(), [f"{A}k"])
-        self.assertRegex(said("--endpoints", self.endpoints, "get", "k"), f"^conclave: warning: .*settings:2. is {A}, but --endpoints")
-        self.assertIn("COMMAND does not inherit", said("--namespace", "", "lock", "x", "--", "true"))
-        for words in ("--namespace", B, "get", "k"), ("--namespace", "", "get", "k"), ("member", "list"):
-            self.assertNotIn("warning", said("--endpoints", self.endpoints, *words))
+        there = f"--endpoints {self.endpoints}"
+        self.assertEqual(said("lock x -- sh -c 'cd / && conclave put k v'"), "OK\n")
+        for line in "put dropped v", "lock x -- true":
+            self.assertRegex(said(f"{there} {line}", 123), f"settings:2. is {A}, but giving endpoints")
+        said("--namespace '' lock x -- conclave put child v")
+        said(f"{there} --namespace '' lock x -- conclave lock y -- conclave put grandchild v")
+        said(f"--namespace '' lock x -- conclave --namespace {B} lock y -- conclave put k v")
+        self.assertEqual(self.keys(), [f"{A}k", f"{B}k", "child", "grandchild"])
+        for line in "member list", "user list", "snapshot save backup":
+            said(f"{there} {line}")
+
+    def test_a_bare_namespace_must_be_chosen(self) -> None:
+        self.inside("/app2/", "put k v")
+        self.assertIn("--bare-namespace", self.inside("/app", "del --prefix ''", 123))
+        self.inside("/app", "--bare-namespace semaphore s --limit 1 --id h -- sh -c 'conclave checkpoint put a && conclave put k v'")
+        self.assertLessEqual({"/app2/k", "/appk"}, set(self.keys()))
+        self.inside("/app", "--bare-namespace put job/stray v")
+        advice = re.search("free them with: (conclave .*)", self.inside("/app", "--bare-namespace lock --list job"))
+        self.ask("lock", "paste", "--", "sh", "-c", advice[1])
+        self.assertNotIn("/appjob/stray", self.keys())
 
     def test_a_checkpoint_stays_with_its_permit(self) -> None:
         for name, flags in ("s", ""), ("p", "--durable --pinned --state-dir state"):

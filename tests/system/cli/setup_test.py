@@ -21,7 +21,7 @@ def is_ready(metrics_port: int) -> bool:
 class SetupRig(Rig):
     def run_line(self, line: str, status: int = 0, machine: str = "nowhere") -> str:
         variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.folder), "LSAN_OPTIONS": os.environ.get("LSAN_OPTIONS", ""),
-                     "CONCLAVE_SETTINGS_FILE": f"{self.folder}/{machine}/etc/conclave/connection.conf"}
+                     "CONCLAVE_SETTINGS_FILE": os.devnull if machine == "nowhere" else f"{self.folder}/{machine}/etc/conclave/connection.conf"}
         done = subprocess.run(line, shell=True, cwd=self.folder, env=variables, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, status, f"{line}\n{done.stdout}\n{self.recent()}")
         return done.stdout

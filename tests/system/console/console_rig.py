@@ -57,7 +57,7 @@ class ConsoleRig(Rig):
             self.store_call("kv/txn", {"success": puts[first:first + 128]})
 
     def status(self, *flags: object) -> tuple[int, Any]:
-        code = self.start(BIN / "conclave", "--endpoints", self.endpoints, "status", "-w", "json", *flags,
+        code = self.start(BIN / "conclave", *self.with_endpoints(("status", "-w", "json", *flags)),
                           output="status").wait()
         return code, json.loads((self.folder / "status").read_text() or "null")
 

@@ -25,7 +25,7 @@ class StatusRig(Rig):
     program: pathlib.Path = BIN / "conclaved"
 
     def run_conclave(self, *words: object) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([BIN / "conclave", "--endpoints", self.endpoints, *map(str, words)], cwd=self.folder,
+        return subprocess.run([BIN / "conclave", *map(str, self.with_endpoints(words))], cwd=self.folder,
                               capture_output=True, text=True, timeout=120, check=False)
 
     def status(self, *flags: object) -> Any:

@@ -85,7 +85,7 @@ def run(test: Callable[[], None]) -> NoReturn:
         LOGS.mkdir(parents=True)
         mount("-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
         (ROOT / "home").mkdir(parents=True)
-        os.environ.update(HOME=str(ROOT / "home"), CONCLAVE_SETTINGS_FILE=str(ROOT / "no-settings"))
+        os.environ.update(HOME=str(ROOT / "home"), CONCLAVE_SETTINGS_FILE=os.devnull)
         network.create_switch()
         in_background(test).join()
         say("passed")

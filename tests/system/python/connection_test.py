@@ -1,5 +1,6 @@
 """A connection's namespace, and changes of its endpoints."""
 import asyncio
+import importlib
 import os
 import pickle
 import signal
@@ -19,16 +20,30 @@ class Connection(PythonRig):
                 self.assertEqual(cache.view()["key"], f"in {prefix}".encode())
         del os.environ["CONCLAVE_NAMESPACE"]
 
-    def test_a_dropped_namespace_is_logged(self) -> None:
+    def test_settings_that_leave_the_keys_in_doubt_are_refused(self) -> None:
+        os.environ["CONCLAVE_SETTINGS_FILE"] = str(self.folder / "settings")
+        self.assertRaisesRegex(conclave.Error, "cannot read", self.connect().get, "key")
+        for text, complaint in ("CONCLAVE_NAMESPACE: /a/\n", "settings:1 is not"), ("CONCLAVE_NAMESPACE=/a/\n", "is /a/, but"):
+            (self.folder / "settings").write_text(text)
+            self.assertRaisesRegex(conclave.Error, complaint, self.connect().get, "key")
+        self.assertRaisesRegex(conclave.Error, "bare_namespace", self.connect(namespace="/a").get, "key")
+        self.connect(namespace="/a", bare_namespace=True).put("key", "value")
+        self.assertEqual(self.connect(namespace="").get("/akey"), b"value")
+
+    def test_a_private_server_ignores_the_machines_namespace(self) -> None:
         (self.folder / "settings").write_text("CONCLAVE_NAMESPACE=/a/\n")
         os.environ["CONCLAVE_SETTINGS_FILE"] = str(self.folder / "settings")
-        self.connect().get("key")
-        self.until("the warning", lambda: "no namespace is used" in self.recent())
+        bare = self.connect(namespace="/b", bare_namespace=True)
+        testing = importlib.import_module("conclave.testing")
+        with testing.Server() as server, server.connect() as own, server.as_default(), conclave.connect() as default:
+            bare.put("key", "value")
+            self.assertEqual([own.get("/bkey"), default.get("/bkey")], [b"value", b"value"])
+        self.assertEqual(os.environ["CONCLAVE_SETTINGS_FILE"], str(self.folder / "settings"))
 
     def test_new_endpoints_outlast_the_child_and_keep_the_settings_file(self) -> None:
         (self.folder / "settings").write_text(f"CONCLAVE_ENDPOINTS=127.0.0.1:{self.port()}\nCONCLAVE_NAMESPACE=/a/\n")
         os.environ.update(CONCLAVE_SETTINGS_FILE=str(self.folder / "settings"), CONCLAVE_ENDPOINTS="")
-        self.do("put", "/a/key", "value")
+        self.do("--namespace", "", "put", "/a/key", "value")
         c = self.connect(command_timeout=60, auto_sync_interval=30)
         asyncio.run(c.set_endpoints_async([self.endpoints]))
         with c.lock("deploy") as lock:

@@ -41,7 +41,7 @@ class PythonRig(Rig):
         self.until("the end of all keys", lambda: not self.leased_keys())
 
     def leased_keys(self) -> bool:
-        return '"lease":' in self.output("get", "", "--prefix", "-w", "json").replace('"lease":0', "")
+        return '"lease":' in self.output("--namespace", "", "get", "", "--prefix", "-w", "json").replace('"lease":0', "")
 
     def children(self, parent: int | None = None) -> list[int]:
         """The running processes `conclave pipe` of this test."""

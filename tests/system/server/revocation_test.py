@@ -30,7 +30,7 @@ class Site(Rig):
 
     def attempt(self, line, machine=None):
         variables = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.folder), "LSAN_OPTIONS": os.environ.get("LSAN_OPTIONS", ""),
-                     "CONCLAVE_SETTINGS_FILE": f"{self.folder}/{machine}/etc/conclave/connection.conf"}
+                     "CONCLAVE_SETTINGS_FILE": f"{self.folder}/{machine}/etc/conclave/connection.conf" if machine else os.devnull}
         return subprocess.run(line, shell=True, cwd=self.folder, env=variables, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
     def shell(self, line, status=0, machine=None):

@@ -1,6 +1,7 @@
 // Command lines and variables that people bring along from flock, etcdctl, kubectl and Consul.
 
 #include <algorithm>
+#include <fstream>
 #include <map>
 #include <optional>
 #include <sstream>
@@ -11,13 +12,14 @@
 #include <gtest/gtest.h>
 
 #include "conclave/cli/args/parse.h"
-#include "conclave/cli/args/unread_variables.h"
+#include "conclave/cli/args/settings.h"
 #include "conclave/cli/verbs/verb_table.h"
+
+#include "tests/support/fresh_directory.h"
 
 namespace conclave::cli {
 namespace {
 
-using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 using testing::Not;
@@ -29,19 +31,24 @@ class HabitsTest : public testing::Test {
                                                 "watch a b",   "register a b", "rollout run a",
                                                 "semaphore a", "tasks work a"};
 
-  Result<Arguments> parse(const std::string& line) const {
+  static std::vector<std::string> words_of(const std::string& line) {
     std::vector<std::string> words;
     std::istringstream in(line);
     for (std::string word; in >> word;) words.push_back(word);
-    return parse_arguments(words, all_verbs(), environment());
+    return words;
+  }
+  Result<Arguments> parse(const std::string& line) const {
+    return parse_arguments(words_of(line), all_verbs(), environment());
   }
   std::string complaint(const std::string& line) const {
     const auto arguments = parse(line);
     if (!arguments) return arguments.error().message;
     return arguments->help_error.value_or(Error{Errc::refused, "none"}).message;
   }
-  std::vector<std::string> address_warnings(const std::string& line) const {
-    return default_address_warnings(parse(line).value(), environment());
+  std::string settings_complaint(const std::string& line) const {
+    const auto arguments = parse_with_settings(words_of(line), all_verbs(), environment());
+    if (!arguments) return arguments.error().message;
+    return arguments->settings_error.value_or(Error{Errc::refused, "none"}).message;
   }
   Environment environment() const {
     return [this](const std::string& name) {
@@ -53,7 +60,7 @@ class HabitsTest : public testing::Test {
   std::map<std::string, std::string> variables_;
 };
 
-TEST_F(HabitsTest, NoFlagAfterTheProgramVanishesSilently) {
+TEST_F(HabitsTest, EveryFlagOfOursAfterTheProgramIsRefused) {
   ASSERT_EQ(std::ranges::count(all_verbs(), true, &Verb::takes_command), std::ssize(kBeginnings));
   for (const std::string beginning : kBeginnings) {
     const Verb& verb = *parse(beginning).value().verb;
@@ -64,13 +71,7 @@ TEST_F(HabitsTest, NoFlagAfterTheProgramVanishesSilently) {
       if (flag.letter != 0) spellings.push_back({'-', flag.letter});
       for (const std::string& spelling : spellings) {
         const std::string line = std::string(beginning).append(" job ").append(spelling) + " 1";
-        const auto arguments = parse(line);
-        if (!arguments) {
-          EXPECT_THAT(arguments.error().message, HasSubstr("go after --")) << line;
-          continue;
-        }
-        EXPECT_TRUE(!flag.acts_on_existing || flag.runs_command) << line;
-        EXPECT_THAT(arguments->warnings, testing::Contains(HasSubstr(dashed(flag)))) << line;
+        EXPECT_THAT(complaint(line), HasSubstr("go after --")) << line;
       }
     }
   }
@@ -102,14 +103,17 @@ TEST_F(HabitsTest, TheHelpIsPrintedWhereverItIsAskedFor) {
   }
 }
 
-TEST_F(HabitsTest, OurFlagsAfterTheProgramKeepTheirMeaning) {
-  const Arguments last = parse("lock a job now --ttl 30").value();
-  EXPECT_THAT(last.command, ElementsAre("job", "now"));
-  EXPECT_EQ(last.get(kTtlFlag), std::chrono::seconds(30));
-  EXPECT_THAT(last.warnings, ElementsAre(HasSubstr("--ttl is read by conclave")));
-  EXPECT_THAT(parse("lock a git checkout -- file").value().warnings,
-              ElementsAre(HasSubstr("-- is read by conclave, and is not passed to \"git\"")));
-  EXPECT_EQ(complaint("semaphore a job --durable --resume"), "none");
+TEST_F(HabitsTest, TheRefusalShowsBothReadings) {
+  const auto shows = [](const std::string& theirs, const std::string& ours) {
+    return testing::EndsWith("\n  for the command: conclave " + theirs +
+                             "\n  for conclave:    conclave " + ours);
+  };
+  EXPECT_THAT(complaint("lock -q a job now --ttl 30 x"),
+              shows("lock -q a -- job now --ttl 30 x", "lock -q a --ttl 30 -- job now x"));
+  EXPECT_THAT(complaint("lock a git checkout -- file"),
+              shows("lock a -- git checkout -- file", "lock a -- git checkout file"));
+  EXPECT_THAT(complaint("lock a --user ann:secret job --password=secret"),
+              Not(HasSubstr("secret")));
   for (const char* line : {"lock a --ttl 30 job now", "-w json lock -q a -- job --ttl 30",
                            "lock a --label -h job", "elect a b --ttl 30", "get a b --prefix=0"}) {
     EXPECT_THAT(parse(line).value().warnings, IsEmpty()) << line;
@@ -135,7 +139,7 @@ TEST_F(HabitsTest, TheWordsOfOtherToolsGetAPointer) {
   for (const auto& [line, pointer] : pointers) {
     EXPECT_THAT(complaint(line), HasSubstr(pointer)) << line;
   }
-  EXPECT_THAT(parse("lock -w 5 a job").value().warnings, ElementsAre(HasSubstr("--timeout 5")));
+  EXPECT_THAT(complaint("lock -w 5 a job"), HasSubstr("--timeout 5"));
   EXPECT_THAT(parse("status -w json").value().warnings, IsEmpty());
   EXPECT_THAT(parse("discover web -w addr").value().warnings, IsEmpty());
   for (const char* line : {"lock a head -n 1", "lock a sh -c job", "lock a curl -o file"}) {
@@ -143,34 +147,80 @@ TEST_F(HabitsTest, TheWordsOfOtherToolsGetAPointer) {
   }
 }
 
-TEST_F(HabitsTest, EtcdctlsVariablesGetAWarningUnlessAClusterIsNamed) {
-  for (const std::string name :
-       {"ENDPOINTS", "ENDPOINT", "DISCOVERY_SRV", "CACERT", "CERT", "KEY", "USER", "PASSWORD"}) {
-    variables_ = {{"ETCDCTL_" + name, "1"}};
-    EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("ETCDCTL_" + name + " is set")));
-    EXPECT_THAT(address_warnings("lock a --endpoints h:1"), IsEmpty());
+TEST_F(HabitsTest, AWordWithoutEffectIsRefused) {
+  for (const char* line :
+       {"lock a --list --ttl 5", "lock a --list --timeout 5", "lock a --break 3 --label x",
+        "once a --retire --every 1h", "semaphore a --freeze --zone z", "elect a --leader --ttl 5",
+        "semaphore a --status --resume", "render nginx --show --service web"}) {
+    EXPECT_THAT(complaint(line), HasSubstr("has no effect with")) << line;
   }
-  variables_ = {{"ETCDCTL_PASSWORD", "secret"}};
-  EXPECT_THAT(address_warnings("lock a"), ElementsAre(Not(HasSubstr("secret"))));
-  for (const char* same : {"http://127.0.0.1:2379", "http://127.0.0.1:2379/", "localhost:2379"}) {
-    variables_ = {{"ETCDCTL_API", "3"},
-                  {"ETCDCTL_ENDPOINTS", same},
-                  {"ETCDCTL_COMMAND_TIMEOUT", "30s"},
-                  {"ETCDCTL_WRITE_OUT", "json"}};
-    EXPECT_THAT(address_warnings("lock a"), IsEmpty());
+  for (const char* line :
+       {"lock a --list -- job", "lock a --break 3 -- job", "elect a --list -- job"}) {
+    EXPECT_THAT(complaint(line), HasSubstr("runs no COMMAND")) << line;
+  }
+  for (const char* line :
+       {"get a --count-only --keys-only", "render nginx out --show",
+        "render nginx out --once --wait 1s", "override a b --clear --reason r"}) {
+    EXPECT_THAT(complaint(line), HasSubstr("exclude each other")) << line;
+  }
+  for (const char* line :
+       {"elect a --step-down --timeout 5 --force", "semaphore a --status --watch",
+        "semaphore a --set-limit 5% --fleet 9", "elect a --list --database redis"}) {
+    EXPECT_EQ(complaint(line), "none") << line;
+  }
+  variables_ = {{"CONCLAVE_SETTINGS_FILE", ""}};
+  EXPECT_EQ(settings_complaint("get a --password x"), "--password needs --user");
+}
+
+TEST_F(HabitsTest, NoVerbTakesASurplusArgumentOrTwoValuesForAFlag) {
+  for (const Verb& verb : all_verbs()) {
+    const std::string name(verb.name);
+    if (!verb.takes_command && !verb.operands.ends_with("…]")) {
+      EXPECT_THAT(complaint(name + " a b c d e"), HasSubstr("unexpected argument")) << name;
+    }
+    for (const Flag& flag : verb.flags) {
+      const std::string line = name + " " + dashed(flag) + "=0 " + dashed(flag) + "=1";
+      if (flag.is_list) continue;
+      const bool is_preset = flag.name == "copy" || line.starts_with("tasks work --kill-after") ||
+                             line.starts_with("tasks work --exit-after-failures");
+      EXPECT_NE(complaint(line).find("more than once") != std::string::npos, is_preset) << line;
+    }
   }
 }
 
-TEST_F(HabitsTest, ASettingsFileThatIsNotUsedGetsAWarning) {
+TEST_F(HabitsTest, AMissingSettingsFileStopsWhateverConnects) {
   variables_ = {{"CONCLAVE_SETTINGS_FILE", "/dev/null/missing"}};
-  EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("missing, which cannot be read")));
-  EXPECT_THAT(address_warnings("lock a --endpoints h:1"), IsEmpty());
-  variables_ = {{"CONCLAVE_SETTINGS_FILE", "/proc/self"}};
-  EXPECT_THAT(address_warnings("lock a"), ElementsAre(HasSubstr("is not a regular file")));
-  for (const char* off : {"", "/dev/null"}) {
-    variables_ = {{"CONCLAVE_SETTINGS_FILE", off}};
-    EXPECT_THAT(address_warnings("lock a"), IsEmpty());
+  for (const char* line : {"lock a", "get a", "lock a --endpoints h:1", "member list"}) {
+    EXPECT_THAT(settings_complaint(line), HasSubstr("cannot read /dev/null/missing")) << line;
   }
+  EXPECT_TRUE(parse_with_settings(words_of("version"), all_verbs(), environment()));
+  EXPECT_EQ(settings_complaint("lock a --endpoints h:1 --namespace /a/"), "none");
+  EXPECT_EQ(settings_complaint("snapshot save f --endpoints h:1"), "none");
+}
+
+TEST_F(HabitsTest, TheSettingsFileMaySetEveryCommonFlag) {
+  const test::FreshDirectory directory;
+  const std::string path = directory.path() + "/settings";
+  variables_ = {{"CONCLAVE_SETTINGS_FILE", path}};
+  for (const Flag& flag : global_flags()) {
+    std::ofstream(path) << variable_of(flag) << "=\nCONCLAVE_ENDPOINTS=h:1\n";
+    EXPECT_EQ(settings_complaint("get a"), "none");
+  }
+}
+
+TEST_F(HabitsTest, ANamespaceMustEndInASeparator) {
+  variables_ = {{"CONCLAVE_SETTINGS_FILE", ""}};
+  for (const std::string line :
+       {"get a", "lock a", "setup client a", "role grant-permission r --for x"}) {
+    for (const char* bare : {" --namespace /app", " --namespace app2", " --namespace /café"}) {
+      EXPECT_THAT(settings_complaint(line + bare), HasSubstr("--bare-namespace")) << line;
+      EXPECT_EQ(settings_complaint(line + bare + " --bare-namespace"), "none") << line;
+    }
+    for (const char* closed : {" --namespace /app/", " --namespace app:", " --namespace app-"}) {
+      EXPECT_EQ(settings_complaint(line + closed), "none") << line;
+    }
+  }
+  EXPECT_EQ(settings_complaint("snapshot save f --namespace /app"), "none");
 }
 
 }  // namespace

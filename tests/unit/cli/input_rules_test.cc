@@ -145,28 +145,28 @@ TEST_F(InputRulesTest, ATtlThatLooksLikeMillisecondsGetsAHint) {
   }
 }
 
-TEST_F(InputRulesTest, AValueThatAnotherReplacesGetsAWarning) {
-  EXPECT_THAT(warnings({"lock", "a", "--ttl", "5", "--ttl", "6", "--ttl=7"}),
-              ElementsAre("--ttl is given more than once; only its last value counts"));
-  EXPECT_THAT(warnings({"services", "-w", "json", "--write-out", "table"}),
-              ElementsAre(HasSubstr("--write-out is given")));
+TEST_F(InputRulesTest, AValueThatAnotherWouldReplaceIsRefused) {
+  EXPECT_THAT(parse({"services", "-w", "json", "--write-out", "table"}).error().message,
+              HasSubstr("--write-out is given more than once"));
+  EXPECT_THAT(warnings({"dns", "--copy", "of-the-unit", "--copy", "of-the-site"}),
+              ElementsAre("--copy is given more than once; only its last value counts"));
   EXPECT_THAT(warnings({"lock", "a", "--ttl", "5", "--ttl", "5"}), IsEmpty()) << "nothing is lost";
   EXPECT_THAT(warnings({"register", "web", "h:1", "--check", "a", "--check", "b"}), IsEmpty());
 }
 
-TEST_F(InputRulesTest, ANamedValueThatAnotherReplacesGetsAWarning) {
+TEST_F(InputRulesTest, ANamedValueThatAnotherWouldReplaceIsRefused) {
   for (const Line& start : {Line{"register", "web", "h:1", "--meta"},
                             {"discover", "web", "--meta"},
                             {"render", "nginx", "out", "--set"}}) {
     const auto with = [&](const std::string& first, const std::string& second) {
       Line words = start;
       words.insert(words.end(), {first, start.back(), second});
-      return warnings(words);
+      const auto arguments = parse(words);
+      return arguments ? "" : arguments.error().message;
     };
-    const auto warns =
-        ElementsAre(start.back() + " \"a\" is given more than once; only its last value counts");
-    EXPECT_THAT(with("a=1", "a=2"), warns);
-    EXPECT_THAT(with("a=1, a=", "b=1"), warns);
+    const auto refuses = HasSubstr(start.back() + " \"a\" is given more than once");
+    EXPECT_THAT(with("a=1", "a=2"), refuses);
+    EXPECT_THAT(with("a=1, a=", "b=1"), refuses);
     EXPECT_THAT(with("a=1,b=2", "a=1,ab=3"), IsEmpty());
   }
 }
@@ -385,9 +385,6 @@ TEST_F(InputRulesTest, EtcdctlsVariablesAreNamedIfTheyDiffer) {
   EXPECT_EQ(sentence({"services"}),
             "ETCDCTL_ENDPOINTS is set but ignored: conclave reads CONCLAVE_ENDPOINTS");
   EXPECT_EQ(sentence({"services", "--endpoints", "h:1"}), "");
-  variables_ = {{"CONCLAVE_ENDPOINT", "h:1"}};
-  EXPECT_EQ(sentence({"services"}),
-            "CONCLAVE_ENDPOINT is set but ignored: conclave reads CONCLAVE_ENDPOINTS");
 }
 
 TEST(Durations, WhatTheCommandPrintsItReads) {

@@ -1,9 +1,11 @@
 #include "conclave/client/environment.h"
 
 #include <chrono>
+#include <cstddef>
 #include <fstream>
 #include <map>
 #include <optional>
+#include <random>
 #include <string>
 #include <utility>
 #include <vector>
@@ -48,12 +50,112 @@ TEST_F(OptionsFromEnvironmentTest, WithoutSettingsTheDefaultsApply) {
   }
 }
 
-TEST_F(OptionsFromEnvironmentTest, ANamedFileMustExistUnlessItIsIgnored) {
+TEST_F(OptionsFromEnvironmentTest, ANamedFileMustExistUnlessNothingCanComeFromIt) {
   for (const std::string& path : {file_, pem_ + "/below", std::string(directory_.path())}) {
     EXPECT_THAT(complaint({{"CONCLAVE_SETTINGS_FILE", path}}),
                 testing::StartsWith("CONCLAVE_SETTINGS_FILE: cannot read " + path + ": "));
   }
-  EXPECT_EQ(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}}), "accepted");
+  EXPECT_THAT(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}}), testing::HasSubstr("cannot read"));
+  EXPECT_EQ(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}, {"CONCLAVE_NAMESPACE", ""}}), "accepted");
+}
+
+TEST_F(OptionsFromEnvironmentTest, EndpointsDemandANamespaceIfTheFileHasOne) {
+  save("CONCLAVE_ENDPOINTS=a:1\nCONCLAVE_NAMESPACE=/prod/\n");
+  EXPECT_THAT(complaint({{"CONCLAVE_ENDPOINTS", "a:1"}}),
+              testing::StartsWith("CONCLAVE_NAMESPACE (" + file_ + ":2) is /prod/, but"));
+  for (const char* given : {"", "/test/"}) {
+    const Values values{{"CONCLAVE_ENDPOINTS", "a:1"}, {"CONCLAVE_NAMESPACE", given}};
+    EXPECT_EQ(read(values).value().key_namespace, given);
+  }
+  EXPECT_EQ(read({{"CONCLAVE_NAMESPACE", ""}}).value().key_namespace, "/prod/");
+  EXPECT_EQ(read({{"CONCLAVE_NO_NAMESPACE", "true"}}).value().key_namespace, "");
+}
+
+TEST_F(OptionsFromEnvironmentTest, ALineThatIsNotUnderstoodIsRefusedWithItsNumber) {
+  for (const std::string line : {"CONCLAVE_NAMESPACE: /a/",
+                                 "CONCLAVE_NAMESPACE /a/",
+                                 "export CONCLAVE_NAMESPACE a",
+                                 "CONCLAVE_NAMESPCE=/a/",
+                                 "CONCLAV_NAMESPACE=/a/",
+                                 "conclave_namespace=/a/",
+                                 "NAMESPACE=/a/",
+                                 "CONCLAVE-NAMESPACE=/a/",
+                                 "CONCLAVE_TTL=5",
+                                 "--namespace /a/",
+                                 "[prod]",
+                                 ". ./other",
+                                 "unset CONCLAVE_ENDPOINTS",
+                                 "if true; then",
+                                 "set CONCLAVE_NAMESPACE=/a/",
+                                 "/a/",
+                                 "CONCLAVE_NAMESPACE=/$STAGE/",
+                                 "CONCLAVE_NAMESPACE=/${STAGE%x}/",
+                                 "CONCLAVE_NAMESPACE=$A",
+                                 "CONCLAVE_NAMESPACE=/$(id)/",
+                                 "CONCLAVE_NAMESPACE=/`id`/",
+                                 "CONCLAVE_NAMESPACE=\"/a/",
+                                 "CONCLAVE_NAMESPACE=${STAGE:-$A}",
+                                 "B=1;CONCLAVE_NAMESPACE=/a/",
+                                 "B=1; secret",
+                                 "B=1\\\nCONCLAVE_NAMESPACE=/a/",
+                                 "CONCLAVE_PASSWORD secret",
+                                 "CONCLAVE_PASWORD=secret",
+                                 "\u00a0CONCLAVE_NAMESPACE=/a/"}) {
+    save("CONCLAVE_ENDPOINTS=a:1\nA=/$STAGE/\n" + line + "\n# the end\n");
+    for (const Values& values : {Values{}, Values{{"CONCLAVE_ENDPOINTS", "a:1"}}}) {
+      EXPECT_THAT(complaint(values), testing::AllOf(testing::StartsWith(file_ + ":3 "),
+                                                    testing::Not(testing::HasSubstr("secret"))))
+          << line;
+    }
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, OtherVariablesInTheFileAreLegal) {
+  save(
+      "CONCLAVE_HOST=a\nKEYS=$UNSET\nCONSOLE_OPTIONS=\"--listen h:1\"\nDNS_OPTIONS=\n"
+      "CONCLAVE_ENDPOINTS=$CONCLAVE_HOST:1\nCONCLAVE_CACERT=$KEYS/ca.pem\n");
+  EXPECT_EQ(read({{"CONCLAVE_CACERT", pem_}}).value().endpoints, Endpoints{"a:1"});
+  EXPECT_EQ(complaint({{"CONCLAVE_ENDPOINTS", "b:2"}}), "accepted");
+  EXPECT_THAT(complaint(), testing::StartsWith(file_ + ":6 uses an unset variable"));
+}
+
+TEST_F(OptionsFromEnvironmentTest, NoMistypedLetterDropsTheNamespaceInSilence) {
+  const std::string name = "CONCLAVE_NAMESPACE=";
+  const std::string letters = "AEx_-: \t\n\"'$`\\;";
+  std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): the same cases in every run
+  for (int round = 0; round < 1000; ++round) {
+    std::string line = name + "/a/";
+    const std::size_t at = random() % name.size();
+    const std::size_t removed = random() % 2;
+    const std::size_t added = random() % 2;
+    line.replace(at, removed, added, letters[random() % letters.size()]);
+    save("CONCLAVE_ENDPOINTS=a:1\n" + line);
+    const Result<ClientOptions> options = read();
+    EXPECT_TRUE(!options || !options->key_namespace.empty()) << line;
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, AClusterThatOnlyEtcdctlsVariableNamesIsRefused) {
+  save("CONCLAVE_ENDPOINTS=a:1\n");
+  for (const std::string name :
+       {"ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"}) {
+    EXPECT_THAT(complaint({{name, "b:2"}, {"CONCLAVE_SETTINGS_FILE", ""}}),
+                testing::StartsWith(name + " is set, but"));
+    EXPECT_EQ(complaint({{name, "b:2"}}), "accepted");
+    for (const char* same : {"http://127.0.0.1:2379/", "b:2,localhost:2379"}) {
+      EXPECT_EQ(complaint({{name, same}, {"CONCLAVE_SETTINGS_FILE", ""}}), "accepted");
+    }
+  }
+}
+
+TEST_F(OptionsFromEnvironmentTest, ABareNamespaceNeedsItsOption) {
+  save("CONCLAVE_ENDPOINTS=127.0.0.1:1\nCONCLAVE_NAMESPACE=/app\n");
+  const Result<Client> refused = Client::connect(read().value());
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("bare_namespace"));
+  EXPECT_TRUE(Client::connect(read({{"CONCLAVE_BARE_NAMESPACE", "1"}}).value()));
+  EXPECT_FALSE(read({{"CONCLAVE_BARE_NAMESPACE", "false"}}).value().bare_namespace);
+  EXPECT_THAT(complaint({{"CONCLAVE_BARE_NAMESPACE", "yes"}}), testing::HasSubstr("true or false"));
 }
 
 TEST_F(OptionsFromEnvironmentTest, TheNamespaceAndTheSyncIntervalComeFromEitherPlace) {
@@ -69,6 +171,7 @@ TEST_F(OptionsFromEnvironmentTest, TheNamespaceAndTheSyncIntervalComeFromEitherP
 }
 
 TEST_F(OptionsFromEnvironmentTest, VariablesLoseTheirPadding) {
+  save("");
   const Values values{{"CONCLAVE_ENDPOINTS", " a:1, https://b:2\nc:3,\r"},
                       {"CONCLAVE_DIAL_TIMEOUT", "1m 30s\r"},
                       {"CONCLAVE_COMMAND_TIMEOUT", "7"},
@@ -113,7 +216,6 @@ TEST_F(OptionsFromEnvironmentTest, TheFileIsReadAsShellVariables) {
         "CONCLAVE_ENDPOINTS=a:1,b:2; export CONCLAVE_ENDPOINTS",
         "export CONCLAVE_KEY= CONCLAVE_ENDPOINTS=a:1,b:2 CONCLAVE_CERT= # none",
         "CONCLAVE_ENDPOINTS=a:1,\\\r\n  b:2", "CONCLAVE_ENDPOINTS=\"\n  a:1\n  b:2\n\"",
-        "NOTE=\"open\nCONCLAVE_ENDPOINTS=\"a:1,b:2\"",
         "CONCLAVE_USER= CONCLAVE_ENDPOINTS=${NONE:-a:1},${OTHER:-c:3}",
         "A=a; PORT=1\nCONCLAVE_ENDPOINTS=\"$A:${PORT}\",$OTHER"}) {
     save(text);
@@ -190,9 +292,9 @@ TEST_F(OptionsFromEnvironmentTest, AUserHasExactlyOnePassword) {
 TEST_F(OptionsFromEnvironmentTest, AnErrorNamesTheVariableAndItsLine) {
   const std::vector<std::pair<std::string, std::string>> mistakes{
       {"CONCLAVE_ENDPOINTS", "a"},       {"CONCLAVE_ENDPOINTS", ","},
-      {"CONCLAVE_ENDPOINTS", "$UNSET"},  {"CONCLAVE_ENDPOINTS", "a:1;b:2"},
-      {"CONCLAVE_DIAL_TIMEOUT", "soon"}, {"CONCLAVE_COMMAND_TIMEOUT", "0"},
-      {"CONCLAVE_CACERT", pem_ + ".no"}, {"CONCLAVE_USER", "ann"}};
+      {"CONCLAVE_ENDPOINTS", "a:1;b:2"}, {"CONCLAVE_DIAL_TIMEOUT", "soon"},
+      {"CONCLAVE_COMMAND_TIMEOUT", "0"}, {"CONCLAVE_CACERT", pem_ + ".no"},
+      {"CONCLAVE_USER", "ann"}};
   for (const auto& [name, value] : mistakes) {
     save("CONCLAVE_ENDPOINTS=a:1\n");
     EXPECT_THAT(complaint({{name, value}}),
@@ -202,7 +304,7 @@ TEST_F(OptionsFromEnvironmentTest, AnErrorNamesTheVariableAndItsLine) {
   }
   for (const char* list : {"$UNSET:1", "$(hostname):1", "\"a:1"}) {
     save(std::string("CONCLAVE_ENDPOINTS=") + list);
-    EXPECT_THAT(complaint(), testing::StartsWith("CONCLAVE_ENDPOINTS (" + file_ + ":1)"));
+    EXPECT_THAT(complaint(), testing::StartsWith(file_ + ":1 "));
   }
   save("# CONCLAVE_ENDPOINTS=a:1\n");
   EXPECT_EQ(complaint(), file_ + " has no CONCLAVE_ENDPOINTS");

@@ -308,7 +308,6 @@ Result<void> serve(ServeOptions options) {
                {"protocol", kProtocol},
                {"release", options.release},
                {"ttl_ms", std::chrono::milliseconds(options.ttl).count()}});
-  for (const std::string& line : options.warnings) output.warn(line);
   read_requests(server.emplace(options, *client, output, events), output, parent);
   server->close();
   write_last_answers(output);

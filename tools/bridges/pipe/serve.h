@@ -3,7 +3,6 @@
 #include <chrono>
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "conclave/base/result.h"
 #include "conclave/client/client.h"
@@ -19,7 +18,6 @@ struct ServeOptions {
   std::function<Result<void>(const std::string& name)> check_name{};
   // Adds advice to the error of the operation `op` on the lock, election or service `name`.
   std::function<Error(Error error, const std::string& op, const std::string& name)> explain{};
-  std::vector<std::string> warnings{};  // about the settings; they follow the greeting
 };
 
 // Serves until the input ends or the parent process is gone, and then releases everything.

@@ -114,14 +114,16 @@ Result<std::string> new_password(const PasswordFlags& flags) {
 
 int run_user_add(const Arguments& arguments) {
   const PasswordFlags flags = user_add_flags(arguments);
+  if (flags.has_no_password && flags.password && !flags.password->empty())
+    return fail(usage_error("--no-password and a password exclude each other"));
+  if (arguments.has(kNewUserPasswordFlag) && flags.password != arguments.get(kNewUserPasswordFlag))
+    return fail(usage_error("NAME:PASSWORD and --new-user-password both give a password"));
   const Result<std::string> password = new_password(flags);
   if (!password) return fail(password.error());
   AuthUserAddRequest request;
   request.set_name(flags.user);
   request.set_password(*password);
   if (flags.has_no_password) request.mutable_options()->set_no_password(true);
-  if (flags.has_no_password && flags.password && !flags.password->empty())
-    say("warning: --no-password discards the given password; only a certificate can log in");
   return change<api::UserAddCall>(arguments, request, "User " + flags.user + " created\n");
 }
 
@@ -244,7 +246,7 @@ int run_role_list(const Arguments& arguments) {
 }
 
 int grant_for_commands(const Arguments& arguments) {
-  if (arguments.operands.size() > 1)
+  if (arguments.operands.size() > 1 || arguments.get(kPrefixFlag) || arguments.get(kFromKeyFlag))
     return fail(usage_error("--for takes the place of TYPE and KEY"));
   const std::string& role = arguments.operands.front();
   const auto rights = rights_for(arguments.get(kForFlag), arguments.get(kNamespaceFlag));

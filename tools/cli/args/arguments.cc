@@ -4,16 +4,6 @@
 
 namespace conclave::cli {
 
-std::optional<bool> parse_boolean(std::string_view text) {
-  for (const std::string_view yes : {"true", "True", "TRUE", "t", "T", "1"}) {
-    if (text == yes) return true;
-  }
-  for (const std::string_view no : {"false", "False", "FALSE", "f", "F", "0"}) {
-    if (text == no) return false;
-  }
-  return std::nullopt;
-}
-
 const Arguments::Value& Arguments::value(FlagId flag) const {
   const auto found = values_.find(flag);
   CONCLAVE_CHECK(found != values_.end(), flag.name);

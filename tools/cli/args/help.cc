@@ -18,6 +18,8 @@ constexpr Flag kGlobal[] = {
     {kEndpointsFlag,
      {.fallback = "127.0.0.1:2379", .help = "addresses of the members, separated by commas"}},
     {kNamespaceFlag, {.help = "prefix that is put before all keys, such as /team-a/"}},
+    {kBareNamespaceFlag,
+     {.help = "accept a --namespace such as /app, although it contains the keys of /app2/ too"}},
     {kAutoSyncIntervalFlag,
      {.fallback = "0s",
       .help = "how often to ask the cluster for its members, which are used if --endpoints fail; "

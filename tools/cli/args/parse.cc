@@ -8,6 +8,7 @@
 
 #include <boost/program_options.hpp>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/cli/args/database_flag.h"
@@ -169,6 +170,24 @@ std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view 
                                                 : items_of(text, separator);
 }
 
+// Our systemd units give these flags before the site's own, which may replace them.
+bool is_preset_by_unit(const Verb* verb, const Flag& flag) {
+  return flag.name == "copy" || (verb != nullptr && verb->name == "tasks work" &&
+                                 (flag.name == "kill-after" || flag.name == "exit-after-failures"));
+}
+
+// An action, such as --list, takes no turn, so the flags for taking one have no effect beside it.
+bool goes_with_action(const Flag& flag, const Flag& action) {
+  const auto is_among = [](std::string_view name, std::string_view list) {
+    return std::ranges::count(split_at(list, ' '), name) > 0;
+  };
+  if (flag == kTimeoutFlag)
+    return is_among(action.name, "break hand-over step-down go-alone pause resume");
+  return (flag.acts_on_existing && !flag.runs_command) ||
+         is_among(flag.name,
+                  "quiet force reason vacancies database limit zone-limit fleet failure-budget");
+}
+
 }  // namespace
 
 std::string variable_of(FlagId flag) {
@@ -196,8 +215,9 @@ class Parser {
     if (auto found = find_verb(); !found) return found.error();
     collect_flags();
     find_program();
-    if (auto read = read_words(); !read) return read.error();
+    const Result<void> words = read_words();
     if (auto checked = check_flags_after_program(); !checked) return checked.error();
+    if (!words) return words.error();
     if (arguments_.help) return std::move(arguments_);
     if (auto read = read_environment(); !read) return read.error();
     if (auto checked = check_operands(); !checked) return checked.error();
@@ -208,7 +228,7 @@ class Parser {
     }
     if (auto chosen = choose_password(); !chosen) return chosen.error();
     const bool checks_format = arguments_.verb != nullptr && arguments_.verb->checks_format;
-    if (!write_out_pointer_.empty() && !checks_format) warn(write_out_pointer_);
+    if (!write_out_pointer_.empty() && !checks_format) return wrong("-w names no format");
     return std::move(arguments_);
   }
 
@@ -218,10 +238,8 @@ class Parser {
     for (auto at = what.find('\r'); at != std::string::npos; at = what.find('\r', at)) {
       what.replace(at, 1, "\\r");
     }
-    if (!what.ends_with('?') && what.find(kCommandFlagsHint) == std::string::npos) {
-      if (!flags_after_program_.empty()) what += kCommandFlagsHint;
-      if (!write_out_pointer_.empty()) what += "; " + write_out_pointer_;
-    }
+    const bool has_advice = what.ends_with('?') || what.find(kCommandFlagsHint) != what.npos;
+    if (!has_advice && !write_out_pointer_.empty()) what += "; " + write_out_pointer_;
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
     return usage_error(what + (what.ends_with('?') ? " See" : "; see") + " conclave" + verb +
@@ -346,8 +364,7 @@ class Parser {
     return *found;
   }
 
-  // Without "--", the first word beyond the verb's operands names the program to run. The flags
-  // after that word are still read as ours, although their author may mean them for the program.
+  // Without "--", the first word beyond the verb's operands names the program to run.
   void find_program() {
     const Verb* const verb = arguments_.verb;
     if (verb == nullptr) return;
@@ -371,37 +388,48 @@ class Parser {
     }
   }
 
-  // A line that would skip its program is refused, since it would exit with 0. A line that runs its
-  // program only gets a warning, since scripts may put our flags last on purpose.
+  // The line with "--" before the program. Our flags that follow the program's name go to the
+  // program, or else move before the "--".
+  std::string line_with_dashes(std::size_t program_at, bool are_flags_ours) const {
+    std::string ours = "conclave " + std::string(arguments_.verb->name);
+    std::string theirs = " --";
+    for (std::size_t i = 0; i < words_.size(); ++i) {
+      const Flag* const flag = flag_given_by(words_[i], flags_);
+      std::string& part = i < program_at || (flag != nullptr && are_flags_ours) ? ours : theirs;
+      const bool is_secret =
+          flag != nullptr && (flag->kind == ValueKind::password || flag->kind == ValueKind::login);
+      part += " " + (is_secret ? dashed(*flag) + " …" : shell_word(words_[i]));
+      const bool has_value = flag != nullptr && flag->kind != ValueKind::boolean &&
+                             names(words_[i], *flag) && ++i < words_.size();
+      if (has_value && !is_secret) part += " " + shell_word(words_[i]);
+    }
+    if (has_dashes_ && !are_flags_ours) theirs += " --";
+    for (const std::string& word : after_dashes_) theirs += " " + shell_word(word);
+    return printable(ours + theirs);
+  }
+
+  // Many programs have flags such as --namespace or --limit, so only the author knows whose it is.
   Result<void> check_flags_after_program() {
     if (!program_at_) return {};
     const std::string program = go_quoted(words_[*program_at_]);
-    const auto skips_program = [&](const Flag& flag) {
-      return wrong("nothing was run: " + both_spellings(flag) + " is a flag of conclave, and " +
-                   "with it the command " + program + " is not started" +
-                   std::string(kCommandFlagsHint));
-    };
     // Whoever writes --help wants no work done, but many programs take -h for a host or a format.
     // If an empty variable has left out an operand, -h stands before the word taken for a program.
     if (arguments_.help) {
       if (short_help_follows_operand_ && !begins_with_help_) {
         arguments_.help_is_short = true;
-        arguments_.help_error = skips_program(kHelpRow);
+        arguments_.help_error = wrong("nothing was run: " + both_spellings(kHelpRow) +
+                                      " is a flag of conclave, and with it the command " + program +
+                                      " is not started" + std::string(kCommandFlagsHint));
       }
       return {};
     }
-    const auto is_not_passed = [&](const std::string& word) {
-      warn(word + " is read by conclave, and is not passed to " + program +
-           "; write conclave's flags first, then --, then the command");
-    };
-    for (const Flag& flag : flags_after_program_) {
-      const Flag& meant = flag.name == alias_ ? flag_of(alias_target_) : flag;
-      const bool is_action = meant.acts_on_existing && !meant.runs_command;
-      if (is_action && arguments_.is_in_effect(meant)) return skips_program(flag);
-      is_not_passed(both_spellings(flag));
-    }
-    if (has_dashes_) is_not_passed("--");
-    return {};
+    if (flags_after_program_.empty() && !has_dashes_) return {};
+    const std::string word =
+        flags_after_program_.empty() ? "--" : both_spellings(flags_after_program_[0]);
+    return usage_error("nothing was run: " + word + " may be meant for " + program +
+                       " or for conclave" + std::string(kCommandFlagsHint) +
+                       "\n  for the command: " + line_with_dashes(*program_at_, false) +
+                       "\n  for conclave:    " + line_with_dashes(*program_at_, true));
   }
 
   // `word` is the flag as Boost reports it.
@@ -485,7 +513,9 @@ class Parser {
       // If a login succeeds, its name is no mistake; if it fails, the store says so.
       if (kind == ValueKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
-      if (kind == ValueKind::named_value) warn_of_replaced_name(item, origin);
+      if (kind != ValueKind::named_value || item.find('=') == item.npos) continue;
+      const std::string subject = origin + " " + go_quoted(item.substr(0, item.find('=')));
+      if (named_items_.emplace(subject, item).first->second != item) return given_twice(subject);
     }
     Arguments::Value& value = arguments_.values_[flag];
     if (flag.is_list && value.given) {
@@ -493,7 +523,10 @@ class Parser {
       value.raw_text.reset();
       return {};
     }
-    if (value.given && value.text != text) warn_of_replaced(origin);
+    if (value.given && value.text != text) {
+      if (!is_preset_by_unit(arguments_.verb, flag)) return given_twice(origin);
+      warn(origin + " is given more than once; only its last value counts");
+    }
     value = {.text = text, .given = true, .origin = origin, .raw_text = given};
     return {};
   }
@@ -505,18 +538,9 @@ class Parser {
     return {};
   }
 
-  void warn_of_replaced_name(std::string_view item, const std::string& origin) {
-    const std::size_t equals = item.find('=');
-    if (equals == std::string_view::npos) return;
-    const std::string subject = origin + " " + go_quoted(item.substr(0, equals));
-    std::string& last = named_items_[subject];
-    if (!last.empty() && last != item) warn_of_replaced(subject);
-    last = item;
-  }
-
   // The values are not named, since they may be passwords.
-  void warn_of_replaced(const std::string& subject) {
-    warn(subject + " is given more than once; only its last value counts");
+  Error given_twice(const std::string& subject) const {
+    return wrong(subject + " is given more than once, with different values");
   }
 
   void warn(std::string warning) {
@@ -572,6 +596,20 @@ class Parser {
       }
       for (const std::string_view other : items_of(flag.needs, ' ')) {
         if (!other.empty() && !is_given(other)) return wrong(own + " needs " + as_typed(other));
+      }
+    }
+    return check_action();
+  }
+
+  Result<void> check_action() const {
+    for (const Flag& action : arguments_.verb->flags) {
+      if (!action.acts_on_existing || action.runs_command || !arguments_.is_in_effect(action))
+        continue;
+      if (!arguments_.command.empty())
+        return wrong(dashed(action) + " runs no COMMAND: " + printable(arguments_.command.front()));
+      for (const Flag& flag : arguments_.verb->flags) {
+        if (arguments_.is_in_effect(flag) && !goes_with_action(flag, action))
+          return wrong(dashed(flag) + " has no effect with " + dashed(action));
       }
     }
     return {};
@@ -665,7 +703,7 @@ class Parser {
   std::string_view alias_;
   std::string_view alias_target_;
   std::vector<Flag> flags_;
-  std::map<std::string, std::string> named_items_;  // the last NAME=VALUE, by flag and NAME
+  std::map<std::string, std::string> named_items_;  // each NAME=VALUE, by flag and NAME
   Arguments arguments_;
 };
 

@@ -14,6 +14,7 @@
 #include "conclave/base/result.h"
 #include "conclave/cli/args/shared_flags.h"
 #include "conclave/client/settings/duration_text.h"
+#include "conclave/client/settings/variables.h"
 
 namespace conclave::cli {
 
@@ -57,8 +58,9 @@ class Arguments {
   std::string group{};                // for `conclave lease --help`: "lease"
   std::vector<std::string> operands;
   std::vector<std::string> command;
-  std::vector<std::string> warnings;  // about input that is accepted, but looks like a mistake
-  std::span<char> command_line{};     // the bytes of argv
+  std::vector<std::string> warnings;      // about input that is accepted, but looks like a mistake
+  std::optional<Error> settings_error{};  // fails the verb as soon as it wants to connect
+  std::span<char> command_line{};         // the bytes of argv
 
  private:
   friend class Parser;
@@ -97,10 +99,9 @@ Result<Arguments> parse_arguments(std::span<const std::string> words, std::span<
                                   const Environment& environment,
                                   const VariableOrigin& origin_of = {});
 
+using client::parse_boolean;
 using client::parse_duration;
 
-// A boolean may be spelled as Go's flags allow.
-std::optional<bool> parse_boolean(std::string_view text);
 std::optional<std::int64_t> parse_number(std::string_view text);
 // A lease as etcdctl writes it: hexadecimal.
 std::optional<std::int64_t> parse_lease(std::string_view text);

@@ -1,48 +1,68 @@
 #include "conclave/cli/args/settings.h"
 
 #include <array>
-#include <filesystem>
 #include <map>
-#include <system_error>
 
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/client/settings/variables.h"
 
 namespace conclave::cli {
+namespace {
+
+// Members, snapshots and users belong to the whole cluster.
+bool uses_namespace(const Arguments& arguments) {
+  const Verb& verb = *arguments.verb;
+  if (verb.name == "setup client") return true;
+  if (verb.name == "role grant-permission") return arguments.has(RepeatedFlag("for"));
+  return verb.job != "The cluster" && verb.job != "Users and rights";
+}
+
+Result<void> check_namespace(const Arguments& arguments) {
+  const std::string key_namespace = arguments.get(kNamespaceFlag);
+  if (!is_bare_namespace(key_namespace) || arguments.get(kBareNamespaceFlag) ||
+      !uses_namespace(arguments)) {
+    return {};
+  }
+  return client::bare_namespace_error(arguments.origin(kNamespaceFlag), key_namespace);
+}
+
+}  // namespace
 
 Result<Arguments> parse_with_settings(std::span<const std::string> words,
                                       std::span<const Verb> verbs, const Environment& environment) {
-  constexpr std::array kCredentialFlags{kCacertFlag, kCertFlag,     kKeyFlag,
-                                        kUserFlag,   kPasswordFlag, kPasswordFileFlag};
   auto arguments = parse_arguments(words, verbs, environment);
-  if (!arguments || arguments->help || arguments->verb == nullptr ||
-      arguments->verb->name.starts_with("setup ") || arguments->has(kEndpointsFlag)) {
-    return arguments;
+  if (!arguments || arguments->help || arguments->verb == nullptr) return arguments;
+  if (arguments->verb->name.starts_with("setup ")) {
+    const Result<void> checked = check_namespace(*arguments);
+    return checked ? arguments : checked.error();
   }
   // A flag overrides the file as its variable would.
-  std::map<std::string, std::string> credentials;
-  for (const TextFlag flag : kCredentialFlags) {
-    if (arguments->has(flag)) credentials[variable_of(flag)] = arguments->raw_text(flag);
+  std::map<std::string, std::string> flags;
+  for (const TextFlag flag : std::array{kEndpointsFlag, kCacertFlag, kCertFlag, kKeyFlag, kUserFlag,
+                                        kPasswordFlag, kPasswordFileFlag}) {
+    if (arguments->has(flag)) flags[variable_of(flag)] = arguments->raw_text(flag);
+  }
+  if (arguments->has(kNamespaceFlag) ||
+      (arguments->has(kEndpointsFlag) && !uses_namespace(*arguments))) {
+    flags[client::kNoNamespaceVariable] = "true";
   }
   client::Variables variables([&](const std::string& name) {
-    return credentials.contains(name) ? credentials.at(name) : environment(name);
+    return flags.contains(name) ? flags.at(name) : environment(name);
   });
-  const Result<bool> has_file = variables.add_settings_file();
-  if (!has_file) return has_file.error();
-  if (!*has_file) {
-    // Such as a link to a volume that is not mounted. The default address may be another store.
-    std::error_code unknown;
-    const auto entry = std::filesystem::symlink_status(client::kClientSettingsPath, unknown);
-    if (environment(client::kSettingsFileVariable) || !std::filesystem::exists(entry)) {
-      return arguments;
-    }
-    return Error{Errc::io, std::string(client::kClientSettingsPath) +
-                               " is not a file that can be read; repair it, or give --endpoints"};
+  Result<void> usable = variables.add_settings_file();
+  if (usable) {
+    arguments = parse_arguments(
+        words, verbs, [&](const std::string& name) { return variables.value(name); },
+        [&](const std::string& name) { return variables.origin(name); });
+    if (!arguments) return Error{Errc::io, arguments.error().message};
+    // The user may come from the file, so the parser cannot tell.
+    if (arguments->origin(kPasswordFlag) == dashed(kPasswordFlag) && !arguments->has(kUserFlag))
+      return usage_error("--password needs --user");
+    usable = check_namespace(*arguments);
   }
-  arguments = parse_arguments(
-      words, verbs, [&](const std::string& name) { return variables.value(name); },
-      [&](const std::string& name) { return variables.origin(name); });
-  if (!arguments) return Error{Errc::io, arguments.error().message};
-  for (const std::string& warning : variables.warnings()) arguments->warnings.push_back(warning);
+  // These verbs may run a hook, or resume from a local record, before they connect.
+  if (!usable && arguments->verb->takes_command) return usable.error();
+  if (!usable) arguments->settings_error = usable.error();
   return arguments;
 }
 

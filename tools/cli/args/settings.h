@@ -7,9 +7,9 @@
 
 namespace conclave::cli {
 
-// Like parse_arguments(), but takes what is missing from the machine's settings file. Explicit
-// endpoints turn the whole file off, so that its credentials go to no other cluster. Errors: also
-// io, if the file is wrong.
+// Like parse_arguments(), but takes what is missing from the machine's settings file. If the
+// settings leave open which cluster or namespace is meant, it sets Arguments::settings_error, so
+// that a verb which connects nowhere still works. Errors: also io, if a value in the file is wrong.
 Result<Arguments> parse_with_settings(std::span<const std::string> words,
                                       std::span<const Verb> verbs, const Environment& environment);
 

@@ -7,6 +7,7 @@ namespace conclave::cli {
 // The flags of every verb. Their rows are global_flags().
 inline constexpr TextFlag kEndpointsFlag{"endpoints", ValueKind::addresses};
 inline constexpr TextFlag kNamespaceFlag{"namespace", ValueKind::exclusive_name};
+inline constexpr BooleanFlag kBareNamespaceFlag{"bare-namespace"};
 inline constexpr DurationFlag kAutoSyncIntervalFlag{"auto-sync-interval"};
 inline constexpr DurationFlag kCommandTimeoutFlag{"command-timeout"};
 inline constexpr DurationFlag kDialTimeoutFlag{"dial-timeout"};

@@ -50,7 +50,7 @@ enum class ValueKind : std::uint8_t {
 struct FlagId {
   std::string_view name{};
   ValueKind kind = ValueKind::boolean;  // of a list: that of each item
-  bool is_list = false;  // given several times, its values add up; otherwise the last one counts
+  bool is_list = false;  // given several times, its values add up; otherwise they must be equal
   bool items_have_commas = false;  // of a list: each value is one item, and NUL separates them
 
   friend auto operator<=>(const FlagId&, const FlagId&) = default;
@@ -115,9 +115,9 @@ struct Verb {
   // needed.
   bool checks_last_operand = false;
   std::array<ValueKind, 4> operand_kinds{};  // in their order; those left out are texts
-  bool takes_command = false;  // the words after "--", or after the operands, are a command
-  bool holds_turn = false;     // waits for a lock or the like; has more exit statuses
-  bool checks_format = false;  // it always refuses a wrong --write-out, so the parser does not warn
+  bool takes_command = false;       // the words after "--", or after the operands, are a command
+  bool holds_turn = false;          // waits for a lock or the like; has more exit statuses
+  bool checks_format = false;       // it always refuses a wrong --write-out, so the parser need not
   std::string_view extra_format{};  // a value of --write-out that only this verb takes
   std::string_view summary{};
   std::string_view details{};  // further lines of its help, may be empty

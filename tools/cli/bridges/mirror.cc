@@ -29,6 +29,7 @@ ClientOptions destination_flags(const Arguments& arguments) {
   ClientOptions options;
   options.endpoints = arguments.list(kToFlag);
   options.key_namespace = arguments.get(kNamespaceFlag);
+  options.bare_namespace = arguments.get(kBareNamespaceFlag);
   options.auto_sync_interval = arguments.get(kAutoSyncIntervalFlag);
   options.dial_timeout = arguments.get(kDialTimeoutFlag);
   options.request_timeout = arguments.get(kCommandTimeoutFlag);
@@ -43,6 +44,11 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
   const std::string to = arguments.get(kToFlag);
   if (to.empty()) {
     return usage_error("mirror needs --to with endpoints or a directory");
+  }
+  for (const TextFlag flag :
+       {kDestPrefixFlag, kDestUserFlag, kDestCacertFlag, kDestCertFlag, kDestKeyFlag}) {
+    if (arguments.has(flag) && names_directory(to))
+      return usage_error(dashed(flag) + " has no effect, because --to names a directory");
   }
   const std::string& prefix = arguments.operands.at(0);
   return mirror::JobOptions{

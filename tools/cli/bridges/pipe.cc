@@ -6,11 +6,9 @@
 #include <utility>
 
 #include "conclave/cli/args/input_rules.h"
-#include "conclave/cli/args/unread_variables.h"
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
-#include "conclave/client/settings/variables.h"
 #include "conclave/pipe/serve.h"
 
 namespace conclave::cli {
@@ -54,8 +52,7 @@ int run_pipe(const Arguments& arguments) {
        .ttl = *ttl,
        .release = CONCLAVE_VERSION,
        .check_name = check_exclusive_name,
-       .explain = std::bind_front(with_pipe_advice, arguments.get(kNamespaceFlag)),
-       .warnings = namespace_warnings(arguments, client::process_variable)});
+       .explain = std::bind_front(with_pipe_advice, arguments.get(kNamespaceFlag))});
   return served ? 0 : fail(served.error());
 }
 

@@ -109,8 +109,11 @@ constexpr Flag kRenderFlags[] = {
     {kWaitFlag, {.fallback = "200ms", .help = "minimum time between two writes of FILE"}},
     kCopyRow,
     kKeepMissingRow,
-    {kRenderOnceFlag, {.help = "write FILE once, and exit"}},
-    {kShowFlag, {.help = "print TEMPLATE and exit, so that you can base your own on it"}},
+    {kRenderOnceFlag, {.help = "write FILE once, and exit", .excludes = "wait"}},
+    {kShowFlag,
+     {.help = "print TEMPLATE and exit, so that you can base your own on it",
+      .acts_on_existing = true,
+      .excludes = "FILE"}},
     {kQuietFlag, {.letter = 'q', .help = "print nothing but errors"}},
 };
 

@@ -108,6 +108,7 @@ Result<ConsoleFlags> console_flags(const Arguments& arguments) {
     if (!arguments.has(flag)) continue;
     connection.append(" " + dashed(flag)).append(" " + pastable_word(arguments.get(flag)));
   }
+  if (arguments.get(kBareNamespaceFlag)) connection += " " + dashed(kBareNamespaceFlag);
   ConsoleFlags flags{*std::move(listener),
                      {.access = *std::move(access),
                       .source = *source,

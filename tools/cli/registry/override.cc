@@ -137,7 +137,9 @@ constexpr Flag kOverrideFlags[] = {
     {kOverrideStatusFlag, {.help = "starting, up, draining or down"}},
     {kOverrideWeightFlag, {.help = "the instance's share of the requests, from 0 to 256"}},
     {kOverrideReasonFlag, {.help = "reason that conclave discover shows"}},
-    {kClearFlag, {.help = "remove the override: the instance's own status and weight apply again"}},
+    {kClearFlag,
+     {.help = "remove the override: the instance's own status and weight apply again",
+      .excludes = "reason"}},
 };
 
 constexpr Verb kOverrideVerbs[] = {

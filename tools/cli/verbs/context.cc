@@ -47,7 +47,6 @@ constexpr const char* kNoServerAdvice =
 struct Advice {
   const Arguments* command = nullptr;  // whose rights a refusal names
   std::string unread_variables;
-  std::vector<std::string> connection_warnings;                   // not printed yet
   std::shared_ptr<runner::UnreachableNotice> unreachable_notice;  // null if the user gets none
   std::atomic<bool> may_be_wrong_store = false;
   std::atomic<bool> has_said_line = false;  // since the client was set up
@@ -132,8 +131,7 @@ void explain_failures_with(std::string unread_variables) {
   advice().unread_variables = std::move(unread_variables);
 }
 
-void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings) {
-  advice().connection_warnings = std::move(warnings);
+void comment_on_connecting(const Arguments& arguments) {
   // A refusal that `mirror` meets may come from the other cluster.
   if (arguments.verb->name != "mirror") advice().command = &arguments;
   // Under cron every line becomes a mail, even if the cluster is back in time for the run.
@@ -222,6 +220,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   // gRPC would log a failed handshake to stderr, which our own error message already reports. The
   // guardian was forked before this line, so the command does not inherit the variable.
   ::setenv("GRPC_VERBOSITY", "NONE", 0);  // NOLINT(concurrency-mt-unsafe): one thread yet
+  if (arguments.settings_error) return *arguments.settings_error;
   if (const Result<void> good = check_settings_of_file(arguments); !good) return good.error();
   ClientOptions options;
   options.endpoints = endpoints_of(arguments);
@@ -229,6 +228,7 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
     return usage_error("--endpoints names no address");
   }
   options.key_namespace = arguments.get(kNamespaceFlag);
+  options.bare_namespace = true;  // parse_with_settings() has checked the namespace
   options.auto_sync_interval = arguments.get(kAutoSyncIntervalFlag);
   options.dial_timeout = arguments.get(kDialTimeoutFlag);
   options.request_timeout = arguments.get(kCommandTimeoutFlag);
@@ -239,9 +239,6 @@ Result<ClientOptions> client_options(const Arguments& arguments) {
   options.on_request_failed = note_failed_request;
   options.on_clusters_differ = [](const std::string& line) { say("warning: " + printable(line)); };
   options.on_warning = options.on_clusters_differ;
-  for (const std::string& warning : std::exchange(advice().connection_warnings, {})) {
-    say("warning: " + warning);
-  }
   const bool has_password =
       arguments.has(kPasswordFlag) || options.user != arguments.get(kUserFlag);
   if (!options.user.empty() && !has_password) {

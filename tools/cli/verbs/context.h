@@ -16,11 +16,10 @@ namespace conclave::cli {
 // From now on fail() and say() add this sentence of unread_variables() where they may be the cause.
 // To be called before any thread starts.
 void explain_failures_with(std::string unread_variables);
-// Makes the first client_options() print `warnings`, so that a verb which connects nowhere prints
-// none. If stderr is a terminal and --quiet is not given, it also enables the UnreachableNotice.
+// If stderr is a terminal and --quiet is not given, this enables the UnreachableNotice.
 // fail() then names the rights that `arguments` need, so these must live until the process ends.
 // To be called before any thread starts.
-void comment_on_connecting(const Arguments& arguments, std::vector<std::string> warnings);
+void comment_on_connecting(const Arguments& arguments);
 // Prints the error on one line of stderr, and returns the corresponding exit status.
 int fail(const Error& error);
 // Marks an error as the store's answer: its "invalid argument" is a refusal (exit status 1), not a

@@ -94,7 +94,8 @@ export function more(shown, total, href = here({ limit: String(Math.max(shown * 
 export function advisedCommand(words) {
   const namespace = state.frame?.namespace;
   if (!namespace) return `conclave ${words}`;
-  return `conclave --namespace${namespace.startsWith("-") ? "=" : " "}${shellWord(namespace)} ${words}`;
+  const bare = /[A-Za-z0-9\P{ASCII}]$/u.test(namespace) ? " --bare-namespace" : "";
+  return `conclave --namespace${namespace.startsWith("-") ? "=" : " "}${shellWord(namespace)}${bare} ${words}`;
 }
 
 /** @param {string} shape @param {string} title @param {string} text @param {string} [command] */
