@@ -32,14 +32,15 @@ Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& 
   return call<api::RangeCall>(client, request);
 }
 
-int break_holder(Client& client, const std::string& name, std::int64_t fence) {
+int break_holder(Client& client, const std::string& name, std::int64_t fence,
+                 const std::function<Result<void>()>& take) {
   const auto queue = Mutex::list(client, name);
   if (!queue) return fail(of_store(queue.error()));
   const auto holder = std::ranges::find(queue->contenders, Fence{fence}, &Contender::fence);
   if (holder == queue->contenders.end() || !holder->holds) {
     return fail(not_the_holder(name, fence, *queue));
   }
-  const auto broken = Mutex::break_holder(client, name, {.revision = fence});
+  const auto broken = take ? take() : Mutex::break_holder(client, name, {.revision = fence});
   if (!broken) {
     Error error = of_store(broken.error());
     if (error.code == Errc::not_held) error.code = Errc::refused;
