@@ -15,6 +15,7 @@
 #include "conclave/session/key_roots.h"
 #include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -63,7 +64,7 @@ class ContenderScan {
           {.key = first->key, .range_end = std::prev(end)->key + '\0', .revision = revision_});
       if (!run) return run.error();
       for (KeyValue& kv : run->kvs) {
-        const LeaseId named = lease_named_by(kv.key);
+        const LeaseId named = session::is_broken(kv.value) ? 0 : lease_named_by(kv.key);
         if (kv.lease == 0 || (named != 0 && named != kv.lease)) continue;
         GetResult& queue = queues_[kv.key.substr(0, kv.key.rfind('/'))];
         queue.kvs.push_back(std::move(kv));
@@ -111,10 +112,7 @@ class ContenderScan {
 ListedQueue listed_queue(const std::string& name, GetResult& read) {
   std::ranges::sort(read.kvs, {}, &KeyValue::create_revision);
   ListedQueue listed{.name = name, .queue = session::queue_state(name, read)};
-  const bool locks = std::ranges::any_of(listed.queue.contenders, [&](const Contender& one) {
-    const auto kind = session::kind_of_key(session::queue_prefix(name), one.key);
-    return kind ? *kind == session::TurnKind::lock : one.value.empty();
-  });
+  const bool locks = std::ranges::any_of(listed.queue.contenders, session::is_lock_contender);
   const std::size_t around_job = roots::kJobs.size() + kJobLockEnd.size();
   if (name.starts_with(roots::kJobs) && name.ends_with(kJobLockEnd) && name.size() > around_job) {
     listed.kind = QueueKind::job;

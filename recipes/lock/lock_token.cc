@@ -14,6 +14,7 @@
 #include "conclave/session/await.h"
 #include "conclave/session/queue.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::locks {
@@ -62,6 +63,7 @@ class TokenMachine {
     const std::string name = std::move(unread_.back());
     unread_.pop_back();
     const bool held = !answer->kvs.empty() && answer->kvs.front().lease != 0 &&
+                      !session::is_broken(answer->kvs.front().value) &&
                       answer->kvs.front().create_revision == request_.held.fence().revision;
     if (name == name_) {
       if (!held) return finish(not_held());

@@ -23,6 +23,7 @@
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/store/expected_refusal.h"
 #include "conclave/store/reads.h"
 
@@ -102,6 +103,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   if (notice.kind != Kind::events) return on_watch_ended(moment.now, watch, notice);
   if (OwnKey* own = keys_.watched_by(watch)) {
     if (const auto loss = key_loss_in(notice.events)) on_key_lost(moment, *own, *loss);
+    if (!notice.events.empty()) check_for_break(*own, notice.events.back().kv);
   } else if (keys_.predecessor_has_left(notice.events)) {
     actions_.emplace_back(StopWatch{kPredecessor});
     reread_queue(moment.now);
@@ -232,7 +234,16 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
       return leave(store_went_back_error());
     }
     if (loss) on_key_lost(moment, keys_[i], *loss);
+    if (!loss) check_for_break(keys_[i], std::get<GetResult>(own_keys[i]).kvs.front());
   }
+}
+
+// A broken lock is lost, but its key keeps the next waiter out until release() or its expiry.
+void TurnMachine::check_for_break(const OwnKey& own, const KeyValue& kv) {
+  if (!config_.is_lock() || !is_broken(kv.value)) return;
+  const Error error{Errc::not_held, "somebody has broken the lock " + own.name};
+  if (underway()) leave(error);
+  if (phase_ == Phase::holding) actions_.emplace_back(ClaimLost{error});
 }
 
 // If a holder loses one of several locks, keep the others until release(), as they may be in use.

@@ -53,6 +53,7 @@ class TurnMachine final : public ClaimMachine {
   void on_key_not_created(Instant now, const TxnResult& answer);
   void on_watch_ended(Instant now, WatchId watch, const WatchNotice& notice);
   void check_own_keys(Moment moment, Reads own_keys, std::int64_t revision);
+  void check_for_break(const OwnKey& own, const KeyValue& kv);
   void on_key_lost(Moment moment, OwnKey& own, KeyLoss loss);
   void leave(Error error) override;
   void settle_abandoned(const Result<TxnResult>& answer) override;

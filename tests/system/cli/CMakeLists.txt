@@ -21,6 +21,9 @@ conclave_command_test(once 300 SOURCES once_test.cc LINKS conclave_base)
 # Services, and processes that come and go.
 conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_test.cc render_test.cc
   LINKS conclave_base PkgConfig::LDNS OpenSSL::Crypto)
+# Locks that an operator breaks.
+conclave_python_test(lock_break processes break_test.OnConclaved)
+conclave_python_test(lock_break_etcd long break_test.OnEtcd)
 # Candidates with hooks, and rollouts.
 conclave_python_test(elect_hooks processes elect_test.OnConclaved)
 conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.FaultsOnEtcd)

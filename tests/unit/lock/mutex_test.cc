@@ -14,6 +14,7 @@
 
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/shared_mutex.h"
+#include "conclave/session/turn/key_break.h"
 
 #include "tests/support/completion.h"
 #include "tests/support/local_store.h"
@@ -61,6 +62,24 @@ TEST(Mutex, SaysThatAnotherClusterAnswers) {
   ASSERT_FALSE(released);
   EXPECT_EQ(released.error().code, Errc::session_lost);
   EXPECT_NE(released.error().message.find("b instead of a"), std::string::npos);
+}
+
+TEST(Mutex, ABrokenLockIsLostButKeepsOthersOutUntilItIsReleased) {
+  test::LocalStore store;
+  Session session = open(store);
+  Mutex mutex(session, "n");
+  Result<Lock> lock = mutex.acquire();
+  const Result<Lock> other = Mutex(session, "other").acquire();
+  test::Completion<bool> lost;
+  const std::stop_callback on_lost(lock->lost(), [&lost] { lost.set(true); });
+  EXPECT_FALSE(session::advance_break(store, "n", lock->fence()).value());
+  lost.wait();
+  EXPECT_FALSE(lock->valid());
+  EXPECT_EQ(mutex.try_acquire().error().code, Errc::would_block);
+  EXPECT_EQ(lock->release().error().message, "somebody has broken the lock n");
+  EXPECT_TRUE(session::advance_break(store, "n", lock->fence()).value());
+  EXPECT_TRUE(mutex.try_acquire());
+  EXPECT_TRUE(other->valid());
 }
 
 TEST(Mutex, GoesToWhoAskedFirst) {

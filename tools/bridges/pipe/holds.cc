@@ -335,7 +335,14 @@ void Holds::lose(RequestId id) {
   const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
       {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});
-  give_back(id, [](const Result<void>&) {});
+  auto* const lock = std::get_if<ReadWriteLock>(hold.handle.get());
+  if (lock == nullptr) return give_back(id, [](const Result<void>&) {});
+  // The program may still be at work, so the key of a broken lock stays until its lease has ended.
+  lock->heartbeat(Duration::max());
+  const auto drop = [handle = held_.extract(id).mapped().handle](const Error&) {};
+  calls_.executor().post([this, drop, end = calls_.executor().now() + 2 * calls_.options().ttl] {
+    waits_->add({.deadline = end, .attempt = [] { return false; }, .fail = drop});
+  });
 }
 
 void Holds::give_back(RequestId id, Handler<void> done) {

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 
+#include "conclave/base/timeout.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -18,12 +20,15 @@
 #include "conclave/lock/lock_token.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/lock/summary.h"
+#include "conclave/runner/supervisor/retry.h"
+#include "conclave/session/turn/key_break.h"
 
 namespace conclave::cli {
 namespace {
 
 constexpr BooleanFlag kSharedFlag{"shared"};
 constexpr BooleanFlag kDetachFlag{"detach"};
+constexpr BooleanFlag kBreakForceFlag{"force"};
 constexpr TextFlag kRenewFlag{"renew", ValueKind::word};
 constexpr TextFlag kDowngradeFlag{"downgrade", ValueKind::word};
 
@@ -147,6 +152,24 @@ int use_token(Client& client, const LockFlags& flags) {
   return fail(error);
 }
 
+int break_and_wait(Client& client, const Arguments& arguments, const LockFlags& flags) {
+  if (arguments.get(kBreakForceFlag)) return break_holder(client, flags.name, flags.fence);
+  runner::PollOptions polling{.say = arguments.get(kQuietFlag) ? +[](const std::string&) {} : say};
+  if (arguments.has(kTimeoutFlag))
+    polling.deadline = Timeout(arguments.get(kTimeoutFlag)).deadline_from(BootClock::now());
+  const auto poll = [&, polls = 0]() mutable -> Result<std::optional<int>> {
+    const Result<bool> gone = session::advance_break(client, flags.name, {flags.fence});
+    if (!gone) return gone.error();
+    if (!*gone && ++polls == 2) polling.say("waiting until the holder stops or its TTL has passed");
+    return *gone ? std::optional(0) : std::nullopt;
+  };
+  return break_holder(client, flags.name, flags.fence, [&]() -> Result<void> {
+    const auto ended = runner::poll_store(polling, poll);
+    if (!ended || *ended) return ended ? Result<void>() : ended.error();
+    return Error{Errc::would_block, "timed out: the lock is broken, but its holder may still run"};
+  });
+}
+
 // Also serves `unlock`.
 int run_lock(const Arguments& arguments) {
   using enum LockFlags::Action;
@@ -160,7 +183,7 @@ int run_lock(const Arguments& arguments) {
   }
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (flags->action == break_lock) return break_holder(*client, flags->name, flags->fence);
+  if (flags->action == break_lock) return break_and_wait(*client, arguments, *flags);
   if (flags->action != list) return use_token(*client, *flags);
   return flags->name.empty() ? list_all_locks(*client, flags->json) : list_queue(*client, *flags);
 }
@@ -197,6 +220,8 @@ constexpr Flag kLockFlags[] = {
     {kListFlag,
      {.help = "show the holders and waiters of NAME, or of all locks", .acts_on_existing = true}},
     kBreakRow,
+    {kBreakForceFlag,
+     {.help = "break the lock at once, although its holder may still run", .needs = "break"}},
 };
 
 constexpr std::string_view kLockDetails =
@@ -220,9 +245,9 @@ constexpr std::string_view kLockDetails =
     "  ETCD_LOCK_KEY        the lock's key, as etcdctl sets it\n"
     "  ETCD_LOCK_REV        the lock's revision, as etcdctl sets it\n"
     "\n"
-    "--break takes the lock away from its holder, whose COMMAND is then killed. A holder that "
-    "is cut off from the cluster does not notice this at once. Meanwhile only the fence can "
-    "stop its writes.\n"
+    "--break takes the lock away from its holder, whose COMMAND is then killed. It waits until "
+    "COMMAND has ended or, if the holder does not answer, until the holder's TTL has passed. Only "
+    "then does the next waiter get the lock. A detached lock is free at once.\n"
     "\n"
     "Do not store your own keys below NAME/. etcdctl and Go clients would mistake them for "
     "holders, and wait forever.";

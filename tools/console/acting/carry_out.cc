@@ -7,12 +7,12 @@
 
 #include "conclave/console/reading/partial_store.h"
 #include "conclave/election/election.h"
-#include "conclave/lock/mutex.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
 #include "conclave/rollout/rollout.h"
 #include "conclave/semaphore/semaphore.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/tasks/task_queue.h"
 
 namespace conclave::console {
@@ -159,7 +159,7 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
   const InstanceOverride draining{.status = InstanceStatus::draining, .reason = action.reason};
   switch (action.kind) {
     case Kind::break_lock:
-      return Mutex::break_holder(store, name, Fence{action.seen.front()});
+      return without_value(session::advance_break(store, name, Fence{action.seen.front()}));
     case Kind::hand_over:
       return without_value(Election::hand_over(store, name, action.target, stop,
                                                store.executor().now() + kHandOverTimeout));
@@ -227,6 +227,8 @@ Result<void> carry_out(Store& store, const Action& action, const std::stop_token
   if (!guard) return guard.error();
   // A recipe that finds nothing to write would not meet the guard.
   if (Result<void> holds = check_guard(store, *guard); !holds) return holds;
+  // A break has its own guard, and must not fail if the holder leaves between its writes.
+  if (action.kind == Action::Kind::break_lock) return call_recipe(store, action, stop);
   const auto guarded = std::make_shared<GuardedStore>(store, *guard);
   Result<void> done = call_recipe(*guarded, action, stop);
   // The recipe may have left a last task that uses its store.

@@ -28,9 +28,9 @@ function contenderRow(lock, one) {
     h("code", null, one.fence),
     one.holds && actionButton(lock.may, {
       action: { kind: "break_lock", name: lock.name, key: one.key, seen: one.fence },
-      verb: "Break", dangerous: true, title: `Break the lock ${lock.name}?`, done: `Took ${lock.name} from ${holder}`,
-      text: `${holder} loses it, and its command is killed. If it cannot be reached, it goes on working while ` +
-        "the next one begins; then only its fence keeps it from writing.",
+      verb: "Break", dangerous: true, title: `Break the lock ${lock.name}?`, done: `Broke the hold of ${holder} on ${lock.name}`,
+      text: `${holder} loses it, and its command is killed. The next waiter gets the lock once that command has ` +
+        "ended, or else after the holder's TTL. A detached lock is free at once.",
     }),
   ];
 }

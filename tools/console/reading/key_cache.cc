@@ -7,6 +7,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::console {
@@ -52,7 +53,7 @@ std::optional<Owner> owner_of(const KeyValue& kv) {
   const std::size_t digits = std::min(key.find_first_not_of('0', slash + 1), key.size());
   const bool may_contend = session::has_our_tag(key.substr(0, slash + 1), key) ||
                            key.substr(digits) == hex(static_cast<std::uint64_t>(kv.lease));
-  if (!may_contend) return std::nullopt;
+  if (!may_contend && !session::is_broken(kv.value)) return std::nullopt;
   return Owner{Section::locks, kv.key.substr(0, slash)};
 }
 

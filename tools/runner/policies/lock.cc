@@ -62,6 +62,8 @@ Result<Outcome> hold_and_release(Supervisor& supervisor, MultiLock& lock, const 
     }
   }
   if (const Result<void> released = lock.release(); !released) {
+    // The lock was taken away before we could notice, so COMMAND may have run without it.
+    if (released.error().code == Errc::not_held && outcome.signal == 0) return released.error();
     remark(turn.what + " is released only when its lease expires: " + released.error().message);
   }
   return outcome;

@@ -1,0 +1,67 @@
+#include "conclave/session/turn/key_break.h"
+
+#include <algorithm>
+#include <chrono>
+#include <variant>
+
+#include "conclave/machine/actions.h"
+#include "conclave/session/await.h"
+#include "conclave/session/fields.h"
+#include "conclave/session/store_calls.h"
+#include "conclave/session/turn/turn.h"
+
+namespace conclave::session {
+
+bool is_lock_contender(const Contender& contender) {
+  const std::string_view key = contender.key;
+  const auto kind = kind_of_key(key.substr(0, key.rfind('/') + 1), key);
+  return kind ? *kind == TurnKind::lock : contender.value.empty() || is_broken(contender.value);
+}
+
+LeaseId session_lease_of(const Contender& holder) {
+  return Fields::of(holder.value).number("broken_lease", holder.lease).value_or(holder.lease);
+}
+
+std::optional<BreakWrite> next_break_write(const Contender& holder, Duration left) {
+  Fields fields = Fields::of(holder.value);
+  const Compare unchanged = modified_at(holder.key, holder.mod_revision);
+  if (left < Duration(0) || fields.has("detached_ttl_s") || !is_lock_contender(holder)) {
+    return BreakWrite{{.compares = {unchanged}, .success = {Delete{holder.key}}}};
+  }
+  // The holder may renew its lease just before the first move, so a second one corrects the time.
+  const auto moves = fields.bounded_number("broken_moves");
+  if (moves >= 2) return std::nullopt;
+  fields.set("broken_lease", session_lease_of(holder));
+  fields.set("broken_moves", moves + 1);
+  return BreakWrite{{.compares = {unchanged}, .success = {Put{holder.key, fields.encode()}}},
+                    std::chrono::floor<std::chrono::seconds>(left) + std::chrono::seconds(1)};
+}
+
+Result<bool> advance_break(Store& store, const std::string& name, Fence fence) {
+  for (;;) {
+    const Result<QueueState> queue = read_queue_state(store, name);
+    if (!queue) return queue.error();
+    const auto holder = std::ranges::find(queue->contenders, fence, &Contender::fence);
+    if (holder == queue->contenders.end() || !holder->holds) return true;
+    const Instant deadline = store.executor().now() + std::chrono::seconds(10);
+    const auto ask = [&store, deadline, id = session_lease_of(*holder)](auto done) {
+      store.lease_info(id, /*with_keys=*/false, deadline, done);
+    };
+    const auto lease = await<Result<LeaseInfo>>(store.executor(), ask, {.deadline = deadline});
+    if (!lease) return lease.error();
+    std::optional<BreakWrite> write = next_break_write(*holder, lease->remaining);
+    if (!write) return false;
+    if (const std::optional<Duration> ttl = write->ttl) {
+      const auto grant = [=, &store](auto done) { store.grant(*ttl, 0, deadline, done); };
+      const auto granted = await<Result<Grant>>(store.executor(), grant, {.deadline = deadline});
+      if (!granted && machine::is_store_full(granted.error()))
+        return Error{Errc::refused, "the store is full, so only --force can break this lock"};
+      if (!granted) return granted.error();
+      std::get<Put>(write->txn.success.front()).lease = granted->id;
+    }
+    const Result<TxnResult> answer = commit(store, write->txn);  // not_found: the new lease ran out
+    if (!answer && answer.error().code != Errc::not_found) return answer.error();
+  }
+}
+
+}  // namespace conclave::session

@@ -1,0 +1,130 @@
+"""`conclave lock --break` lets no waiter start beside the holder, on real processes."""
+import json
+import pathlib
+import signal
+import sys
+import time
+from typing import Any
+
+from rig import BIN, PEERS, Process, Rig
+
+PACKAGE = pathlib.Path(__file__).resolve().parents[3] / "python"
+# It ignores the loss and writes on, so that a write can learn of the break before the watch does.
+PYTHON_HOLDER = """
+import contextlib, sys, time
+sys.path.insert(0, sys.argv[1])
+import conclave
+with conclave.connect(sys.argv[2], program=sys.argv[3], ttl=600).lock("a") as held:
+    open("ready", "w").close()
+    with contextlib.suppress(conclave.Lost):
+        while True:
+            held.put("progress", "1")
+    open("lost", "w").close()
+    time.sleep(600)
+"""
+
+
+class OnConclaved(Rig):
+    store = BIN / "conclaved"
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.start_store(self.store)
+
+    def queue(self, name: str = "a") -> list[dict[str, Any]]:
+        return list(json.loads(self.output("lock", "--list", name, "-w", "json"))["contenders"])
+
+    def hold(self, *flags: object, file: str = "alive") -> Process:
+        """Its program has a lock on `file` for exactly as long as it lives."""
+        holder = self.conclave("lock", "a", *flags, "--", "flock", file, "sh", "-c", f"touch {file}.ready; exec sleep 600")
+        self.until("the holder", (self.folder / f"{file}.ready").exists)
+        return holder
+
+    def wait_behind(self, name: str = "a") -> Process:
+        """The waiter fails if the holder's program still lives."""
+        ahead = len(self.queue(name))
+        waiter = self.conclave("lock", name, "--", "flock", "-n", "alive", "true")
+        self.until("the waiter", lambda: len(self.queue(name)) > ahead)
+        return waiter
+
+    def begin_break(self, *flags: object) -> Process:
+        return self.conclave("lock", "a", "--break", self.queue()[0]["fence"], *flags)
+
+    def test_a_live_holder_gives_up_all_its_locks_without_waiting_for_the_ttl(self) -> None:
+        holder = self.hold("--also", "b", "--ttl", "10m")
+        waiters = [self.wait_behind("a"), self.wait_behind("b")]
+        self.assertEqual([each.wait(60) for each in (self.begin_break(), holder, *waiters)], [0, 121, 0, 0], self.recent())
+        self.assertIn("somebody has broken the lock a", self.recent())
+
+    def test_other_readers_keep_the_lock(self) -> None:
+        first, second = self.hold("--shared", "--ttl", "10m"), self.hold("--shared", file="second")
+        self.assertEqual([self.begin_break().wait(60), first.wait(60), second.poll()], [0, 121, None], self.recent())
+        self.assertEqual([each["pid"] for each in self.queue()], [second.pid])
+
+    def test_the_program_of_a_stopped_holder_ends_first(self) -> None:
+        holder = self.hold("--ttl", 5)
+        waiter = self.wait_behind()
+        holder.send_signal(signal.SIGSTOP)
+        self.assertEqual([self.begin_break().wait(60), waiter.wait(60)], [0, 0], self.recent())
+
+    def test_a_break_completes_without_its_breaker(self) -> None:
+        holder = self.hold("--ttl", 5)
+        waiter = self.wait_behind()
+        holder.send_signal(signal.SIGSTOP)
+        self.assertEqual([self.begin_break("--timeout", 0).wait(60), waiter.wait(60)], [120, 0], self.recent())
+
+    def test_a_second_break_changes_nothing_and_force_does_not_wait(self) -> None:
+        self.hold("--ttl", "10m").send_signal(signal.SIGSTOP)
+        self.assertEqual(self.begin_break("--timeout", 0).wait(60), 120, self.recent())
+        lease = self.queue()[0]["lease"]
+        self.assertEqual(self.begin_break("--timeout", 0).wait(60), 120, self.recent())
+        self.assertEqual(self.queue()[0]["lease"], lease)
+        self.assertEqual([self.begin_break("--force").wait(60), self.queue()], [0, []], self.recent())
+
+    def test_the_key_of_another_client_stays_listed_until_its_lease_ends(self) -> None:
+        lease = self.output("lease", "grant", 600).split()[1]
+        self.do("put", f"a/{lease.lstrip('0')}", "", "--lease", lease)
+        breaker = self.begin_break()
+        self.until("the notice", lambda: "waiting until the holder stops" in self.recent())
+        self.assertIn("a: held", self.output("lock", "--list"))
+        self.assertEqual(len(json.loads(self.output("status", "-w", "json"))["locks"]), 1)
+        self.do("lease", "revoke", lease)
+        self.assertEqual([breaker.wait(60), self.queue()], [0, []], self.recent())
+
+    def test_a_python_holder_keeps_the_waiter_out_until_it_exits(self) -> None:
+        holder = self.start(sys.executable, "-B", "-c", PYTHON_HOLDER, PACKAGE, self.endpoints, BIN / "conclave")
+        self.until("the holder", (self.folder / "ready").exists)
+        waiter, breaker = self.wait_behind(), self.begin_break()
+        self.until("the loss", (self.folder / "lost").exists)
+        time.sleep(1)  # A wrong release needs some time to show.
+        self.assertEqual(len(self.queue()), 2)
+        holder.kill()
+        self.assertEqual([breaker.wait(60), waiter.wait(60)], [0, 0], self.recent())
+
+    def test_the_rights_for_the_lock_are_enough(self) -> None:
+        for line in ("user add root:secret", "user grant-role root root", "user add ann:secret", "role add a",
+                     "role grant-permission a readwrite a/ --prefix", "user grant-role ann a", "auth enable"):
+            self.do(*line.split())
+        holder = self.hold("--user", "root:secret", "--also", "b", "--ttl", "10m")
+        fence = json.loads(self.output("--user", "ann:secret", "lock", "--list", "a", "-w", "json"))["contenders"][0]["fence"]
+        self.do("--user", "ann:secret", "lock", "a", "--break", fence)
+        self.assertEqual(holder.wait(60), 121)
+
+    def test_a_loss_that_only_the_release_shows_is_no_success(self) -> None:
+        # `conclave` stands still from before the break until its program has ended.
+        holder = self.conclave("lock", "a", "--ttl", "10m", "--", "flock", "alive", "sh", "-c",
+                               "touch ready; until test -e go; do sleep 0.05; done")
+        self.until("the holder", (self.folder / "ready").exists)
+        holder.send_signal(signal.SIGSTOP)
+        self.assertEqual(self.begin_break("--force").wait(60), 0)
+        (self.folder / "go").touch()
+        self.start("/usr/bin/flock", "alive", "true").wait(60)
+        holder.send_signal(signal.SIGCONT)
+        self.assertEqual(holder.wait(60), 121, self.recent())
+
+    def test_force_alone_is_refused(self) -> None:
+        self.assertEqual(self.conclave("lock", "a", "--force", "--", "true").wait(60), 123, self.recent())
+
+
+class OnEtcd(OnConclaved):
+    store = PEERS / "etcd"
