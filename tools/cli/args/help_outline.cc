@@ -19,7 +19,7 @@ const std::vector<HelpOutline>& help_outlines() {
        "ttl timeout max-runtime shared list",
        {kWaitingSection,
         {"Other ways to hold a lock", "shared also detach renew downgrade"},
-        {"For operators", "list break"}}},
+        {"For operators", "list break force"}}},
       {"elect",
        "database stay ttl hooks list step-down",
        {{"Campaigning", ""},
