@@ -185,7 +185,8 @@ class Hold(Transactions):
             # The write can learn of the loss before the child's watch does.
             if self.held:
                 self._ticket.lose(f"lost {self._ticket.subject}: {error}")
-                self._ticket.child.release(self._ticket)
+                if not isinstance(self, HeldLock):  # A broken lock must go on keeping waiters out.
+                    self._ticket.child.release(self._ticket)
             raise
 
     def _leave_block(self, error: BaseException | None) -> None:
