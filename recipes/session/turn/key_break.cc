@@ -12,10 +12,9 @@
 
 namespace conclave::session {
 
-bool is_lock_contender(const Contender& contender) {
-  const std::string_view key = contender.key;
-  const auto kind = kind_of_key(key.substr(0, key.rfind('/') + 1), key);
-  return kind ? *kind == TurnKind::lock : contender.value.empty() || is_broken(contender.value);
+bool is_lock_contender(const Contender& one) {
+  const auto kind = kind_of_key(one.key.substr(0, one.key.rfind('/') + 1), one.key);
+  return kind ? *kind == TurnKind::lock : one.value.empty() || is_broken(one.value);
 }
 
 LeaseId session_lease_of(const Contender& holder) {
@@ -29,10 +28,9 @@ std::optional<BreakWrite> next_break_write(const Contender& holder, Duration lef
     return BreakWrite{{.compares = {unchanged}, .success = {Delete{holder.key}}}};
   }
   // The holder may renew its lease just before the first move, so a second one corrects the time.
-  const auto moves = fields.bounded_number("broken_moves");
-  if (moves >= 2) return std::nullopt;
+  if (fields.bounded_number("broken_moves") >= 2) return std::nullopt;
   fields.set("broken_lease", session_lease_of(holder));
-  fields.set("broken_moves", moves + 1);
+  fields.set("broken_moves", fields.bounded_number("broken_moves") + 1);
   return BreakWrite{{.compares = {unchanged}, .success = {Put{holder.key, fields.encode()}}},
                     std::chrono::floor<std::chrono::seconds>(left) + std::chrono::seconds(1)};
 }
@@ -44,9 +42,8 @@ Result<bool> advance_break(Store& store, const std::string& name, Fence fence) {
     const auto holder = std::ranges::find(queue->contenders, fence, &Contender::fence);
     if (holder == queue->contenders.end() || !holder->holds) return true;
     const Instant deadline = store.executor().now() + std::chrono::seconds(10);
-    const auto ask = [&store, deadline, id = session_lease_of(*holder)](auto done) {
-      store.lease_info(id, /*with_keys=*/false, deadline, done);
-    };
+    const LeaseId id = session_lease_of(*holder);
+    const auto ask = [=, &store](auto done) { store.lease_info(id, false, deadline, done); };
     const auto lease = await<Result<LeaseInfo>>(store.executor(), ask, {.deadline = deadline});
     if (!lease) return lease.error();
     std::optional<BreakWrite> write = next_break_write(*holder, lease->remaining);

@@ -43,7 +43,7 @@ class OnConclaved(Rig):
     def wait_behind(self, name: str = "a") -> Process:
         """The waiter fails if the holder's program still lives."""
         ahead = len(self.queue(name))
-        waiter = self.conclave("lock", name, "--", "flock", "-n", "alive", "true")
+        waiter = self.conclave("lock", name, "--", "flock", "-ns", "alive", "true")
         self.until("the waiter", lambda: len(self.queue(name)) > ahead)
         return waiter
 

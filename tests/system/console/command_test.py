@@ -137,6 +137,19 @@ class Command(ConsoleRig):
         self.assertEqual(self.start(BIN / "conclave", *shlex.split(command)[1:]).wait(), 0, self.recent())
         self.assertEqual(self.item("services", "web")["available"], 0)
 
+    def test_a_break_keeps_the_lock_taken_until_its_holder_has_stopped(self) -> None:
+        self.start_console()
+        process = self.conclave("lock", "a", "--ttl", "10m", "--", "/bin/sh", "-c", "touch ready; exec sleep 600")
+        self.until("the lock", lambda: (self.folder / "ready").exists() and self.page("locks")["page"]["items"])
+        process.send_signal(signal.SIGSTOP)
+        holder = self.page("locks")["page"]["items"][0]["contenders"][0]
+        action = {"kind": "break_lock", "name": "a", "key": holder["key"], "seen": holder["fence"]}
+        self.assertEqual([ask(self.console_port, "/api/act", action)[0] for _ in range(2)], [200, 200])
+        self.assertEqual(self.conclave("lock", "a", "--timeout", 0, "--", "true").wait(), 120)
+        process.send_signal(signal.SIGCONT)
+        self.assertEqual(process.wait(60), 121)
+        self.do("lock", "a", "--timeout", 0, "--", "true")
+
     def test_the_shown_command_works_in_a_shell_for_odd_names(self) -> None:
         self.start_console()
         for number, name in enumerate(["-x", "--", "help", " it's\t$(x) ", "a\u200b\u00a0b", "line\nend"], 10):

@@ -245,9 +245,8 @@ constexpr std::string_view kLockDetails =
     "  ETCD_LOCK_KEY        the lock's key, as etcdctl sets it\n"
     "  ETCD_LOCK_REV        the lock's revision, as etcdctl sets it\n"
     "\n"
-    "--break takes the lock away from its holder, whose COMMAND is then killed. It waits until "
-    "COMMAND has ended or, if the holder does not answer, until the holder's TTL has passed. Only "
-    "then does the next waiter get the lock. A detached lock is free at once.\n"
+    "--break takes the lock away from its holder, whose COMMAND is then killed. --break and the "
+    "next waiter wait until COMMAND has ended, or else until the holder's TTL has passed.\n"
     "\n"
     "Do not store your own keys below NAME/. etcdctl and Go clients would mistake them for "
     "holders, and wait forever.";

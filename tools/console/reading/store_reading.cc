@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/client/api_call.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/machine/actions.h"
@@ -181,7 +182,10 @@ Result<std::vector<std::string>> contenders_by_lease(Client& client, const KeyRa
   const auto take = [&](LeaseId id, const Result<LeaseInfo>& info) -> Result<void> {
     if (!info) return info.error().code == Errc::not_found ? Result<void>() : info.error();
     for (const std::string& key : info->keys) {
-      if (owner_by_root(key) || !owner_of({.key = key, .lease = id})) continue;
+      // The broken lock of another client has left the lease that its key names.
+      const auto named = leading_integer<LeaseId>(key.substr(key.rfind('/') + 1), 16);
+      const LeaseId lease = named >= LeaseId{1} << 40 ? named : id;
+      if (owner_by_root(key) || !owner_of({.key = key, .lease = lease})) continue;
       if (covers(ranges, KeyRange::of_request(key, ""))) found.push_back(key);
     }
     return {};
