@@ -50,8 +50,9 @@ struct BreakWorld final : Simulation {
   // A move keeps the key for as long as the holder's lease had left before the move was decided.
   void note_move(const KeyValue& kv) {
     if (!session::is_broken(kv.value)) return;
-    const LeaseId lease = session::session_lease_of({.key = kv.key, .value = kv.value});
-    const Instant expiry = server.store().expires_at(lease);
+    Contender holder;
+    holder.value = kv.value;
+    const Instant expiry = server.store().expires_at(session::session_lease_of(holder));
     const auto [entry, is_first] = broken.try_emplace(
         {kv.key, kv.create_revision},
         BrokenKey{world.now(), expiry, first_seen_expiry[{kv.key, kv.create_revision}]});
@@ -208,6 +209,7 @@ SimReport run_breaks(std::uint64_t seed, bool deletes_at_once) {
   all.ending = true;
   for (BreakHolder& holder : holders) holder.heal();
   all.advance(90s);
+  all.works.clear();
   if (all.failed()) return all.report;
   for (const auto& [key, kv] : all.server.store().keys()) all.fail(key + " was left behind");
   return all.report;

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/turn/key_break.h"
@@ -115,7 +116,8 @@ void CachedStore::leases(Instant /*deadline*/, Done<std::vector<LeaseId>> done) 
   std::vector<LeaseId> ids;
   for (auto each = cached_.values.lower_bound(leased_prefix_);
        each != cached_.values.end() && each->first.starts_with(leased_prefix_); ++each) {
-    ids.push_back(each->second.lease);
+    const auto fields = session::Fields::of(each->second.value);
+    ids.push_back(fields.number("broken_lease", each->second.lease).value_or(0));
   }
   done(std::move(ids));
 }
