@@ -89,7 +89,7 @@ void TxnBatcher::on_answers(Batch& batch, std::string_view bytes) {
 }
 
 void TxnBatcher::on_closed(Sent batch, const CallStatus& status) {
-  // An earlier release may have taken the server's place.
+  // etcd may have taken the server's place.
   const bool is_unknown = status.code == grpc::StatusCode::UNIMPLEMENTED;
   if (batch->txns.empty() || is_unknown) is_served_ = status.code == 0;
   if (is_served_ || is_unknown) is_unknown_to_server_ = is_unknown;

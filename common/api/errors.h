@@ -74,7 +74,7 @@ enum class Refusal : std::uint8_t {
   leader_not_given,
   downgrade_version_malformed,
   downgrade_version_invalid,
-  upgrade_needed,  // the node adds the names of the members to the text
+  upgrade_needed,
 };
 inline constexpr Refusal kLastRefusal = Refusal::upgrade_needed;
 

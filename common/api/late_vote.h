@@ -3,8 +3,8 @@
 #include "conclave/api/rpc.pb.h"
 
 // An extension of MemberAdd. A second voter takes the majority away until it runs. With this field,
-// a member that is alone adds a learner instead, and promotes it when it has caught up. etcd and
-// releases up to 0.9 skip the field, and add a voter; the response shows which it is.
+// a member that is alone adds a learner instead, and promotes it when it has caught up. etcd
+// skips the field, and adds a voter; the response shows which it is.
 namespace conclave::api {
 
 inline constexpr int kLateVoteField = 1000;  // far above the numbers of etcd's own fields

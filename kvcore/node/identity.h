@@ -20,7 +20,7 @@ struct Identity {
   std::uint64_t member_id = 0;
   std::uint64_t data_incarnation = 0;  // random, chosen when the directory was made; 0: unknown
   bool joined = false;          // it joined an existing cluster, whose leader sends it the state
-  Level made_at = kFirstLevel;  // the level of the program that made the directory, if it had one
+  Level made_at = kFirstLevel;  // the level of the program that made the directory; only stored
   // A member that --force-new-cluster gave up. A cluster that still has it is the former one.
   std::uint64_t given_up = 0;
 

@@ -310,7 +310,7 @@ store_recipes_of_0_9() {
   local work=(conclave tasks work videos --limit 2 --ttl 24h)
   local save='conclave checkpoint put "half of $CONCLAVE_TASK_ID"'
   conclave tasks add videos finished.mov broken.mov --payload 720p
-  "${work[@]}" --until-empty --retries 0 -- sh -c "$save"'; [ "$CONCLAVE_TASK_ID" = finished.mov ]'
+  "${work[@]}" --until-empty --retries 0 -- sh -c "$save"'; [ "$CONCLAVE_TASK_ID" = finished.mov ]' || [ $? = 119 ]
   conclave tasks add videos running.mov
   "${work[@]}" -- sh -c "$save; touch task.ready; sleep 600" &
   await test -e task.ready

@@ -173,7 +173,7 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
   void expect_queues_go_on() {
     EXPECT_EQ(run("lock deploy --timeout 0", "true").status, 120);
     EXPECT_EQ(run("elect --leader master").output, "leader\n");
-    EXPECT_EQ(run("lock deploy --break 20").status, 0);
+    EXPECT_EQ(run("lock deploy --break 20 --force").status, 0);
     EXPECT_EQ(run("lock deploy --timeout 0", "true").status, 120);
     revoke_leases_below("deploy/");
     EXPECT_EQ(run("lock deploy", "[ $CONCLAVE_FENCE -gt 55 ]", "ann:secret").status, 0);
@@ -593,7 +593,7 @@ TEST_P(SamplesSince09, TasksGoOnInTheirOrderFromTheirCheckpoints) {
   EXPECT_EQ(run("tasks add videos finished.mov broken.mov --skip-done").status, 0);
   revoke_leases_below("+tasks/videos/claim/");
   ASSERT_EQ(run("tasks resume videos").status, 0);
-  const auto work = [this] {
+  const auto work = [this](int status) {
     const std::string notes = sample("notes");
     std::ofstream(notes, std::ios::trunc).close();
     const Ended ended =
@@ -601,19 +601,19 @@ TEST_P(SamplesSince09, TasksGoOnInTheirOrderFromTheirCheckpoints) {
             "echo \"$CONCLAVE_TASK_ID,$CONCLAVE_TASK_PAYLOAD,$CONCLAVE_ATTEMPT,"
             "$(" CONCLAVE_BIN_DIR "/conclave --user root:secret checkpoint get)\" >> " +
                 notes);
-    EXPECT_EQ(ended.status, 0) << ended.output;
+    EXPECT_EQ(ended.status, status) << ended.output;
     std::vector<std::string> lines;
     std::ifstream file(notes);
     for (std::string line; std::getline(file, line);) lines.push_back(line);
     return lines;
   };
   // The time of the retry depends on this machine's clock, and so does its place in the order.
-  std::vector<std::string> ran = work();
+  std::vector<std::string> ran = work(119);
   EXPECT_EQ(std::erase(ran, "flaky.mov,480p,2,half of flaky.mov"), 1U);
   EXPECT_THAT(
       ran, ElementsAre("running.mov,,2,half of running.mov", "z/é 1%.mov,1080p,1,", "a.mov,,1,"));
   ASSERT_EQ(run("tasks retry videos --all").status, 0);
-  EXPECT_THAT(work(), ElementsAre("broken.mov,720p,1,half of broken.mov"));
+  EXPECT_THAT(work(0), ElementsAre("broken.mov,720p,1,half of broken.mov"));
 }
 
 TEST_P(SamplesSince09, ASilenceCoversItsProblemUntilItIsExpired) {

@@ -14,7 +14,7 @@ enum class ExitStatus : int {
   lost = 121,            // it was lost while it was held; the command has been ended
   unreachable = 122,     // no server answered, or it is unknown whether the request was carried out
   usage = 123,           // the command line is wrong
-  overtime = 124,        // the command was ended after --max-runtime
+  overtime = 124,        // the command was ended after --max-runtime, or its leftovers were
   worker_unfit = 125,    // a worker has reached --exit-after-failures
   cannot_execute = 126,  // the command exists but cannot be run
   not_found = 127,       // there is no such command

@@ -477,7 +477,6 @@ int run_elect(const Arguments& arguments) {
   const auto flags = elect_flags(arguments, action);
   if (!flags) return fail(flags.error());
   if (action.run == nullptr) return campaign(arguments, *flags);
-  warn_of_unused_command(arguments);
   auto client = connect(arguments);
   return client ? action.run(*client, *flags) : fail(client.error());
 }

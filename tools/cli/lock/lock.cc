@@ -176,7 +176,6 @@ int run_lock(const Arguments& arguments) {
   const auto flags = lock_flags(arguments);
   if (!flags) return fail(flags.error());
   if (flags->action == hold || flags->action == detach) return take_lock(arguments, *flags);
-  warn_of_unused_command(arguments);
   if (flags->action != list && flags->action != break_lock) {
     const auto guard = locks::guard_of_token(flags->name, flags->token);
     if (!guard) return fail(guard.error());
@@ -230,8 +229,9 @@ constexpr std::string_view kLockDetails =
     "\n"
     "COMMAND and all processes that it started have exited before the next holder gets the "
     "lock. A separate guardian process ensures this even if conclave is killed: it sends them "
-    "SIGTERM and then SIGKILL. Processes that COMMAND leaves behind get 10 s to finish, and "
-    "are then terminated, unless you give --leave-running.\n"
+    "SIGTERM and then SIGKILL. Processes that COMMAND leaves behind get ten minutes to finish, "
+    "unless you give --leave-running. If they must be terminated, conclave exits with status "
+    "124.\n"
     "\n"
     "If the cluster is unreachable, COMMAND keeps running for at least half of --ttl. With the "
     "default of 10s, that is 5 s. Then COMMAND is terminated. For a long job such as a backup, "

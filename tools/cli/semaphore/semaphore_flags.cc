@@ -127,9 +127,6 @@ std::pair<SemaphoreAction, FlagId> action_of(const Arguments& arguments) {
 }
 
 Result<void> take_operator_flags(const Arguments& arguments, FlagId flag, SemaphoreFlags& flags) {
-  if (!arguments.command.empty()) {
-    return usage_error(dashed(flag) + " runs no COMMAND: " + printable(arguments.command.front()));
-  }
   if (flags.action == SemaphoreAction::set_limit) {
     if (!arguments.has(kLimitFlag)) return {};
     return usage_error("--set-limit names the new limit; leave --limit out");

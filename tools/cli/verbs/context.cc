@@ -187,12 +187,6 @@ std::optional<std::size_t> terminal_rows() {
   return size.ws_row;
 }
 
-void warn_of_unused_command(const Arguments& arguments) {
-  if (arguments.command.empty()) return;
-  say("warning: with these flags no command runs, so " + go_quoted(arguments.command.front()) +
-      " is not started");
-}
-
 bool output_takes_escapes() {
   return terminal_rows().has_value() && client::process_variable("TERM") != "dumb";
 }

@@ -33,8 +33,6 @@ void say(const std::string& text);
 std::string take_explanation(const std::string& line);
 // The height of the terminal on standard output, which may say 0; nullopt if that is no terminal.
 std::optional<std::size_t> terminal_rows();
-// For an action, such as --list, that accepts a COMMAND and does not run it.
-void warn_of_unused_command(const Arguments& arguments);
 // Whether standard output is a terminal that understands escape sequences. Call it before any
 // thread starts, since it reads the environment.
 bool output_takes_escapes();

@@ -123,7 +123,7 @@ class Guardian {
     if (!is_due || std::exchange(has_told_of_wait_, true)) return;
     tell_in_passing("conclave: " + command_.front() + " has exited; waiting for its processes " +
                     names_of(without_agents(descendants())) +
-                    "; if they are meant to stay, give --leave-running");
+                    (options_.repeated ? "" : "; if they are meant to stay, give --leave-running"));
   }
 
   Signalled end_family(int signal) {

@@ -399,7 +399,7 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   run_.end_command(end, boot());
   if (const std::string leftovers = end.leftovers.data(); !leftovers.empty()) {
     run_.warn("processes which its command had left behind were terminated: " +
-              printable(leftovers) + "; a daemon needs --leave-running");
+              printable(leftovers));
   }
   // A command that says "not now" has changed nothing.
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;

@@ -7,6 +7,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/lock/mutex.h"
+#include "conclave/session/turn/key_break.h"
 
 namespace conclave::runner {
 
@@ -51,7 +52,8 @@ std::string name_text(const std::string& name) {
 
 std::string contender_text(const Contender& contender) {
   if (!contender.info) {
-    if (contender.lease != 0 && !contender.value.empty()) return name_text(contender.value);
+    if (contender.lease != 0 && !contender.value.empty() && !session::is_broken(contender.value))
+      return name_text(contender.value);
     return "lease " + hex(static_cast<std::uint64_t>(contender.lease));
   }
   return process_text(*contender.info);

@@ -298,8 +298,8 @@ Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& requ
   options.guard.repeated = true;
   options.guard.own_group = true;
   options.guard.without_input = true;
-  options.guard.linger_after_success = KillSchedule::kJobLinger;
-  options.guard.linger_after_failure = KillSchedule::kJobLinger;
+  options.guard.linger_after_success = KillSchedule::kTailLinger;
+  options.guard.linger_after_failure = KillSchedule::kTailLinger;
   Supervisor supervisor(std::move(options));
   std::vector<ErrorPipe> errors;
   for (std::int64_t job = 0; job < request.jobs.value_or(1); ++job) {
