@@ -70,8 +70,10 @@ class AssignmentReader {
     if (text.starts_with("set -") || text.starts_with("set +")) {
       return is_alphanumeric_or(text.substr(5), "");
     }
-    return std::ranges::all_of(split_at(text, ' '), [this](std::string_view word) {
-      return word.empty() || latest_.contains(std::string(word));
+    std::string words(text);
+    std::ranges::replace(words, '\t', ' ');
+    return std::ranges::all_of(split_at(words, ' '), [this](std::string_view word) {
+      return word.empty() || word == "\\" || latest_.contains(std::string(word));
     });
   }
 

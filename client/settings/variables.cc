@@ -43,9 +43,12 @@ std::string flaw_of_line(const Assignment& one, std::string_view text) {
         split_at(text, '\n').at(static_cast<std::size_t>(one.line_number) - 1));
     return invisible.empty() ? "is not of the form NAME=VALUE" : "has " + invisible;
   }
-  if (one.has_bad_syntax) return "has a command, an open quote or another setting in its value";
+  if (one.has_bad_syntax)
+    return "has a command, an open quote, a nested expansion or another setting in its value";
+  if (one.name == "CONCLAVE_NAMESPACE" && (one.value.starts_with('=') || one.value.ends_with(',')))
+    return "has a stray = or comma in its value";
   if (one.is_used_below || std::ranges::count(setting_names(), one.name) > 0) return {};
-  const std::string name = one.name == "NAMESPACE" ? "CONCLAVE_NAMESPACE" : one.name;
+  const std::string name = lower_cased(one.name) == "namespace" ? "CONCLAVE_NAMESPACE" : one.name;
   const auto meant = nearest_word(name, setting_names());
   // Any other name may be meant for a script or a unit that loads the same file.
   if (!lower_cased(name).starts_with("conclave") && (!meant || edit_distance(name, *meant) > 2))
@@ -129,7 +132,9 @@ Result<void> Variables::check_default_address_is_meant() const {
   for (const std::string other : {"ETCDCTL_ENDPOINTS", "ETCDCTL_ENDPOINT", "ETCDCTL_PEERS",
                                   "ETCDCTL_DISCOVERY_SRV", "CONCLAVE_ENDPOINT"}) {
     const std::string list(trimmed(value(other)));
-    const auto has = [&list](const char* address) { return list.find(address) != list.npos; };
+    const auto has = [list = list + ","](const std::string& address) {
+      return list.find(address + ",") != list.npos || list.find(address + "/") != list.npos;
+    };
     if (list.empty() || has("127.0.0.1:2379") || has("localhost:2379")) continue;
     return Error{Errc::invalid_argument,
                  other +
@@ -152,7 +157,8 @@ Result<void> Variables::read_settings(const std::string& path) {
     const bool is_needed = std::ranges::count(setting_names(), one.name) > 0 &&
                            !is_overridden(one.name) &&
                            (!needs_only_namespace || one.name == "CONCLAVE_NAMESPACE");
-    if (flaw.empty() && is_needed && one.has_unset_variable) flaw = "uses an unset variable";
+    if (flaw.empty() && is_needed && one.has_unset_variable)
+      flaw = "uses an unset variable, or an expansion other than $NAME and ${NAME:-text}";
     if (!flaw.empty()) return Error{Errc::io, printable(place.append(" ").append(flaw))};
     if (is_needed) from_file_[one.name] = {std::move(one.value), std::move(place)};
   }
@@ -169,7 +175,8 @@ bool Variables::is_overridden(const std::string& name) const {
   const auto is_set = [this](const std::string& variable) {
     return !counts_as_unset(environment_(variable).value_or(""));
   };
-  if (name == "CONCLAVE_NAMESPACE" && is_set(kNoNamespaceVariable)) return true;
+  const std::string file = environment_(kSettingsFileVariable).value_or(kClientSettingsPath);
+  if (name == "CONCLAVE_NAMESPACE" && environment_(kNoNamespaceVariable) == file) return true;
   const bool is_password = name == "CONCLAVE_PASSWORD" || name == "CONCLAVE_PASSWORD_FILE";
   if (is_password && (is_set("CONCLAVE_USER") || is_set("CONCLAVE_PASSWORD") ||
                       is_set("CONCLAVE_PASSWORD_FILE"))) {

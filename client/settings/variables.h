@@ -16,7 +16,8 @@ namespace conclave::client {
 inline constexpr char kClientSettingsPath[] = "/etc/conclave/connection.conf";
 // Names another file in its place.
 inline constexpr char kSettingsFileVariable[] = "CONCLAVE_SETTINGS_FILE";
-// An empty variable counts as unset, so this one passes --namespace '' on to a child.
+// An empty variable counts as unset, so this one passes --namespace '' on to a child. It names the
+// settings file whose namespace is turned off, because a child may have another file.
 inline constexpr char kNoNamespaceVariable[] = "CONCLAVE_NO_NAMESPACE";
 
 // Returns the name and the value of a line NAME=VALUE, as assignments_in() reads it. The name is

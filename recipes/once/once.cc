@@ -73,6 +73,10 @@ Result<Newest> read_newest(Store& store, const Keys& keys) {
   return newest;
 }
 
+std::string start_key(const Keys& keys, const JobRun& run, const std::string& host) {
+  return keys.starts(run.number - run.attempt + 1) + session::encode_part(host);
+}
+
 // Hosts may spell one job differently, so a start that is skipped is compared with its own host's
 // first start in the tick. If there is none, this one is recorded, provided the store takes that.
 bool is_other_job(Store& store, const Keys& keys, const JobRun& run, const once::Ask& ask,
@@ -83,7 +87,7 @@ bool is_other_job(Store& store, const Keys& keys, const JobRun& run, const once:
     if (run.info.host == host) return run.command_digest != digest;
     if (run.command_digest != digest && once::has_other_period(run, ask.every_ms)) return true;
   }
-  const std::string key = keys.starts(run.number - run.attempt + 1) + session::encode_part(host);
+  const std::string key = start_key(keys, run, host);
   const Result<TxnResult> answer = session::commit(store,
                                                    {.compares = {absent(key)},
                                                     .success = {Put{.key = key, .value = digest}},
@@ -275,6 +279,12 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   if (decision.state != TickState::due) {
     return not_here(store, keys, std::move(newest), asked, decision.state, options_.command_digest);
   }
+  // A retry that was asked for by hand may have a corrected command, but a standby's may not.
+  if (decision.attempt > 1 && options_.standby &&
+      is_other_job(store, keys, newest.run.value(), asked, options_.command_digest)) {
+    return TickAnswer{
+        .state = TickState::given_up, .newest = std::move(newest.run), .is_other_job = true};
+  }
   JobRun run{
       .number = number,
       .tick_ms = decision.tick_ms,
@@ -293,9 +303,9 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
   const std::int64_t last_ms = std::max(asked.at_ms, run.attempt > 1 ? newest.later.last_ms : 0);
   txn.then(
       Put{.key = keys.asks(number), .value = session::encode_record(once::LaterAsks{last_ms})});
-  if (run.attempt == 1) {
-    txn.then(Delete{.key = keys.starts(0), .range_end = prefix_end(keys.root + "starts/")});
-  }
+  if (run.attempt == 1) txn.then(Delete{.key = keys.starts(0), .range_end = keys.starts(number)});
+  if (!run.command_digest.empty())
+    txn.then(Put{.key = start_key(keys, run, run.info.host), .value = run.command_digest});
   if (number > once::kKeptRuns) {
     const std::int64_t oldest = number - once::kKeptRuns + 1;
     txn.then(Delete{.key = keys.run(0), .range_end = keys.run(oldest)});

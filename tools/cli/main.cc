@@ -42,13 +42,17 @@ void export_inherited_flags(const conclave::cli::Arguments& arguments) {
        {FlagId(kNamespaceFlag), FlagId(kBareNamespaceFlag), FlagId(kAutoSyncIntervalFlag)}) {
     if (arguments.has(flag)) set(variable_of(flag), arguments.raw_text(flag));
   }
-  if (arguments.has(kNamespaceFlag) && arguments.get(kNamespaceFlag).empty())
-    set(conclave::client::kNoNamespaceVariable, "true");
-  // The program may change its directory.
-  const std::string file = process_variable(conclave::client::kSettingsFileVariable).value_or("");
+  using conclave::client::kSettingsFileVariable;
+  std::string file =
+      process_variable(kSettingsFileVariable).value_or(conclave::client::kClientSettingsPath);
   std::error_code missing;
-  if (std::filesystem::is_regular_file(file, missing))
-    set(conclave::client::kSettingsFileVariable, std::filesystem::absolute(file, missing));
+  // The program may change its directory.
+  if (!file.starts_with('/') && std::filesystem::is_regular_file(file, missing)) {
+    file = std::filesystem::absolute(file, missing);
+    set(kSettingsFileVariable, file);
+  }
+  if (arguments.has(kNamespaceFlag) && arguments.get(kNamespaceFlag).empty())
+    set(conclave::client::kNoNamespaceVariable, file);
 }
 
 }  // namespace

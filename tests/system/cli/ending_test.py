@@ -42,11 +42,18 @@ class Ending(Rig):
         verbs = "once a --every 1d", "lock b", "semaphore c --limit 1", "tasks work uploads --until-empty"
         script = "(until [ -e go ]; do sleep 0.1; done; echo sent >> uploads) &"
         jobs = [self.conclave(*verb.split(), "--", "sh", "-c", script) for verb in verbs]
-        self.until("the names", lambda: (self.folder / "log").read_text().count("give --leave-running") == len(verbs))
+        self.until("the names", lambda: (self.folder / "log").read_text().count("waiting for its processes") == len(verbs))
         self.assertEqual(self.conclave("lock", "b", "--timeout", 0, "--", "true").wait(), 120)
         (self.folder / "go").touch()
         self.assertEqual([job.wait(60) for job in jobs], [0] * len(verbs), self.recent())
         self.assertEqual((self.folder / "uploads").read_text(), "sent\n" * len(verbs))
+
+    def test_another_job_is_no_retry_and_no_fallback(self) -> None:
+        for name, first, status, second in (("a", "1d --standby -- false", 1, "1d --standby"), ("b", "1d -- true", 0, "1h -q")):
+            self.assertEqual(self.conclave("once", name, "--every", *first.split()).wait(), status)
+            self.assertEqual(self.conclave("once", name, "--every", *second.split(), "--", "touch", "other").wait(), 1)
+        self.assertEqual(self.recent().count("give each job its own name"), 2)
+        self.assertFalse((self.folder / "other").exists())
 
     def test_a_run_whose_tail_is_terminated_has_failed(self) -> None:
         script = self.agent("dirmngr") + self.agent("ssh", words="-W db:22 bastion") + "sleep 600 &"

@@ -289,9 +289,9 @@ class OnConclaved(Fleet):
         self.assertEqual(self.overrides(), {})
 
     def test_a_recheck_is_done_by_the_same_process_or_by_the_next_run(self) -> None:
-        terms = ("--fleet", 2, "--waves", "1,100%", "--soak", "1s", "--recheck")
+        terms = ("--fleet", 2, "--waves", "1,100%", "--recheck")
         check = ("--until", "echo $CONCLAVE_ROLLOUT_VERSION >> checked; test ! -e sick")
-        self.order("start", "--version", "v1", *terms)
+        self.order("start", "--version", "v1", *terms, "--soak", "1s")
         self.ends(self.host("a", NOTE, *check))
         self.ends(self.host("b", NOTE, *check))
         self.assertEqual(self.lines("checked"), ["v1"] * 3)

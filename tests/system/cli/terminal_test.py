@@ -5,6 +5,7 @@ import pathlib
 import signal
 import socket
 import subprocess
+import time
 import unittest
 from collections.abc import Sequence
 
@@ -225,6 +226,10 @@ class BesideFlock(TableRig):
     def test_a_job_that_answers_ctrl_c_with_success_is_not_done(self) -> None:
         for verb in VERBS[:2]:
             self.check(Row(["$LOCK handle 0", "?holding", "^C", "?tidying", T.go, "$"], "130 handled"), "bash", f"conclave {verb} --")
+
+    def test_a_job_is_not_done_after_a_long_rollback(self) -> None:
+        steps: list[Step] = ["$LOCK handle 0", "?holding", "^C", "?tidying", lambda _: time.sleep(11), T.go, "$"]
+        self.check(Row(steps, "130 handled"), "bash", f"conclave {VERBS[1]} --")
 
     def test_the_other_verbs(self) -> None:
         for verb in VERBS:

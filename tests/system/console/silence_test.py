@@ -97,9 +97,9 @@ class Silences(ConsoleRig):
                 (["semafore", "backups", "frozen", *TERMS], 123, "TYPE is"),
                 (["cluster", "no_leader", *TERMS], 1, "cannot be silenced"),
                 ([*FROZEN, "--reason", "known"], 123, "--duration"),
-                ([*FROZEN, *TERMS, "--duration", "366d"], 123, "--duration"),
+                ([*FROZEN, "--reason", "known", "--duration", "366d"], 123, "--duration"),
                 ([*FROZEN, "--duration", "1h"], 123, "--reason"),
-                ([*FROZEN, *TERMS, "--reason", "\x1b[2J"], 123, "control characters")]:
+                ([*FROZEN, "--duration", "1h", "--reason", "\x1b[2J"], 123, "control characters")]:
             ended = self.run_conclave("silence", "add", *words)
             self.assertEqual(ended.returncode, code, ended.stderr)
             self.assertIn(text, ended.stderr)

@@ -182,7 +182,9 @@ TEST_F(HabitsTest, NoVerbTakesASurplusArgumentOrTwoValuesForAFlag) {
       const std::string line = name + " " + dashed(flag) + "=0 " + dashed(flag) + "=1";
       if (flag.is_list) continue;
       const bool is_preset = flag.name == "copy" || line.starts_with("tasks work --kill-after") ||
-                             line.starts_with("tasks work --exit-after-failures");
+                             line.starts_with("tasks work --exit-after-failures") ||
+                             line.starts_with("tasks work --keep-errors") ||
+                             line.starts_with("tasks work --finish-on-stop");
       EXPECT_NE(complaint(line).find("more than once") != std::string::npos, is_preset) << line;
     }
   }

@@ -68,7 +68,18 @@ TEST_F(OptionsFromEnvironmentTest, EndpointsDemandANamespaceIfTheFileHasOne) {
     EXPECT_EQ(read(values).value().key_namespace, given);
   }
   EXPECT_EQ(read({{"CONCLAVE_NAMESPACE", ""}}).value().key_namespace, "/prod/");
-  EXPECT_EQ(read({{"CONCLAVE_NO_NAMESPACE", "true"}}).value().key_namespace, "");
+  EXPECT_EQ(read({{"CONCLAVE_NO_NAMESPACE", file_}}).value().key_namespace, "");
+  EXPECT_EQ(read({{"CONCLAVE_NO_NAMESPACE", "/other.conf"}}).value().key_namespace, "/prod/");
+}
+
+TEST_F(OptionsFromEnvironmentTest, ASlipDoesNotChooseAnotherNamespaceOrCluster) {
+  for (const std::string line :
+       {"namespace=/a/", "CONCLAVE_NAMESPACE==/a/", "CONCLAVE_NAMESPACE=\"/a/\","}) {
+    save("CONCLAVE_ENDPOINTS=a:1\n" + line);
+    EXPECT_THAT(complaint({}), testing::StartsWith(file_ + ":2 ")) << line;
+  }
+  EXPECT_THAT(complaint({{"CONCLAVE_SETTINGS_FILE", ""}, {"ETCDCTL_ENDPOINTS", "127.0.0.1:23791"}}),
+              testing::StartsWith("ETCDCTL_ENDPOINTS is set"));
 }
 
 TEST_F(OptionsFromEnvironmentTest, ALineThatIsNotUnderstoodIsRefusedWithItsNumber) {

@@ -100,12 +100,14 @@ TEST(Once, AHostThatAsksWithTwoCommandsInOneTickIsTold) {
     options.command_digest = digest;
     return machine.ask(options).value();
   };
+  const std::string starts = once::Keys("job").root + "starts/";
   const auto move_run_to_another_host = [&](const std::string& digest) {
     JobRun run = newest(store);
     run.info.host = "elsewhere";
     run.command_digest = digest;
     const Put put{.key = once::Keys("job").run(run.number), .value = once::encode(run)};
-    EXPECT_TRUE(session::commit(store, {.success = {put}}));
+    const Delete own_start{.key = starts, .range_end = prefix_end(starts)};
+    EXPECT_TRUE(session::commit(store, {.success = {put, own_start}}));
   };
   EXPECT_TRUE(ask(0h, "orders").run->finish(0));
   EXPECT_FALSE(ask(1min, "orders").is_other_job);
@@ -120,8 +122,7 @@ TEST(Once, AHostThatAsksWithTwoCommandsInOneTickIsTold) {
   TickAnswer next = ask(1h, "monday");
   EXPECT_FALSE(ask(2h, "tuesday").is_other_job) << "the run is that of an earlier tick";
   EXPECT_TRUE(next.run->finish(0));
-  const std::string starts = once::Keys("job").root + "starts/";
-  EXPECT_TRUE(session::read(store, {.key = starts, .range_end = prefix_end(starts)})->kvs.empty());
+  EXPECT_EQ(session::read(store, {.key = starts, .range_end = prefix_end(starts)})->count, 1);
 
   EXPECT_TRUE(ask(3h, "orders").run->finish(0));
   move_run_to_another_host("");  // as an earlier release writes it

@@ -86,6 +86,8 @@ TEST(Placeholder, BracesThatNothingReplacesAreRefused) {
   EXPECT_TRUE(check_placeholder({"sh", "-c", "echo ${#}", "sh", "{}"}, "{}"));
   EXPECT_TRUE(check_placeholder({"curl", "-d", "{}", "ID"}, "ID"));
   EXPECT_TRUE(check_placeholder({"find", "-exec", "rm", "{}", "+"}, "@ID@"));
+  EXPECT_FALSE(check_placeholder({"rm", "-f", "{}"}, "{]"));
+  EXPECT_FALSE(check_placeholder({"echo", "%", "{.}.mp4"}, "%"));
   EXPECT_TRUE(check_placeholder({"sh", "-c", "echo {} > \"$CONCLAVE_TASK_ID\""}, std::nullopt));
 }
 

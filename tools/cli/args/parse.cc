@@ -1,6 +1,7 @@
 #include "conclave/cli/args/parse.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <exception>
 #include <map>
@@ -172,8 +173,10 @@ std::vector<std::string_view> items_to_check(const Flag& flag, std::string_view 
 
 // Our systemd units give these flags before the site's own, which may replace them.
 bool is_preset_by_unit(const Verb* verb, const Flag& flag) {
+  constexpr std::array<std::string_view, 4> kOfWorker{"kill-after", "exit-after-failures",
+                                                      "keep-errors", "finish-on-stop"};
   return flag.name == "copy" || (verb != nullptr && verb->name == "tasks work" &&
-                                 (flag.name == "kill-after" || flag.name == "exit-after-failures"));
+                                 std::ranges::count(kOfWorker, flag.name) > 0);
 }
 
 // An action, such as --list, takes no turn, so the flags for taking one have no effect beside it.

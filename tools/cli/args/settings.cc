@@ -44,7 +44,8 @@ Result<Arguments> parse_with_settings(std::span<const std::string> words,
   }
   if (arguments->has(kNamespaceFlag) ||
       (arguments->has(kEndpointsFlag) && !uses_namespace(*arguments))) {
-    flags[client::kNoNamespaceVariable] = "true";
+    flags[client::kNoNamespaceVariable] =
+        environment(client::kSettingsFileVariable).value_or(client::kClientSettingsPath);
   }
   client::Variables variables([&](const std::string& name) {
     return flags.contains(name) ? flags.at(name) : environment(name);

@@ -160,7 +160,8 @@ int break_and_wait(Client& client, const Arguments& arguments, const LockFlags& 
   const auto poll = [&, polls = 0]() mutable -> Result<std::optional<int>> {
     const Result<bool> gone = session::advance_break(client, flags.name, {flags.fence});
     if (!gone) return gone.error();
-    if (!*gone && ++polls == 2) polling.say("waiting until the holder stops or its TTL has passed");
+    if (!*gone && ++polls == 2)
+      polling.say("waiting until the holder stops or its TTL has passed; --force does not wait");
     return *gone ? std::optional(0) : std::nullopt;
   };
   return break_holder(client, flags.name, flags.fence, [&]() -> Result<void> {
@@ -220,7 +221,9 @@ constexpr Flag kLockFlags[] = {
      {.help = "show the holders and waiters of NAME, or of all locks", .acts_on_existing = true}},
     kBreakRow,
     {kBreakForceFlag,
-     {.help = "break the lock at once, although its holder may still run", .needs = "break"}},
+     {.help = "break the lock at once, although its holder may still run",
+      .excludes = "timeout",
+      .needs = "break"}},
 };
 
 constexpr std::string_view kLockDetails =

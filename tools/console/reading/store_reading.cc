@@ -182,9 +182,10 @@ Result<std::vector<std::string>> contenders_by_lease(Client& client, const KeyRa
   const auto take = [&](LeaseId id, const Result<LeaseInfo>& info) -> Result<void> {
     if (!info) return info.error().code == Errc::not_found ? Result<void>() : info.error();
     for (const std::string& key : info->keys) {
-      // The broken lock of another client has left the lease that its key names.
+      // The broken lock of another client has left the lease that its key names, and is alone
+      // on its new one.
       const auto named = leading_integer<LeaseId>(key.substr(key.rfind('/') + 1), 16);
-      const LeaseId lease = named >= LeaseId{1} << 40 ? named : id;
+      const LeaseId lease = named != 0 && info->keys.size() == 1 ? named : id;
       if (owner_by_root(key) || !owner_of({.key = key, .lease = lease})) continue;
       if (covers(ranges, KeyRange::of_request(key, ""))) found.push_back(key);
     }

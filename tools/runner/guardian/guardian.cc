@@ -247,8 +247,9 @@ class Guardian {
     terminal_.end();
     end_.started = true;
     end_.cause = schedule_->cause();
-    // A job may answer ^C by exiting with 0 in mid-work.
-    if (is_job() && end_.signal == 0) end_.signal = terminal_.recent_key();
+    // A job may answer ^C by exiting with 0 in mid-work, also after a long rollback.
+    if (is_job() && end_.signal == 0)
+      end_.signal = end_.wait_status == 0 ? terminal_.last_key() : terminal_.recent_key();
     // A shutdown may end the leftovers before its signal gets here.
     note_exit_before_signal();
     // A shutdown also signals the leftovers itself, and they too may exit with 0.

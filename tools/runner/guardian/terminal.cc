@@ -171,7 +171,11 @@ int SharedTerminal::key_that_ended(int wait_status) const {
 }
 
 int SharedTerminal::recent_key() const {
-  return key_ != SIGQUIT && ended_at_ < key_at_ + kTimeToTidy ? key_ : 0;
+  return ended_at_ < key_at_ + kTimeToTidy ? last_key() : 0;
+}
+
+int SharedTerminal::last_key() const {
+  return key_ == SIGQUIT ? 0 : key_;
 }
 
 void SharedTerminal::pass_key_to_job(int signal) const {

@@ -87,6 +87,8 @@ class SharedTerminal {
   int key_that_ended(int wait_status) const;
   // The SIGINT or SIGHUP from the terminal that has come shortly before COMMAND's end; 0: none.
   int recent_key() const;
+  // The same, however long ago it has come.
+  int last_key() const;
   // The signal from the terminal that COMMAND's group has got since the last call; 0: none.
   int take_new_key() { return std::exchange(new_key_, 0); }
   // Like pass_key_to_own_group(), for the job.

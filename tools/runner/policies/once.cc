@@ -69,11 +69,13 @@ Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions&
                                      const TickAnswer& tick, bool quiet, bool tells) {
   const bool has_two_schedules =
       tick.newest && once::has_other_period(*tick.newest, job.every.count());
-  // A line with another period and --quiet is meant as a fallback, which may have its own command.
-  if (tick.is_other_job && !(has_two_schedules && quiet)) {
+  // A line with a longer period and --quiet is meant as a fallback, which may have its own command.
+  const bool is_fallback = has_two_schedules && quiet && job.every.count() > tick.newest->every_ms;
+  const bool has_attempts = tick.newest && tick.newest->attempt < job.most_attempts();
+  if (tick.state == TickState::given_up && !has_attempts)
+    return Error{Errc::refused, not_here_text(name, tick)};
+  if (tick.state == TickState::given_up || (tick.is_other_job && !is_fallback))
     return Error{Errc::refused, other_job_text(name)};
-  }
-  if (tick.state == TickState::given_up) return Error{Errc::refused, not_here_text(name, tick)};
   // A period that is left out is worth a mail from one of the machines.
   if (tells || (tick.first_to_notice && !quiet)) try_to_tell(not_here_text(name, tick));
   if (has_two_schedules && !quiet) {

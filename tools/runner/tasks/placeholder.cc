@@ -106,15 +106,16 @@ Result<void> check_placeholder(const std::vector<std::string>& command,
   const std::string braces = unreplaced_braces(command, placeholder.value_or(""));
   // Whoever reads the task's variables means something else by the braces, such as JSON.
   if (!placeholder && (braces.empty() || any_has(command, "CONCLAVE_TASK_"))) return {};
-  if (!placeholder || (placeholder == "{}" && !braces.empty())) {
+  // Only this placeholder declares that all braces are plain text. Any other may be a slip.
+  const bool keeps_braces = placeholder == "@ID@" && !braces.empty();
+  if (!placeholder || (!keeps_braces && !braces.empty() && braces != "{}")) {
     return refusal("nothing replaces " + braces +
                    " in COMMAND; for the task's id, write {} and add -I {}; to keep the braces, "
-                   "choose another placeholder, such as -I @ID@");
+                   "give -I @ID@");
   }
   if (placeholder->empty()) return refusal("--placeholder must not be empty");
   const std::string word = placeholder == "{}" ? *placeholder : shell_word(*placeholder);
-  // Another placeholder declares that braces are plain text, so it need not be used.
-  if (braces.empty() && !any_has(Words(command).subspan(1), *placeholder))
+  if (!keeps_braces && !any_has(Words(command).subspan(1), *placeholder))
     return refusal("no argument of COMMAND has the placeholder " + word);
   // The interpreter may follow another program, such as nice or env.
   for (std::size_t i = 0; i < command.size(); ++i) {

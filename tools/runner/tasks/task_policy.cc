@@ -1,5 +1,7 @@
 #include "conclave/runner/tasks/task_policy.h"
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -12,6 +14,7 @@
 
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/base/text/key_namespace.h"
@@ -39,10 +42,13 @@ constexpr std::chrono::minutes kSweepInterval(10);
 constexpr const char* kTaskIdVariable = "CONCLAVE_TASK_ID";
 
 // Without a reader, every task that prints would fail. poll() reports that without being asked.
+// A closed terminal does not count, because a worker may have been detached on purpose.
 bool is_output_closed() {
-  pollfd outputs[] = {{STDOUT_FILENO, 0, 0}, {STDERR_FILENO, 0, 0}};
-  ::poll(outputs, 2, 0);
-  return ((outputs[0].revents | outputs[1].revents) & (POLLERR | POLLHUP)) != 0;
+  return std::ranges::any_of(std::array{STDOUT_FILENO, STDERR_FILENO}, [](int descriptor) {
+    struct stat file {};
+    pollfd output{descriptor, 0, 0};
+    return ::fstat(descriptor, &file) == 0 && !S_ISCHR(file.st_mode) && ::poll(&output, 1, 0) > 0;
+  });
 }
 
 // run() is for the main thread. It calls work() on the thread of each job.
