@@ -478,7 +478,7 @@ std::string unreplicated_text(const ElectionStatus& status) {
            leader + " --force";
   }
   return text + (status.leader_acts
-                     ? "; make its service wait for replicas, and let them catch up"
+                     ? "; make its service wait for replicas, or give all candidates --copies 1"
                      : "; bring it back, or accept their loss with --hand-over VALUE --force");
 }
 
