@@ -443,10 +443,10 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   if (options.max_lag && (*options.max_lag < 0 || !options.read_position)) {
     return Error{Errc::invalid_argument, "max_lag must not be negative, and needs read_position"};
   }
-  if (options.copies != 0 &&
-      (options.copies < 2 || options.copies > election::kCopiesMax || !options.read_position)) {
+  if (options.copies != 0 && (options.copies < 2 || options.copies > election::kCopiesMax ||
+                              !options.read_position || !options.detach)) {
     return Error{Errc::invalid_argument,
-                 "copies must be 0 or from 2 to 50, and needs read_position"};
+                 "copies must be 0 or from 2 to 50, and needs read_position and detach"};
   }
   if (options.copies != 0 && !options.max_lag) options.max_lag = election::kAnyLag;
   const bool follows = options.follow || options.on_follower;

@@ -72,8 +72,7 @@ struct CandidateOptions {
   std::int64_t copies = 0;
   // Called when the leader's term has ended, if `copies` is set. Disconnect your service from the
   // former leader. Only `follow` or on_leader may connect it again. A failed call is retried.
-  // Without this callback, a former leader that is still running could get more writes acknowledged
-  // by your service. The next leader would lack those writes.
+  // `copies` needs this callback, or a former leader could get more writes acknowledged.
   std::function<Result<void>(std::stop_token over)> detach{};
   // The "HOST:PORT" on which this candidate receives UDP messages from the other candidates. If all
   // candidates set it, the leader keeps leading while no candidate can reach the cluster. During

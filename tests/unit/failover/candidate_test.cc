@@ -409,6 +409,9 @@ TEST_F(CandidateTest, UnderCopiesEachHolderDetachesAndIsForgottenOnlyIfOthersRep
   EXPECT_FALSE(Candidate::start(store_, "db", "a", options));
   options.copies = 2;
   CandidateOptions of_leader = options;
+  of_leader.detach = nullptr;
+  EXPECT_FALSE(Candidate::start(store_, "db", "a", of_leader));
+  of_leader.detach = options.detach;
   of_leader.read_position = [&]() -> Result<std::int64_t> { return leaders_position.load(); };
   Candidate a = Candidate::start(store_, "db", "a", of_leader).value();
   ASSERT_TRUE(wait_until([&] { return Election::hand_over(store_, "db", "a").has_value(); }));
