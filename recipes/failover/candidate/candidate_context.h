@@ -14,6 +14,7 @@
 #include "conclave/base/result.h"
 #include "conclave/failover/candidate/role.h"
 #include "conclave/failover/failsafe/message.h"
+#include "conclave/failover/rules/holders.h"
 #include "conclave/failover/stored/entries.h"
 #include "conclave/failover/stored/snapshot_reader.h"
 #include "conclave/session/turn/claim_machine.h"
@@ -124,6 +125,10 @@ struct CandidateConfig {
   // How many candidates must have a write before the service acknowledges it, or 0 if unknown. This
   // needs `max_lag`, which may be unlimited, and a service that can be told to stop replicating.
   std::int64_t copies = 0;
+  bool is_asynchronous = false;  // the user has chosen to go without `copies`
+  // If set, the three fields above follow the leader's, and `on_copies` is told each new number.
+  std::optional<Heir> heir{};
+  std::function<void(std::int64_t)> on_copies{};
   std::string runs_on{};  // identifies this host
   // Returns true if an earlier process of this candidate has certainly exited. It must not block.
   // If this function is unset, we wait for the earlier process's lease to expire.
@@ -167,6 +172,7 @@ struct Finished {
   std::optional<StopReason> last_term{};
   bool demotion_due = false;
   std::string entry_key{};  // the driver must delete this key
+  bool lacks_flag = false;  // `error` is a refusal of source_of_limits()
 };
 using CandidateAction =
     std::variant<machine::SendGet, machine::SendTxn, machine::StartWatch, machine::StopWatch,
@@ -228,7 +234,7 @@ struct CandidateContext {
     if (config.first_campaign.ends_after_restore && !has_led) end(std::move(reason));
   }
 
-  const CandidateConfig config;
+  CandidateConfig config;  // constant, except for what an heir takes over
   const Keys keys;
   const std::string candidate;
   SnapshotReader reader;

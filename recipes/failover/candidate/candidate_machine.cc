@@ -87,12 +87,6 @@ void CandidateMachine::advance(Moment moment) {
   log_long_vacancy(now, present);
   if (place_.advance(moment, present, may_campaign())) {
     CONCLAVE_CHECK(moment.session_valid(), "no promotion begins without a lease");
-    const Snapshot* chosen_in = context_.reader.snapshot();
-    if (chosen_in != nullptr && std::ranges::any_of(chosen_in->running(), &Entry::copies) &&
-        is_copies_overruled(*chosen_in)) {
-      context_.actions.emplace_back(
-          Remark{"only some candidates have --copies, so this one may lack acknowledged writes"});
-    }
     failsafe_.on_promotion();
     failsafe_.set_position({});
     role_.promote(place_.key(), place_.fence());
@@ -166,8 +160,9 @@ void CandidateMachine::follow_or_detach(Instant now, const Snapshot& snapshot) {
 
 void CandidateMachine::write_to_store(Instant now) {
   const Entry own = entry();
-  session_.publish(now, own, context_.config.is_remembered && memory_.has_read(), published_role(),
-                   place_.key_in_queue());
+  // A refused candidate leaves its record alone, which may be the evidence for the next refusal.
+  const bool is_recorded = context_.config.is_remembered && memory_.has_read() && !lacks_flag_;
+  session_.publish(now, own, is_recorded, published_role(), place_.key_in_queue());
   memory_.note_unreplicated_writes(own.alone.has_unreplicated_writes, session_.is_written());
   copies_.send_order(now, session_.is_written() && !memory_.owes_new_serial());
   memory_.write_if_due(now);
@@ -186,13 +181,15 @@ void CandidateMachine::finish_if_due(Moment moment) {
       Finished{.error = context_.error,
                .last_term = place_.last_term(),
                .demotion_due = role_.state() == RoleState::demotion_failed,
-               .entry_key = session_.entry_key()});
+               .entry_key = session_.entry_key(),
+               .lacks_flag = lacks_flag_});
 }
 
 void CandidateMachine::update_from_snapshot(Moment moment) {
   memory_.update(moment);
   failsafe_.advance(moment);
   if (const Snapshot* snapshot = context_.reader.snapshot()) {
+    if (context_.config.heir && !context_.ending) inherit_limits(*snapshot, *context_.config.heir);
     is_vacant_ = snapshot->acting_leader() == nullptr;
     is_drained_ = role_.entry().is_drained;
     vacant_since_ = is_vacant_ ? std::optional(vacant_since_.value_or(moment.now)) : std::nullopt;
@@ -203,7 +200,23 @@ void CandidateMachine::update_from_snapshot(Moment moment) {
                                  .deadline = place_.deadline()});
   copies_.advance(moment.now);
   note_objection(moment.now);
-  log_differences();
+  if (!lacks_flag_) log_differences();
+}
+
+void CandidateMachine::inherit_limits(const Snapshot& snapshot, Heir heir) {
+  const Term* last = memory_.view().last_promoted();
+  const auto record = memory_.records().find(last != nullptr ? last->candidate : "");
+  const Entry* leader = record != memory_.records().end() ? &record->second : nullptr;
+  const Result<const Entry*> source = source_of_limits(snapshot, leader, position_.entry(), heir);
+  lacks_flag_ = !source;
+  if (!source) return context_.end(source.error());
+  if (*source == nullptr) return;
+  CandidateConfig& config = context_.config;
+  config.max_lag = (*source)->max_lag;
+  config.is_asynchronous = (*source)->settings.is_asynchronous;
+  const bool is_new = std::exchange(config.copies, (*source)->copies) != (*source)->copies;
+  position_.take_limits();
+  if (is_new && config.on_copies) config.on_copies(config.copies);
 }
 
 void CandidateMachine::log_differences() {

@@ -68,6 +68,7 @@ class CandidateMachine {
   void advance(Moment moment);
   void check_invariants(Moment moment) const;
   void update_from_snapshot(Moment moment);
+  void inherit_limits(const Snapshot& snapshot, Heir heir);
   bool leads_without_key() const {
     return failsafe_.leads_without_key() && pause_.kept_key().empty();
   }
@@ -115,6 +116,7 @@ class CandidateMachine {
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
   std::optional<ReplayWait> replay_wait_;
+  bool lacks_flag_ = false;
   bool finished_ = false;
 };
 

@@ -20,13 +20,19 @@ CandidatePosition::CandidatePosition(CandidateContext& context, const CandidateM
   facts_.settings.must_follow = config.has_follow_hook();
   facts_.settings.may_pause = config.service.may_pause;
   facts_.settings.never_leads = config.never_leads;
-  facts_.max_lag = config.max_lag;
-  facts_.copies = config.copies;
-  if (config.copies != 0) facts_.upstreams = {std::string(kAnyUpstream)};
+  take_limits();
   facts_.supports.pacing = config.rank_changes;
   facts_.runs_on = config.runs_on;
   facts_.reading.is_missing = config.rank_changes || !config.rank;
   if (!facts_.reading.is_missing) facts_.position = config.rank;
+}
+
+void CandidatePosition::take_limits() {
+  facts_.max_lag = context_.config.max_lag;
+  facts_.copies = context_.config.copies;
+  facts_.settings.is_asynchronous = context_.config.is_asynchronous;
+  if (facts_.copies == 0) facts_.upstreams.clear();
+  if (facts_.copies != 0 && facts_.upstreams.empty()) facts_.upstreams.emplace_back(kAnyUpstream);
 }
 
 const Term* CandidatePosition::last_term_if_own() const {

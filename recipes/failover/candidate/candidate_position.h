@@ -21,6 +21,7 @@ class CandidatePosition {
   CandidatePosition(CandidateContext& context, const CandidateMemory& memory,
                     const CandidateRole& role);
 
+  void take_limits();  // from the configuration
   // Call this with each reading, before anything uses it. If the last leader's service has gone
   // back to the history of its election, the reading becomes the first position of the term.
   void convert_old_numbering(Rank& position, Provenance& provenance);

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/display.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/histories.h"
@@ -219,6 +220,33 @@ std::int64_t Holders::count_replacements(const Snapshot& snapshot, const Entry& 
     return is_current(running) &&
            (!is_comparable || likely_position(memory_, *running) >= absent.position);
   });
+}
+
+Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
+                                      const Entry& own, Heir heir) {
+  const bool can_count = heir.can_detach && own.settings.rank_changes;
+  if (leader != nullptr && leader->copies != 0 && !can_count && !own.settings.never_leads) {
+    return Error{Errc::refused,
+                 printable(leader->process.label) + " has led with --copies, which needs the " +
+                     "hooks priority-from and on-detach; add them, or accept that a failover " +
+                     "loses writes with --copies 1"};
+  }
+  if (leader != nullptr && (leader->max_lag || leader->settings.is_asynchronous)) {
+    return (leader->copies != 0 ? can_count : own.settings.rank_changes) ? leader : nullptr;
+  }
+  // The default would end this site's failover. A site of one machine has none to lose.
+  if (leader != nullptr && heir.has_default && leader->notes.copies == 1 &&
+      (leader->candidate != own.candidate || snapshot.records.size() > 1)) {
+    return Error{Errc::refused,
+                 printable(leader->process.label) + " replicates asynchronously, so a failover " +
+                     "can lose writes; accept that with --max-lag N or --copies 1, or make its " +
+                     "writes wait for a replica and give --copies 2"};
+  }
+  // The candidate on which the flag was forgotten may be the first to lead.
+  for (const Entry* other : snapshot.running()) {
+    if (can_count && other->copies > own.copies) return other;
+  }
+  return nullptr;
 }
 
 bool is_copies_overruled(const Snapshot& snapshot) {

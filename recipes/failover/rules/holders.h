@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/base/result.h"
 #include "conclave/failover/stored/entries.h"
 
 namespace conclave::election {
@@ -74,6 +75,16 @@ class Holders {
   // writes. The winner might have been promoted, and have died before it could record that.
   std::vector<const Term*> unnoticed_;
 };
+
+// Describes a candidate that was given neither --copies nor --max-lag.
+struct Heir {
+  bool can_detach = false;
+  bool has_default = false;  // its hooks imply --copies 2
+};
+// Returns the candidate whose --copies and --max-lag `own` takes over, or null if it keeps its own.
+// `leader` is the last leader's record, if there is one. Errors: refused, naming the flag to give.
+Result<const Entry*> source_of_limits(const Snapshot& snapshot, const Entry* leader,
+                                      const Entry& own, Heir heir);
 
 // Whether a candidate without --copies is ready to lead next. If the others stayed out of the queue
 // because of that flag, that candidate would be promoted, even if they have more data.

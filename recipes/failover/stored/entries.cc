@@ -66,6 +66,13 @@ auto find_entry(SomeSnapshot& snapshot, Wanted is_wanted) -> decltype(snapshot.i
   return found == snapshot.ineligible.end() ? nullptr : &*found;
 }
 
+void describe_alone(session::FieldCodec& codec, Entry::Alone& alone) {
+  codec.if_set("unreplicated", alone.has_unreplicated_writes);
+  codec.if_set("lowered", alone.may_be_lowered);
+  codec.if_set_unbounded("alone_for", alone.confirmed_request);
+  codec.if_set_unbounded("alone_failed_for", alone.failed_request);
+}
+
 }  // namespace
 
 Keys::Keys(std::string_view name)
@@ -186,11 +193,9 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("fingerprint", fingerprint);
   codec.if_set("waits", wait_text);
   codec.if_set("copies", copies);
+  codec.if_set("asynchronous", settings.is_asynchronous);
   codec.if_set("upstreams", upstreams);
-  codec.if_set("unreplicated", alone.has_unreplicated_writes);
-  codec.if_set("lowered", alone.may_be_lowered);
-  codec.if_set_unbounded("alone_for", alone.confirmed_request);
-  codec.if_set_unbounded("alone_failed_for", alone.failed_request);
+  describe_alone(codec, alone);
   codec.if_set("stand_in", is_stand_in);
 }
 

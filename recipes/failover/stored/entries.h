@@ -88,7 +88,8 @@ struct Entry {
     bool must_follow = false;  // the candidate has an --on-follower hook, so it can be out of sync
     bool may_pause = false;
     bool never_leads = false;
-    bool has_no_service = false;  // see CandidateConfig::has_no_service
+    bool has_no_service = false;   // see CandidateConfig::has_no_service
+    bool is_asynchronous = false;  // --copies 1
   };
   // Release 0.10 takes a candidate that does not store these for one that lacks the feature.
   struct Features {

@@ -186,6 +186,43 @@ Snapshot three_in_sync() {
   return snapshot;
 }
 
+TEST(Eligibility, ACandidateWithoutFlagsInheritsOrIsRefused) {
+  Snapshot snapshot = three_in_sync();
+  Entry& a = snapshot.records.at("a");
+  Entry own{.settings = {.rank_changes = true}, .candidate = "d"};
+  const auto source = [&](const Entry* leader, Heir heir) -> std::string {
+    const Result<const Entry*> found = source_of_limits(snapshot, leader, own, heir);
+    return !found ? "refused" : *found == nullptr ? "nobody" : (*found)->candidate;
+  };
+  constexpr Heir kOwnHooks{.can_detach = true};
+  constexpr Heir kShippedHooks{.can_detach = true, .has_default = true};
+  a.max_lag = kAnyLag;
+  EXPECT_EQ(source(&a, kOwnHooks), "a");
+  EXPECT_EQ(source(nullptr, kOwnHooks), "a");
+  EXPECT_EQ(source(nullptr, {}), "nobody");
+  EXPECT_EQ(source(&a, {}), "refused");
+  own.settings.never_leads = true;
+  EXPECT_EQ(source(&a, {}), "nobody");
+
+  // The leader has no flag, as under release 0.10.
+  own.copies = 2;
+  a.copies = 0;
+  a.max_lag.reset();
+  for (const int reported : {0, 1, 2}) {
+    a.notes.copies = reported;
+    EXPECT_EQ(source(&a, kShippedHooks), reported == 1 ? "refused" : "nobody");
+  }
+  a.notes.copies = 1;
+  a.settings.is_asynchronous = true;
+  EXPECT_EQ(source(&a, kShippedHooks), "a");
+  a.settings.is_asynchronous = false;
+  own.candidate = "a";
+  EXPECT_EQ(source(&a, kShippedHooks), "refused");
+  snapshot.records.erase("b");
+  snapshot.records.erase("c");
+  EXPECT_EQ(source(&a, kShippedHooks), "nobody");
+}
+
 TEST(Eligibility, NobodyCouldTakeOverWhileAReplicaFetchesDataThatItHasLost) {
   for (const auto hook : {Entry::FollowHook::running, Entry::FollowHook::retrying}) {
     for (const int position : {0, 999, 1000, 1001}) {
