@@ -156,7 +156,7 @@ bool RedisDirector::boot(const Machine& machine) {
       "REDIS_NOTES=" + stage().directory().string(),
       play::own_directory() + "/conclave", "--endpoints", machine.relay_address,
       "elect", "db", machine.address(), "--stay", "--ttl", "8", "--register", "db",
-      "--hooks", CONCLAVE_REDIS_HOOKS, "--fall", "2", "--check-timeout", "3s"};
+      "--hooks", CONCLAVE_REDIS_HOOKS, "--copies", "1", "--fall", "2", "--check-timeout", "3s"};
   // clang-format on
   return checked(stage().start(machine.redis(), redis)) &&
          wait_for("Redis listens", [&] { return play::accepts_connections(machine.address()); }) &&

@@ -100,14 +100,14 @@ class OnConclaved(Candidates):
 
     def test_a_candidate_without_copies_needs_force(self) -> None:
         self.site(*SET_COPIES)
-        self.stand(C)
+        self.stand(C, "--copies", 1)
         self.assertIn(f"{C} campaigns without --copies 2", self.refusal())
         self.do("elect", "db", "--go-alone", "--force")
 
     def test_a_candidate_without_copies_does_not_overtake_one_with_more_data(self) -> None:
         self.write(C, 1000)
         leader, _ = self.site()
-        self.stand(C, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"')
+        self.stand(C, "--copies", 1, "--check-interval", "200ms", "--priority-from", 'cat "$CONCLAVE_VALUE"')
         self.serves("db-replica", B, C)
         self.finding("ignores_copies", "protects writes only if all candidates have it")
         self.assertNotIn("no_successor", [one["kind"] for one in self.shown("status")["attention"]])

@@ -4,7 +4,7 @@ import signal
 import time
 
 from elect_test import A, B, C, Candidates
-from rig import PEERS, Process
+from rig import BIN, PEERS, Process
 
 # Answers with the file VALUE.answer, and hangs while VALUE.monitor.hangs exists.
 MONITOR = """echo "$CONCLAVE_VALUE monitor starts" >> events
@@ -172,6 +172,66 @@ class OnConclaved(Folders):
         self.serves("db", A)
         self.do("elect", "db", "--go-alone")
         self.assertEqual(self.events(f"{A} copies")[:2], [f"{A} copies database 1 of 2", f"{A} copies address 1 of 2"])
+
+    def test_the_hooks_for_copies_imply_two_unless_a_flag_chooses(self) -> None:
+        folder = self.database(priority_from="echo 1", on_detach="true", set_copies="true",
+                               check='echo "$CONCLAVE_ELECTION_NAME wants $CONCLAVE_COPIES" >> events')
+        for name, flags, copies in ("plain", (), 2), ("lag", ("--max-lag", 5), 1), ("one", ("--copies", 1), 1):
+            self.conclave("elect", name, A, "--hooks", folder, *flags)
+            self.sees(f"{name} wants")
+            self.assertEqual(self.events(f"{name} wants")[0], f"{name} wants {copies}")
+
+    def test_a_candidate_without_a_flag_inherits_and_tells_its_monitor(self) -> None:
+        self.ttl = 3
+        folder = self.monitored(f'echo "$CONCLAVE_VALUE wants $CONCLAVE_COPIES" >> events\n{MONITOR}', on_detach="true")
+        leader = self.campaign(A, "--hooks", folder, "--copies", 3)
+        self.serves("db", A)
+        self.campaign(B, "--hooks", folder)
+        self.sees(f"{B} wants 3")
+        self.serves("db-replica", B)
+        self.assertNotIn("may lose acknowledged writes", self.ask("status").stdout)
+        refused = self.ask("elect", "db", C, "--priority-from", "echo 9")
+        self.assertEqual(refused.returncode, 123)
+        self.assertIn(f"{A} has led with --copies, which needs the hooks priority-from and on-detach", refused.stderr)
+        self.assertNotIn(C, self.output("elect", "db", "--list"))
+        leader.terminate()
+        self.serves("db", B)
+        self.assertEqual(json.loads(self.output("elect", "db", "--list", "-w", "json"))["copies"], 3)
+
+    def test_a_site_that_replicates_asynchronously_is_refused_the_default_until_it_chooses(self) -> None:
+        folder = self.database(priority_from="echo 1", on_detach="true", check=f"echo copies 1 {REPORT}")
+        leader, replica = self.two(folder)  # Without set-copies, the folder implies nothing, as under release 0.10.
+        self.until("the report", lambda: "service_copies=1" in self.output("get", "--prefix", "+elect/db/m/"))
+        self.write(f"{folder}/set-copies", "#!/bin/sh\n")
+        for process in replica, leader:
+            process.terminate()
+            process.wait()
+        for value in B, A, A:
+            refused = self.ask("elect", "db", value, "--hooks", folder)
+            self.assertEqual(refused.returncode, 123)
+            self.assertIn("accept that with --max-lag N or --copies 1", refused.stderr)
+        leader = self.campaign(A, "--hooks", folder, "--copies", 1)
+        self.serves("db", A)
+        self.campaign(B, "--hooks", folder)
+        self.serves("db-replica", B)
+        self.assertNotIn("copies", json.loads(self.output("elect", "db", "--list", "-w", "json")))
+        leader.terminate()
+        self.serves("db", B)
+
+    def test_only_a_promoted_candidate_is_printed_as_the_leader(self) -> None:
+        self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", "--listen", output="heard")
+        self.touch(f"{A}.lead.hangs")
+        self.touch(f"{A}.lead.fails")
+        self.conclave("elect", "db", A, "--hooks", self.database())
+        self.sees(f"{A} lead begins")
+        asked = self.ask("elect", "db", "--leader")
+        self.assertEqual((asked.returncode, asked.stdout), (1, ""))
+        self.campaign(B, "--hooks", "hooks")
+        self.remove(f"{A}.lead.hangs")
+        self.serves("db", B)
+        self.assertEqual(self.output("elect", "db", "--leader"), f"{B}\n")
+        self.until("the leader", lambda: B in (self.folder / "heard").read_text())
+        self.assertEqual((self.folder / "heard").read_text().splitlines()[1:], [B])
 
     def test_resume_without_a_pause_bars_a_delayed_one(self) -> None:
         self.two(self.monitored())

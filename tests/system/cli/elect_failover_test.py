@@ -292,7 +292,7 @@ class OnConclaved(Candidates):
             for guardian in guardians:
                 os.kill(guardian, number)
         self.assertEqual(leader.wait(), 1)
-        self.assertEqual(self.output("elect", "db", "--leader").strip(), A)
+        self.assertEqual(self.shown("elect", "db", "--list")["contenders"][0]["value"], A)
         self.stand(A)
         self.sees(f"{A} demote {A}")
         self.until("a new term", lambda: len(self.shown("elect", "db", "--history")["terms"]) == 2)
@@ -346,7 +346,7 @@ class OnConclaved(Candidates):
 
     def test_bad_input(self) -> None:
         for words in ((A, "--max-lag", "1"), (A, "--max-lag", "-1", "--priority-from", "true"), (A, "--force"),
-                      (A, "--copies", "2"), (A, "--copies", "1", "--priority-from", "true"),
+                      (A, "--copies", "2"), (A, "--copies", "0", "--priority-from", "true"), (A, "--copies", "2", "--priority-from", "true"),
                       (A, "--never-lead", "--", "true"), (A, "--pause"), ("--pause", "--resume"), ("--pause", "--force"),
                       ("--history", "--step-down"), ("--step-down", "--timeout", "0")):
             refused = self.ask("elect", "db", *words)

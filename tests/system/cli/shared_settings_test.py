@@ -48,7 +48,7 @@ class Elections(Candidates):
         other.wait()
         self.stand(B, *position, "--max-lag", 5)
         self.assertNotIn("different flags", self.ask("status").stdout)
-        self.stand(C, *position, "--copies", 2)
+        self.stand(C, *position, "--copies", 2, "--on-detach", "true")
         self.warns("--copies 2, but the leader has no --copies; no --max-lag, but the leader has --max-lag 5")
 
     def test_failsafe_and_its_ttl(self) -> None:

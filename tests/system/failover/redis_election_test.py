@@ -94,7 +94,7 @@ class Election(Site):
         self.assertEqual(list(self.folder.rglob("*.saved-*")), [])
 
     def test_a_full_master_stays_is_reported_and_can_hand_over(self) -> None:
-        master, successor, _ = self.begin("maxclients 20")
+        master, successor, _ = self.begin("maxclients 20", flags=("--copies", 1))
         writer = self.client(master)
 
         def is_reported() -> bool:
@@ -126,7 +126,7 @@ class Election(Site):
         self.assertEqual(self.ask(self.master(), "dbsize"), "101")
 
     def test_with_copies_a_write_that_two_servers_have_outlasts_their_crash(self) -> None:
-        master, holder, stale = self.begin("appendonly yes", "appendfsync always", flags=("--max-lag", 1000000, "--copies", 2))
+        master, holder, stale = self.begin("appendonly yes", "appendfsync always")
         self.ask(stale, "config", "set", "masteruser", "unknown")
         self.ask(stale, "config", "set", "masterauth", "wrong")
         self.ask(stale, "client", "kill", "type", "master")
@@ -142,8 +142,8 @@ class Election(Site):
         self.assertEqual(self.ask(self.master(), "get", "k"), "precious")
 
     def test_a_stale_replica_without_copies_does_not_overtake_one_with_that_flag(self) -> None:
-        master, holder = self.begin(flags=("--copies", 2, "--ttl", 5), count=2)
-        self.flags = ("--ttl", 5)
+        master, holder = self.begin(flags=("--ttl", 5), count=2)
+        self.flags = ("--copies", 1, "--ttl", 5)
         stale = self.redis(AS_IN_THE_MANUAL)
         self.campaign(stale)
         self.until("the replica", lambda: stale in self.listed("cache-replica"))
@@ -171,6 +171,18 @@ class Election(Site):
 
 
 class Returns(Site):
+    def test_a_single_server_leads_again_after_each_empty_restart(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, self.variables, REDIS_MIN_REPLICAS="0"))
+        self.start_store(BIN / "conclaved")
+        master = self.redis(AS_IN_THE_MANUAL, 'save ""')
+        self.flags, self.candidates = ("--ttl", 3), {}
+        self.campaign(master)
+        for _ in range(3):
+            self.until("a write", lambda: self.ask(master, "set", "k", "v" * 1000) == "OK")
+            self.until("a position", lambda: self.master() and "leader_position" in self.output("elect", "cache", "--list", "-w", "json"))
+            self.restart_redis(master)
+        self.until("a write", lambda: self.ask(master, "set", "k", 1) == "OK")
+
     """Servers come back in an awkward order."""
 
     def test_an_empty_replica_does_not_lead_although_it_is_within_the_lag(self) -> None:
@@ -212,7 +224,7 @@ class Returns(Site):
         self.restart_before_the_first_replica("save 3600 1", awaits_backlog=True)
 
     def test_a_stale_replica_that_thaws_waits_for_the_servers_that_are_starting(self) -> None:
-        master, complete, stale = self.begin("appendonly yes", "appendfsync always", flags=("--ttl", 10))
+        master, complete, stale = self.begin("appendonly yes", "appendfsync always", flags=("--copies", 1, "--ttl", 10))
         self.freeze(stale)
         self.ask(master, "client", "kill", "type", "replica")
         self.until("a write", lambda: self.ask(master, "set", "probe", 2) == "OK")
@@ -247,7 +259,7 @@ class Returns(Site):
         self.fill(master, 1)
 
     def test_a_site_that_turns_copies_on_within_one_pause_keeps_its_master_and_then_promotes_no_stale_replica(self) -> None:
-        master, holder, stale = self.begin("appendonly yes", "appendfsync always", flags=("--ttl", 3))
+        master, holder, stale = self.begin("appendonly yes", "appendfsync always", flags=("--copies", 1, "--ttl", 3))
         self.do("elect", "cache", "--pause")
         self.flags = ("--database", "redis", "--ttl", 3)
         for port in master, holder, stale:

@@ -120,7 +120,7 @@ class UnderConclave(Hooks):
         self.addCleanup(server.power_off)
         return self.start("/usr/bin/env", "-C", server.folder, *map("=".join, server.environment.items()), BIN / "conclave",
                           "--endpoints", self.endpoints, "elect", "db", server.value, "--stay", "--ttl", 60, "--register", "db",
-                          "--hooks", HOOKS / "postgresql")
+                          "--hooks", HOOKS / "postgresql", "--copies", 1)
 
     def test_the_primary_may_start_only_while_the_conclave_that_promoted_it_runs(self) -> None:
         self.start_store(BIN / "conclaved")

@@ -49,7 +49,7 @@ class MajorVersion(postgresql_test.Cluster):
     """It takes the steps of docs/postgresql-maintenance.md, with plain data directories."""
 
     def flags(self) -> list[object]:
-        return ["--copies", 2, "--hooks", HOOKS / "postgresql"]
+        return ["--hooks", HOOKS / "postgresql"]
 
     def test_from_15_to_the_newest(self) -> None:
         newest = (PEERS.parents[1] / "postgresql/bin").resolve()

@@ -75,7 +75,7 @@ TEST_F(DatabaseFlagTest, AFlagOfTheUserWinsWhereverItStands) {
   const auto expected = seen("db a:5432" + own + hooks_flag("postgresql"));
   EXPECT_EQ(seen("db a:5432 --database postgresql" + own), expected);
   EXPECT_EQ(seen("db a:5432" + own + "--database postgresql"), expected);
-  EXPECT_FALSE(seen("db a:5432 --database postgresql --copies 1").contains("--copies"));
+  EXPECT_EQ(seen("db a:5432 --database postgresql --copies 1").at("--copies"), "1");
 }
 
 TEST_F(DatabaseFlagTest, AFolderIsAddedUnlessItIsAWholeVersionOfTheHooks) {

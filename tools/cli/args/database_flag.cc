@@ -75,8 +75,6 @@ Result<std::map<std::string_view, std::string>> flags_of_database(const Argument
   for (const Flag& flag : flags) {
     if (arguments.has(flag)) values.erase(flag.name);
   }
-  // One copy is what a candidate has without the flag.
-  if (arguments.get(NumberFlag("copies")) == 1) values["copies"] = "";
   values["hooks"] = hook_folders(*database, arguments.get(RepeatedFlag("hooks", ValueKind::path)));
   // The line in `setup client --for` needs no VALUE.
   if (arguments.operands.size() > 1 && !arguments.has(TextFlag("failsafe", ValueKind::word))) {

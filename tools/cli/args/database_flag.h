@@ -14,9 +14,9 @@ namespace conclave::cli {
 
 inline constexpr TextFlag kDatabaseFlag{"database", ValueKind::word};
 
-// The values that the parser must set, by the name of their flag. An empty value removes the flag.
-// There are none for a line without --database, or with an action such as --list. Errors:
-// invalid_argument, naming the word that is wrong.
+// The values that the parser must set, by the name of their flag. There are none for a line
+// without --database, or with an action such as --list. Errors: invalid_argument, naming the word
+// that is wrong.
 Result<std::map<std::string_view, std::string>> flags_of_database(const Arguments& arguments);
 
 // The shipped hooks for `database` that belong to the program at the path `program`. If it has none

@@ -20,7 +20,7 @@
 #include "conclave/cli/verbs/check_flags.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/election/election.h"
-#include "conclave/failover/rules/eligibility.h"
+#include "conclave/failover/rules/holders.h"
 #include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
 
@@ -31,6 +31,8 @@ namespace {
 constexpr std::chrono::hours kFollowTimeoutOfFolder(24);
 // A short TTL is for dead machines. It must not cost a busy database its primary.
 constexpr std::chrono::milliseconds kCheckTimeoutOfDatabase(7500);
+// How often --listen looks whether the first candidate has been promoted.
+constexpr std::chrono::milliseconds kPromotionInterval(100);
 
 // The flags of `elect`, but for those that supervisor_options() reads.
 struct ElectFlags {
@@ -109,25 +111,42 @@ Result<void> refuse_unused_check_flags(const Arguments& arguments, const Hooks& 
   return {};
 }
 
-// Reads --max-lag and --copies.
+// Reads --max-lag and --copies, and sets what holds without them.
 Result<void> read_data_limits(const Arguments& arguments, runner::ElectionRequest& request) {
   election::CandidateConfig& candidate = request.candidate;
+  const bool can_detach = !request.hooks.on_detach.empty();
+  std::int64_t copies = 1;
   if (arguments.has(kCopiesFlag)) {
-    candidate.copies = arguments.get(kCopiesFlag);
+    copies = arguments.get(kCopiesFlag);
+    candidate.is_asynchronous = copies == 1;
+  } else if (!arguments.has(kMaxLagFlag)) {
+    // These hooks serve only --copies. The folders for PostgreSQL and Redis have them.
+    const bool has_default = arguments.has(kHooksFlag) && can_detach &&
+                             !request.hooks.set_copies.empty() && !request.priority_from.empty();
+    candidate.heir = election::Heir{can_detach, has_default};
+    if (has_default) copies = 2;
+  }
+  if (copies < 1 || copies > election::kCopiesMax) {
+    return usage_error("--copies counts the leader too, and is from 1 to " +
+                       std::to_string(election::kCopiesMax));
+  }
+  if (copies > 1) {
+    candidate.copies = copies;
     candidate.max_lag = election::kAnyLag;
-    if (candidate.copies < 2 || candidate.copies > election::kCopiesMax) {
-      return usage_error("--copies counts the leader too, and is from 2 to " +
-                         std::to_string(election::kCopiesMax));
-    }
   }
   if (arguments.has(kMaxLagFlag)) {
     candidate.max_lag = arguments.get(kMaxLagFlag);
     if (candidate.max_lag < 0) return usage_error("--max-lag must not be negative");
   }
-  if (!candidate.max_lag || !request.priority_from.empty()) return {};
+  if (candidate.max_lag && request.priority_from.empty()) {
+    return usage_error(
+        std::string(arguments.has(kMaxLagFlag) ? "--max-lag" : "--copies") +
+        " needs a position: give --priority-from, or --hooks with a file priority-from");
+  }
+  if (copies == 1 || can_detach) return {};
   return usage_error(
-      std::string(arguments.has(kMaxLagFlag) ? "--max-lag" : "--copies") +
-      " needs a position: give --priority-from, or --hooks with a file priority-from");
+      "--copies needs --on-detach or a file on-detach, or a frozen leader could get writes "
+      "acknowledged that the next leader lacks; --copies 1 accepts lost writes");
 }
 
 // The part of elect_flags() that reads a candidate's flags.
@@ -224,21 +243,28 @@ int campaign(const Arguments& arguments, const ElectFlags& flags) {
           std::max<std::chrono::milliseconds>(request.check.timeout, kCheckTimeoutOfDatabase);
     }
   }
-  if (flags.request.candidate.copies != 0 && flags.request.hooks.on_detach.empty()) {
-    say("warning: --copies without --on-detach or a file on-detach: a frozen leader can still get "
-        "writes acknowledged that the next leader lacks");
-  }
   const auto print_leader = [&](Client& client, const Leader& leader) {
     return print(formatted(*flags.printing, leader_reply(client, flags, leader, 0)));
   };
   return finish(arguments, runner::run_candidate(*options, request, print_leader));
 }
 
-// Scripts follow what --leader and --listen print, so they hide a lock in an election with hooks.
-bool is_lock_in_election(Client& client, const std::string& name, const Leader& first) {
-  if (!election::is_lock_key(first.key, first.value)) return false;
-  const auto history = Election::history(client, name);
-  return history && !history->empty();
+enum class Standing : std::uint8_t { leads, is_unpromoted, does_not_lead };
+
+// Scripts connect to what --leader and --listen print. So in an election with hooks, the first in
+// the queue counts only once its service is promoted, and a lock never does.
+Result<Standing> standing_of(Client& client, const std::string& name, const Leader& first) {
+  using enum Standing;
+  const auto status = Election::status(client, name);
+  if (!status) return status.error();
+  if (status->candidates.empty() || status->candidates.front().contender.key != first.key) {
+    const auto term = std::ranges::find(status->history, first.fence, &TermRecord::fence);
+    const bool has_led = term != status->history.end() && term->promoted;
+    return has_led || status->history.empty() ? leads : does_not_lead;
+  }
+  if (status->leader_acts || (status->pause && status->pause->leader)) return leads;
+  if (status->candidates.front().remembered) return is_unpromoted;
+  return status->candidates.front().takes_part ? leads : does_not_lead;
 }
 
 int listen_to_election(Client& client, const ElectFlags& flags) {
@@ -249,12 +275,25 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
   if (const auto reached = Election::leader(client, flags.name); !reached)
     return fail(reached.error());
   Observer observer = Election::observe(client, flags.name);
+  Result<LeaderChange> change = LeaderChange();
+  Standing standing = Standing::does_not_lead;
+  bool is_vacant = false;
   for (;;) {
-    const auto change = observer.next();
-    if (!change) return fail(change.error());
-    if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
-    if (!change->leader || is_lock_in_election(client, flags.name, *change->leader)) {
-      if (!flags.shows_vacancies) continue;
+    std::optional<Instant> look_again_at;
+    if (standing == Standing::is_unpromoted) look_again_at = BootClock::now() + kPromotionInterval;
+    const Result<LeaderChange> next = observer.next({}, look_again_at);
+    if (!next && (!look_again_at || next.error().code != Errc::timed_out))
+      return fail(next.error());
+    if (next) {
+      change = next;
+      if (change->gap) std::fputs("conclave: leaders may have been missed here\n", stderr);
+      standing = change->leader ? Standing::leads : Standing::does_not_lead;
+    }
+    if (change->leader)
+      standing = standing_of(client, flags.name, *change->leader).value_or(standing);
+    const bool was_vacant = std::exchange(is_vacant, standing != Standing::leads);
+    if (!change->leader || is_vacant) {
+      if (!flags.shows_vacancies || was_vacant) continue;
       // A reply without a key; as text, two empty lines in the place of key and value.
       etcdserverpb::RangeResponse nobody;
       nobody.mutable_header()->set_revision(change->revision);
@@ -274,7 +313,9 @@ int listen_to_election(Client& client, const ElectFlags& flags) {
 int show_leader(Client& client, const ElectFlags& flags) {
   auto leader = Election::leader(client, flags.name);
   if (!leader) return fail(of_store(leader.error()));
-  if (*leader && is_lock_in_election(client, flags.name, **leader)) leader->reset();
+  const auto standing = *leader ? standing_of(client, flags.name, **leader) : Standing::leads;
+  if (!standing) return fail(of_store(standing.error()));
+  if (*standing != Standing::leads) leader->reset();
   int status = 0;
   if (flags.json) {
     status = print(leader_json(flags.name, *leader));

@@ -46,7 +46,9 @@ constexpr Flag kElectFlags[] = {
       .excludes = kOtherActions}},
     {kCopiesFlag,
      {.help = "the service acknowledges a write only when N candidates have it, the leader "
-              "included; lead only if this candidate must have every such write",
+              "included; lead only if this candidate must have every such write; 1 lets a failover "
+              "lose writes (default without --max-lag: the leader's N, or 2 with the hooks for "
+              "PostgreSQL and Redis)",
       .excludes = kOtherActions}},
     {kNeverLeadFlag,
      {.help = "follow the leader, but never become the leader",
@@ -75,8 +77,8 @@ constexpr Flag kElectFlags[] = {
           "shell line that demotes the service, also if conclave is killed; repeated if it fails",
       .excludes = kOtherActions}},
     {kOnDetachFlag,
-     {.help =
-          "for --copies: shell line that makes the service take no more data from the last leader",
+     {.help = "needed for --copies: shell line that makes the service take no more data from the "
+              "last leader",
       .excludes = kOtherActions}},
     {kBeforeHandOverFlag,
      {.help =
@@ -99,7 +101,7 @@ constexpr Flag kElectFlags[] = {
       .excludes = kOtherActions,
       .recipe = &kServiceRecipe}},
     {kLeaderFlag,
-     {.help = "print the leader's value; exit with status 1 if nobody leads",
+     {.help = "print the leader's value once it is promoted; exit with status 1 if nobody leads",
       .acts_on_existing = true,
       .excludes = "VALUE check"}},
     {kElectListenFlag,
@@ -173,7 +175,7 @@ constexpr std::string_view kElectDetails =
     "\n"
     "The failsafe port is 7400 for PostgreSQL on 5432, 7401 for Redis on 6379, and otherwise "
     "PORT. Hooks that were installed with this program are used wherever they are. A flag that "
-    "you give wins, and --copies 1 leaves --copies out. Your --hooks are added to the shipped "
+    "you give wins. Your --hooks are added to the shipped "
     "ones, unless they have a priority-from. With an action such as --list, --database has no "
     "effect.\n"
     "\n"

@@ -193,6 +193,13 @@ void Monitor::set_peers(const std::vector<std::string>& values) const {
   }
 }
 
+void Monitor::update(const Environment& variables) {
+  for (auto& [name, value] : environment_) {
+    const auto given = std::ranges::find(variables, name, &Environment::value_type::first);
+    if (given != variables.end() && std::exchange(value, given->second) != given->second) stop();
+  }
+}
+
 void Monitor::stop() {
   if (state_ == State::stopped) return;
   line_.terminate();

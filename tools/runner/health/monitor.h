@@ -51,6 +51,8 @@ class Monitor {
   // Replaces the lines of the file that the monitor knows as CONCLAVE_CANDIDATES. Unlike the other
   // methods, this may be called while another thread asks a question.
   void set_peers(const std::vector<std::string>& values) const;
+  // If one of these variables has a new value, the next question goes to a new process.
+  void update(const Environment& variables);
   // Terminates the monitor, and waits a short time for its end.
   void stop();
 

@@ -435,7 +435,7 @@ class ElectionPolicy final : CandidacyPort {
   void on_check(std::uint64_t serial, const HookReport& report) {
     const bool counts_crash = candidacy_.health().counts_crash_at_once(
         {.is_fall_given = request_.is_fall_given,
-         .wanted_copies = request_.candidate.copies,
+         .wanted_copies = *request_.copies,
          .reported_copies = report.copies != 0 ? report.copies : notes_.copies});
     const std::optional<bool> is_healthy = candidacy_.health().on_check(
         BootClock::now(), serial, report.error.empty(), report.has_crashed && counts_crash);
@@ -490,6 +490,7 @@ class ElectionPolicy final : CandidacyPort {
 
   Result<Outcome> outcome(const election::Finished& finished) {
     using Kind = CandidacyEnd::Kind;
+    if (finished.lacks_flag) return Error{Errc::invalid_argument, finished.error.value().message};
     const bool has_led = finished.last_term && (hooks_ || term_outcome_);
     if (has_led && finished.error && !is_cut_off_) {
       remark(what_ + " is released only when its lease expires: " + finished.error->message);

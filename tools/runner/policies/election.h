@@ -1,7 +1,10 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,8 +28,8 @@ struct FolderWatch {
 
 // The flags of `conclave elect NAME VALUE`.
 struct ElectionRequest {
-  // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies and
-  // service.insists_on_clean_up. The rest follows from the other fields.
+  // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies,
+  // is_asynchronous, heir and service.insists_on_clean_up. The rest follows from the other fields.
   election::CandidateConfig candidate{};
   // The caller sets the shell lines, `hooks_leave_running` and the identity.
   HookSetting hooks{};
@@ -39,6 +42,8 @@ struct ElectionRequest {
   std::vector<HookFile> hook_files{};  // the programs of the hooks, as far as they are known
   std::optional<std::string> failsafe_address{};
   bool is_fall_given = false;  // --fall then also holds for a crash
+  // The number of copies in force, which the candidate may inherit while it runs.
+  std::shared_ptr<std::atomic<std::int64_t>> copies = std::make_shared<std::atomic<std::int64_t>>();
 
   bool has_check() const;
   // Returns `variables` together with the variables that every hook and every monitor gets.

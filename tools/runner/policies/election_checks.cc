@@ -104,6 +104,7 @@ void ElectionChecks::repeat_question(Watch& watch, const std::stop_token& stop) 
                 .rank_serial = rank_serial_,
                 .asked_at = BootClock::now()};
     lock.unlock();
+    monitor.update(request_.with_hook_variables({}));
     round.answer = monitor.ask(expected.role, expected.leader, request_.check.timeout, stop);
     lock.lock();
     if (stop.stop_requested()) break;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <utility>
 
 #include "conclave/base/os/fingerprint.h"
@@ -79,8 +80,7 @@ Variables ElectionRequest::with_hook_variables(Variables variables) const {
   std::erase_if(variables, [](const auto& each) { return each.first == "CONCLAVE_ELECTION_NAME"; });
   variables.emplace_back("CONCLAVE_ELECTION_NAME", candidate.name);
   variables.emplace_back("CONCLAVE_VALUE", candidate.value);
-  variables.emplace_back("CONCLAVE_COPIES",
-                         std::to_string(candidate.copies != 0 ? candidate.copies : 1));
+  variables.emplace_back("CONCLAVE_COPIES", std::to_string(std::max<std::int64_t>(*copies, 1)));
   variables.emplace_back("CONCLAVE_HOOK_PROTOCOL", kHookProtocol);
   return variables;
 }
@@ -101,6 +101,9 @@ Result<election::CandidateConfig> candidate_config(const SupervisorOptions& opti
   if (has_hook_guardian || config.rank != 0 || config.preempts)
     config.on_refusal = election::OnRefusal::end;
   config.is_remembered = is_remembered(request);
+  if (!config.is_remembered || config.has_no_service) config.heir.reset();
+  config.on_copies = [copies = request.copies](std::int64_t number) { *copies = number; };
+  config.on_copies(config.copies);
   config.service.has_prepare_hook = !request.hooks.before_hand_over.empty();
   config.service.cleans_up = !request.hooks.on_demote.empty();
   config.service.has_guardian = has_hook_guardian;
