@@ -162,6 +162,19 @@ TEST_F(DnsZoneTest, HasWhatGetsRequests) {
               ElementsAre("A 10.0.0.1"));
 }
 
+TEST_F(DnsZoneTest, TheTargetOfAnElectionsLeaderFollowsItsAddress) {
+  const auto lead = [this](const char* address) {
+    show({std::make_shared<const KnownInstance>(
+        KnownInstance{.instance = {.service = "web", .id = "leader", .address = address}})});
+    return ask("_web._tcp.example.internal", LDNS_RR_TYPE_SRV);
+  };
+  EXPECT_THAT(lead("10.0.0.7:80"), ElementsAre("SRV 1 256 80 10-0-0-7-80.web.example.internal."));
+  EXPECT_THAT(lead("10.0.0.7:81"), ElementsAre("SRV 1 256 81 10-0-0-7-81.web.example.internal."));
+  EXPECT_THAT(ask("10-0-0-7-81.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.7"));
+  EXPECT_THAT(ask("leader.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("A 10.0.0.7"));
+  EXPECT_THAT(ask("10-0-0-7-80.web.example.internal", LDNS_RR_TYPE_A), ElementsAre("no such name"));
+}
+
 TEST_F(DnsZoneTest, HasAliasesNameServersAndUnderscores) {
   EXPECT_THAT(ask("c.web-api.example.internal", LDNS_RR_TYPE_A),
               ElementsAre("CNAME c.example.org."));

@@ -22,8 +22,13 @@ std::uint32_t rank_of(std::string_view bytes) {
   return static_cast<std::uint32_t>(Random(crc32c(bytes)).next());
 }
 
-std::vector<Record> records_of(const Instance& instance, const std::string& label,
-                               const std::string& zone) {
+// The label that SRV records give as the instance's target. All leaders of an election have the id
+// "leader", and HAProxy closes a former leader's sessions only if the target's name changes.
+std::string target_label_of(const Instance& instance) {
+  return registry::instance_label(instance.id == "leader" ? instance.address : instance.id);
+}
+
+std::vector<Record> records_of(const Instance& instance, const std::string& zone) {
   const Result<HostPort> at = parse_host_port(instance.address);
   if (!at || registry::has_impossible_host(instance.address)) return {};
   const bool is_far = !zone.empty() && instance.zone != zone;
@@ -31,7 +36,7 @@ std::vector<Record> records_of(const Instance& instance, const std::string& labe
   std::vector<Record> records{{.type = Record::Type::srv,
                                .is_far = is_far,
                                .rank = rank_of(instance.address),
-                               .target = address.empty() ? at->host : label,
+                               .target = address.empty() ? at->host : target_label_of(instance),
                                .port = at->port,
                                .weight = static_cast<std::uint16_t>(instance.weight),
                                .address = address}};
@@ -72,9 +77,11 @@ std::set<std::string> tag_labels_of(const Instance& instance) {
   return labels;
 }
 
-// Whether the instance is known by its id, too, because that differs from `label` in underscores.
-bool has_second_label(const Instance& instance, const std::string& label) {
-  return instance.id != label && instance.id == underscored_label(instance.id);
+// An instance is also known by its id if that differs from the id's label only in underscores.
+std::set<std::string> instance_labels_of(const Instance& instance) {
+  std::set<std::string> labels{registry::instance_label(instance.id), target_label_of(instance)};
+  if (instance.id == underscored_label(instance.id)) labels.insert(instance.id);
+  return labels;
 }
 
 }  // namespace
@@ -152,33 +159,29 @@ void ServiceRecords::show(const std::shared_ptr<const ServiceView>& view, Instan
 }
 
 void ServiceRecords::add(const KnownInstance& known, Instant grace_end) {
-  const std::string label = registry::instance_label(known.instance.id);
-  count(known, label, 1);
+  count(known, 1);
   if (!known.gets_requests()) grace_end_ = std::max(grace_end_, grace_end);
-  by_label_.emplace(label, Named{&known, grace_end});
-  if (has_second_label(known.instance, label)) {
-    by_label_.emplace(known.instance.id, Named{&known, grace_end});
+  for (const std::string& label : instance_labels_of(known.instance)) {
+    by_label_.emplace(label, Named{&known, grace_end});
   }
 }
 
 Instant ServiceRecords::remove(const KnownInstance& known) {
-  const std::string label = registry::instance_label(known.instance.id);
-  count(known, label, -1);
-  const auto unlist = [&](const std::string& name) {
-    const auto [first, last] = by_label_.equal_range(name);
+  count(known, -1);
+  Instant grace_end{};
+  for (const std::string& label : instance_labels_of(known.instance)) {
+    const auto [first, last] = by_label_.equal_range(label);
     const auto at =
         std::find_if(first, last, [&](auto& one) { return one.second.known == &known; });
-    return by_label_.extract(at).mapped().grace_end;
-  };
-  if (has_second_label(known.instance, label)) unlist(known.instance.id);
-  const Instant grace_end = unlist(label);
+    grace_end = by_label_.extract(at).mapped().grace_end;
+  }
   return known.gets_requests() ? now_ + grace_ : grace_end;
 }
 
-void ServiceRecords::count(const KnownInstance& known, const std::string& label, int change) {
+void ServiceRecords::count(const KnownInstance& known, int change) {
   if (known.instance.status == InstanceStatus::draining) draining_ += change;
   if (!known.gets_requests()) return;
-  std::vector<Record> records = records_of(known.instance, label, zone_);
+  std::vector<Record> records = records_of(known.instance, zone_);
   for (const std::string& tag_label : tag_labels_of(known.instance)) {
     Tag& tag = tags_[tag_label];
     tag.instances += change;
@@ -197,7 +200,7 @@ const RecordRing* ServiceRecords::tagged(const std::string& label) {
   for (const InstancePointer& known : view_->available()) {
     const Instance& instance = known->instance;
     if (!tag_labels_of(instance).contains(label)) continue;
-    made.count(records_of(instance, registry::instance_label(instance.id), zone_), 1);
+    made.count(records_of(instance, zone_), 1);
   }
   return &made;
 }
@@ -209,7 +212,7 @@ std::optional<std::vector<Record>> ServiceRecords::of_instance(const std::string
   for (auto at = first; at != last; ++at) {
     const auto& [known, grace_end] = at->second;
     const bool is_leaving = known->instance.status == InstanceStatus::draining || now_ < grace_end;
-    for (Record& record : records_of(known->instance, label, zone_)) {
+    for (Record& record : records_of(known->instance, zone_)) {
       if (known->gets_requests() || (is_leaving && record.type != Record::Type::srv)) {
         records.push_back(std::move(record));
       }

@@ -101,7 +101,7 @@ class ServiceRecords {
   void add(const KnownInstance& known, Instant grace_end);
   // Returns the end of the instance's grace.
   Instant remove(const KnownInstance& known);
-  void count(const KnownInstance& known, const std::string& label, int change);
+  void count(const KnownInstance& known, int change);
 
   std::string zone_;
   Duration grace_;
