@@ -175,7 +175,6 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
                                             .on_detach = lines["on-detach"],
                                             .before_hand_over = lines["before-hand-over"],
                                             .set_copies = lines["set-copies"],
-                                            .hooks_leave_running = has_folder,
                                             .identity = joined(identity, "\n")},
                                   .check = *check,
                                   .priority_from = lines["priority-from"],
