@@ -5,6 +5,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/election/election.h"
 #include "conclave/failover/rules/alone.h"
+#include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/differences.h"
 #include "conclave/failover/rules/histories.h"
 #include "conclave/failover/rules/holders.h"
@@ -296,6 +297,10 @@ Result<int> forget_candidate(Store& store, const std::string& name, const std::s
     if (snapshot.entry_of(candidate) != nullptr) {
       is_running = true;
       continue;
+    }
+    if (!force && &record == election::undemoted_leader(memory, snapshot.records)) {
+      return Error{Errc::refused, "the demotion of " + value +
+                                      " has failed; stop its service, and then use --force"};
     }
     const Result<void> released = release_holder(*read, record, force, memory);
     if (!released) return released.error();

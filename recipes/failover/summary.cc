@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/eligibility.h"
 
 namespace conclave {
@@ -486,7 +487,8 @@ std::string vacancy_text(const ElectionStatus& status) {
   if (!status.candidates.empty()) {
     const CandidateStatus& first = status.candidates.front();
     if (is_stray_lock(first)) return stray_lock_text(first.contender) + " is first in the queue";
-    return first.contender.value + " is not promoted yet" +
+    const bool is_undemoted = reason_of(first) == election::Reason::demotion_fails;
+    return first.contender.value + (is_undemoted ? " cannot be demoted" : " is not promoted yet") +
            (first.waiting.empty() ? "" : ": " + first.waiting) + causes_text(status);
   }
   if (status.pause) return "the election is paused";
@@ -508,7 +510,10 @@ std::string vacancy_text(const ElectionStatus& status) {
                                [reason](const auto* one) { return reason_of(*one) == reason; });
   };
   // This advice comes first, because long findings are truncated.
-  if (may_choose_leader(status)) {
+  if (is_any_held_for(election::Reason::demotion_awaited)) {
+    parts.push_back(std::string("a demotion has failed: keep its candidate running and ") +
+                    election::kFailedDemotionAdvice);
+  } else if (may_choose_leader(status)) {
     parts.emplace_back("the candidates have not compared their data yet");
   } else if (status.unreplicated_on) {
     parts.push_back(unreplicated_text(status));

@@ -91,6 +91,30 @@ def fail_over_beside_slow_replay(site, act):
             writes_again(site, ttls=4)
 
 
+# A demotion that fails
+
+@contextlib.contextmanager
+def failing_demotion(site, host: Host) -> Iterator[None]:
+    hook = host.folder / "usr/share/conclave/hooks" / site.settings["database"] / "on-demote"
+    text = hook.read_text()
+    hook.write_text("#!/bin/sh\nexit 1\n")
+    try:
+        yield
+    finally:
+        hook.write_text(text)
+
+
+@drill(Kind.LOUD, "primary", servers="three", **COPIES)
+def fail_demotion(site, act):
+    """The former primary keeps running. Its commits wait for replicas that have detached, so the failover may go on."""
+    with failing_demotion(site, act.host):
+        act.host.stop("elect")
+        act.expect(site.wait_until(lambda: site.primary() is not act.host, ttls=4), "the failover")
+        act.hold()
+    act.host.start("elect")
+    site.await_database()
+
+
 # Going on alone
 
 def go_alone_by_command(site, act: Act) -> None:

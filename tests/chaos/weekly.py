@@ -20,8 +20,10 @@ LOAD_SETTINGS = {"database": "postgresql", "disk": "real", "members": "apart", "
 # The settings of each of these seeds, and the drills that it plays on each of their targets.
 DRILL_SEEDS = {
     26: ({"database": "postgresql", "servers": "three", "start": "adopted-with-stricter-replicas", **COPIES},
-         "step_down_beside_slow_replay fail_over_beside_slow_replay go_alone go_alone_and_crash empty_standby_names_and_crash mistype_pause"),
-    27: ({"database": "redis", "servers": "three", "start": "adopted", **COPIES}, "go_alone go_alone_and_crash mistype_pause " + poor_network.DRILLS),
+         "step_down_beside_slow_replay fail_over_beside_slow_replay go_alone go_alone_and_crash empty_standby_names_and_crash mistype_pause "
+         "fail_demotion"),
+    27: ({"database": "redis", "servers": "three", "start": "adopted", **COPIES},
+         "go_alone go_alone_and_crash mistype_pause fail_demotion " + poor_network.DRILLS),
     # Under --copies, a stale replica could not lead anyway.
     28: ({"database": "redis", "servers": "three", **COPIES, "replication": "asynchronous", "lag": "limited"},
          "restart_before_first_replica expire_backlog return_beside_stale_replica"),

@@ -61,7 +61,7 @@ enum class FollowMode : std::uint8_t {
 struct ServiceConfig {
   FollowMode follow_mode = FollowMode::none;
   bool cleans_up = false;  // a service that was left promoted can be demoted
-  // False if demoting an already demoted service can fail. We then give up after a few failures.
+  // If false, the demotion is left to another process of this candidate that is still running.
   bool insists_on_clean_up = true;
   bool has_guardian = false;      // a watchdog demotes the service if this process dies
   bool may_pause = false;         // the service can stay promoted while failover is paused

@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/costly_check.h"
+#include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/differences.h"
 #include "conclave/failover/rules/followers.h"
 #include "conclave/failover/rules/holders.h"
@@ -311,6 +312,7 @@ Entry CandidateMachine::entry() const {
   failsafe_.add_to(entry);
   entry.wait_text = wait_text_;
   copies_.add_to(entry);
+  add_failed_demotion(entry);
   entry.awaits_successor = state == PlaceState::catching_up;
   entry.pause.kept_key = pause_.kept_key();
   entry.pause.is_restored = !entry.pause.kept_key.empty() && position_.is_restored();
@@ -325,6 +327,22 @@ Entry CandidateMachine::entry() const {
     entry.set_reason(objection_->reason, objection_->other);
   }
   return entry;
+}
+
+// A failed demotion holds the other candidates back for as long as the record has that reason.
+void CandidateMachine::add_failed_demotion(Entry& entry) const {
+  const auto record = memory_.records().find(context_.candidate);
+  if (!context_.config.service.cleans_up) {
+    // No later process would finish the demotion, so the record must not outlast this one.
+    if (context_.ending && entry.reason == Reason::demotion_fails) entry.set_reason(Reason::ending);
+  } else if (memory_.owes_demotion() && record != memory_.records().end()) {
+    // This process has taken the demotion over, and must not erase what the earlier one has stored.
+    if (record->second.reason == Reason::demotion_fails) entry.set_reason(Reason::demotion_fails);
+    if (entry.reason == Reason::demotion_fails && entry.notes.copies == 0)
+      entry.notes.copies = record->second.notes.copies;
+  }
+  if (place_.state() == PlaceState::holding && demotion_blocks_failover(entry))
+    entry.wait_text = kFailedDemotionAdvice;
 }
 
 void CandidateMachine::note_replay(Instant now) {
@@ -434,7 +452,8 @@ SnapshotReader::Interest CandidateMachine::interest() const {
   // A follower keeps watching without a session, because a slow or full store may grant no lease.
   if (!session_.is_connected() && !(context_.was_queued && config.follows())) return Interest::none;
   if (config.preempts || config.max_lag || config.failsafe) return Interest::entries;
-  if (replay_wait_ || (objection_ && objection_->reason == Reason::no_service)) {
+  const Reason objection = objection_ ? objection_->reason : Reason::none;
+  if (replay_wait_ || objection == Reason::no_service || objection == Reason::demotion_awaited) {
     return Interest::entries;
   }
   // A follower watches the status of all candidates, to compare its position with the leader's.
@@ -517,7 +536,6 @@ void CandidateMachine::on_report(Moment moment, Report report, Fence followed) {
   }
   if (report == Report::promoted) place_.on_promoted();
   if (report == Report::demoted) memory_.on_demoted();
-  if (report == Report::demotion_given_up) memory_.waive_demotion();
   if (report == Report::demotion_failed && is_of_term) place_.on_demotion_failed();
   if (report == Report::demoted && is_of_term) {
     place_.on_demoted(moment.now, /*had_failed=*/before == RoleState::demotion_failed);

@@ -83,6 +83,7 @@ class CandidateMachine {
   void write_to_store(Instant now);
   void finish_if_due(Moment moment);
   Entry entry() const;
+  void add_failed_demotion(Entry& entry) const;
   void note_replay(Instant now);
   bool awaits_successors_replay() const;
   void prepare_hand_over(Instant now);

@@ -8,6 +8,7 @@
 #include "conclave/base/costly_check.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
@@ -102,14 +103,17 @@ bool CandidatePlace::is_forced_out() const {
 }
 
 // Handles a demotion that keeps failing, so the service might still accept writes. A forced
-// hand-over goes ahead anyway. In any other hand-over, the leader keeps its key. If the demotion
-// was not for a hand-over, the leader leaves the queue.
+// hand-over goes ahead anyway. In any other hand-over, the leader keeps its key. Otherwise it keeps
+// the key if the failure blocks the failover, because clients such as etcdctl read only the queue.
+// Once the candidate has ended or lost its term, its record holds the other candidates back.
 void CandidatePlace::give_up_undemoted(Instant now) {
   if (is_forced_out()) {
     state_ = State::handing_over;
     give_by_ = now + kGivingTimeout;
     give(now);
-  } else if (role_.stop_reason() != StopReason::hand_over) {
+  } else if (context_.ending || role_.stop_reason() == StopReason::lost ||
+             (role_.stop_reason() != StopReason::hand_over &&
+              !demotion_blocks_failover(position_.entry()))) {
     leave();
   }
 }

@@ -106,8 +106,7 @@ void CandidateRole::clean_up(Fence fence) {
   context_.actions.emplace_back(Order{.kind = Order::Kind::clean_up,
                                       .reason = stop_reason_,
                                       .value = context_.config.value,
-                                      .fence = fence,
-                                      .insists = context_.config.service.insists_on_clean_up});
+                                      .fence = fence});
 }
 
 void CandidateRole::begin_clean_up() {
@@ -196,7 +195,6 @@ void CandidateRole::on_report(Instant now, Report report) {
       retries_until_ = now + context_.config.ttl;
       return;
     case Report::demoted:
-    case Report::demotion_given_up:
       leftover_ = Leftover::none;
       retries_until_.reset();
       if (is_pausing()) guard_ = Guard::none;

@@ -33,8 +33,7 @@ struct Order {
     // leader, and confirms that with Report::waiting.
     wait,
     // Demote a service that an earlier process or --pause has left promoted. `fence` belongs to the
-    // old term, and `key` is empty. The service reports the outcome as it does after `stop`. If
-    // `insists` is false, the service can also report that it has given up.
+    // old term, and `key` is empty. The service reports the outcome as it does after `stop`.
     clean_up,
     // An operator has paused failover. The service stays promoted, and its watchdog (the guardian)
     // drops its deadline. The next order is `guard`, `lead` or `clean_up`.
@@ -63,8 +62,6 @@ struct Order {
   std::int64_t lease = 0;
   std::int64_t mod_revision = 0;
   Instant valid_until{};  // for `guard` and `lead`: the deadline of the service's watchdog
-  // For `clean_up`: if false, the service gives up after a few failures, and reports that.
-  bool insists = true;
   // For `lead`: if true, the service is already promoted, and gets a new term without a demotion. A
   // service that has begun to demote itself ignores the order. One demotion ends the old and the
   // new term.
@@ -86,9 +83,8 @@ enum class Report : std::uint8_t {
   following_failed,  // the service tries again to follow
   // Answers Order::Kind::pause. A service that was already demoting itself sends `demoted` instead.
   paused,
-  guarded,            // the watchdog has accepted its deadline
-  demotion_given_up,  // replaces `demoted` if `clean_up` keeps failing and `insists` is false
-  waiting,            // answers each Order::Kind::wait, once the --on-follower hook has stopped
+  guarded,  // the watchdog has accepted its deadline
+  waiting,  // answers each Order::Kind::wait, once the --on-follower hook has stopped
   detached,
   detach_failed,  // the service tries again to detach
   prepared,

@@ -49,6 +49,7 @@ constexpr Wording kWordings[] = {
     {Reason::not_on_roster, "not-on-roster",
      "the last leader may still be in office in failsafe mode; make sure that it is down, and use "
      "--force"},
+    {Reason::demotion_awaited, "demotion-awaited", "it waits for the demotion of "},
     {Reason::promised, "promised", "it may have promised the last leader not to lead yet"},
     {Reason::release_awaited, "release-awaited",
      "it waits until the other candidates' promises to the last leader have ended"},

@@ -35,6 +35,8 @@ enum class Reason : std::uint8_t {
   // peers on its list can confirm that it has stopped, and none of them is running. An operator can
   // override this with `--force`.
   not_on_roster,
+  // The old leader's demotion has failed; see demotion.h. `--force` overrides this too.
+  demotion_awaited,
 
   // The candidate has just started, and waits in case a better candidate comes back. A hand-over
   // ends the wait.
@@ -71,7 +73,8 @@ Reason stored_reason(std::string_view code, std::string_view sentence);
 constexpr bool is_about_data(Reason reason) {
   using enum Reason;
   return reason == disputed || reason == out_of_sync || reason == no_position || reason == behind ||
-         reason == detaching || reason == may_lack_writes || reason == not_on_roster;
+         reason == detaching || reason == may_lack_writes || reason == not_on_roster ||
+         reason == demotion_awaited;
 }
 // The reasons that bar_to_leading() gives, for `status`, which sees only the published reason.
 constexpr bool is_bar(Reason reason) {

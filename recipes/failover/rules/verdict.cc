@@ -12,6 +12,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/failover/rules/alone.h"
 #include "conclave/failover/rules/data_loss.h"
+#include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/holders.h"
 #include "conclave/failover/rules/succession.h"
@@ -237,6 +238,10 @@ std::optional<Verdict> reason_to_stay_out(const Situation& at) {
   if (at.clearance.kind == Clearance::Kind::unlisted && !is_forced(at)) {
     return stay_out(Reason::not_on_roster);
   }
+  if (const Entry* former = undemoted_leader(at.memory, at.records);
+      former != nullptr && !is_asynchronous(at.own) && !is_forced(at)) {
+    return stay_out(Reason::demotion_awaited, former);
+  }
   if (std::optional<Verdict> objection = objection_to_data(at)) return objection;
   if (std::optional<Verdict> objection = objection_to_leader_without_data(at)) return objection;
   return objection_after_return(at);
@@ -369,6 +374,11 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
     return wait_for(Reason::position_awaited, &other, end_of_wait_for_position(at, other));
   }
   if (at.snapshot->place_of(other.key) == nullptr && is_about_to_enter(at, other)) {
+    return wait_for(Reason::better_entering, &other, end_of_comparison(at));
+  }
+  // The end of a demotion lets all candidates into the queue at once, in any order.
+  if (other.reason == Reason::demotion_awaited &&
+      Ranking::of(at.memory, other) > Ranking::of(at.memory, at.own)) {
     return wait_for(Reason::better_entering, &other, end_of_comparison(at));
   }
   return std::nullopt;

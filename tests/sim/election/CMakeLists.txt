@@ -8,7 +8,7 @@ conclave_test(election_sim_test
   SOURCES candidate_process.cc election_checker.cc election_sim_test.cc
           failover_checker.cc failover_data_test.cc failover_history_test.cc failover_sim_test.cc replica.cc
           failover_copies_test.cc failover_drain_test.cc failover_waiting_test.cc synchronous_replication.cc
-          failover_alone_test.cc failover_replay_test.cc
+          failover_alone_test.cc failover_demotion_test.cc failover_replay_test.cc
           failsafe_sim_test.cc failsafe_site.cc
           model_guardian.cc ${machines} ${state_removal}
           ${CMAKE_SOURCE_DIR}/tools/runner/guardian/deadline.cc ${CMAKE_SOURCE_DIR}/tools/runner/hooks/hook_machine.cc

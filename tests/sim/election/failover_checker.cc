@@ -59,6 +59,10 @@ void FailoverChecker::on_lead(const Replica& replica, const Order& order) {
   if (!led_.insert(order.key).second) return simulation_.count("terms resumed");
   simulation_.count("terms");
   const Signal given = given_[order.key];
+  if (given.force) undemoted_ = nullptr;
+  if (undemoted_ != nullptr && undemoted_->has_failed_demotion) {
+    return simulation_.fail(replica.config.value + " is promoted despite a failed demotion");
+  }
   if (leader_ == nullptr || !snapshot_.is_head(order.key)) return;
   if (given.force) return simulation_.count("terms forced");
   // SynchronousReplication judges that choice by the writes themselves.
@@ -141,6 +145,7 @@ void FailoverChecker::on_resumed(const PauseChange& change, bool was_forced, Ins
 
 void FailoverChecker::on_restore() {
   was_restored_ = true;
+  undemoted_ = nullptr;
   paused_fence_.reset();
   snapshot_ = {};
   // A new process cannot know of these terms until they have been written back.
@@ -152,6 +157,7 @@ void FailoverChecker::on_restore() {
 }
 
 void FailoverChecker::check() {
+  if (undemoted_ != nullptr && !undemoted_->has_failed_demotion) undemoted_ = nullptr;
   if (server_.store().revision() == snapshot_.revision) return;
   for (const Replica& replica : replicas_) {
     if (place_of(replica) != nullptr) last_queued_[&replica] = now();
@@ -214,6 +220,11 @@ void FailoverChecker::note_leader() {
     ended_at_.reset();
     was_restored_ = false;
     mark_ = 0;
+  }
+  if (head->kv.key == leader_key_ && !was_restored_ && !leader_->config.max_lag && head->entry &&
+      head->entry->reason == election::Reason::demotion_fails && leader_->has_failed_demotion &&
+      std::exchange(undemoted_, leader_) == nullptr) {
+    simulation_.count("failed demotions stored");
   }
   if (head->kv.key == leader_key_ && head->entry && head->entry->led.term == head->term() &&
       !was_restored_) {

@@ -66,6 +66,9 @@ class FailoverChecker {
   std::int64_t final_position_ = 0;  // its true position then
   bool was_restored_ = false;        // since that term began
 
+  // A leader without a maximum lag that has told the store of a demotion which still fails.
+  const Replica* undemoted_ = nullptr;
+
   bool is_paused_ = false;
   const Replica* paused_leader_ = nullptr;
   std::optional<Fence> paused_fence_;  // nullopt: it has no leader, or the store was replaced

@@ -20,7 +20,7 @@ TEST(FailoverSimulation, HoldsUnderFaults) {
       70, [&](std::uint64_t seed) { return FailoverSimulation(seed, traces).run(true); },
       {"terms", "terms resumed", "terms forced", "hand-overs", "hand-overs cancelled for lag",
        "preemptions", "leftovers demoted", "pauses", "keys taken back", "pauses ended by force",
-       "stores lost", "stores lost in a pause"});
+       "stores lost", "stores lost in a pause", "failed demotions stored"});
 }
 
 // Each hook and each reading takes up to 80 ms of simulated time, and a TTL is at least 2 s.

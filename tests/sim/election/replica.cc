@@ -164,7 +164,8 @@ void ReplicaProcess::start_hook(HookJob job) {
   // The hook machine also demotes without an order, when it sees the lease run out.
   around_.on_order(replica_, {.kind = Order::Kind::stop});
   end_hook_after(length + replica_.demote_time, job, [this, &faults] {
-    if (world_.chance(faults.demotion_fails, 100)) return false;
+    replica_.has_failed_demotion = world_.chance(faults.demotion_fails, 100) || replica_.is_stuck;
+    if (replica_.has_failed_demotion) return false;
     replica_.takes_writes = false;
     replica_.promoted_on.clear();
     return true;

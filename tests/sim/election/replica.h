@@ -46,6 +46,8 @@ struct Replica {
   Instant changed_at{};                 // when its last hook ended
   Instant read_at{};                    // when the latest finished reading of its position began
   Duration demote_time{};               // that its demotion needs, beyond the usual
+  bool is_stuck = false;                // each demotion fails
+  bool has_failed_demotion = false;     // its latest demotion has failed
   bool reading_fails = false;
   bool counts_anew = false;  // its position begins at 0 with each promotion
   bool has_fixed_position = false;

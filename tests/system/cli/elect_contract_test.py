@@ -165,10 +165,7 @@ class OnConclaved(Folders):
         note = 'echo "$CONCLAVE_VALUE copies {} $CONCLAVE_WANTED_COPIES of $CONCLAVE_COPIES" >> events'
         database = self.monitored(on_detach="true", set_copies=note.format("database"))
         address = self.hooks("address", on_leader="true", set_copies=note.format("address"))
-        misspelt = self.hooks("other", on_leader="true")
-        self.write("other/set_copies", "")
-        self.campaign(A, "--hooks", database, "--hooks", address, "--hooks", misspelt, "--copies", 2)
-        self.logs("did you mean set-copies?")
+        self.campaign(A, "--hooks", database, "--hooks", address, "--copies", 2)
         self.serves("db", A)
         self.do("elect", "db", "--go-alone")
         self.assertEqual(self.events(f"{A} copies")[:2], [f"{A} copies database 1 of 2", f"{A} copies address 1 of 2"])
@@ -293,7 +290,6 @@ class OnConclaved(Folders):
 
     def test_a_folder_may_have_some_other_script_named_monitor(self) -> None:
         folder = self.monitored("sleep 600")
-        self.write(f"{folder}/on-detach.sh", "")
         self.two(folder, "--fall", 1)
         self.logs("the monitor has not answered in time")
         self.do("elect", "db", "--step-down")
@@ -358,15 +354,19 @@ class OnConclaved(Folders):
 
     def test_a_later_folder_still_replaces_one_of_its_kind(self) -> None:
         shipped = self.hooks("shipped", on_leader="sh hook shipped", priority_from="echo 1")
-        self.campaign(A, "--hooks", "missing", "--hooks", shipped, "--hooks", self.database(priority_from="echo 2"))
+        self.campaign(A, "--hooks", shipped, "--hooks", self.database(priority_from="echo 2"))
         self.serves("db", A)
         self.assertEqual(self.events(f"{A} shipped"), [])
         self.assertIn("--hooks hooks replaces shipped", self.logged())
-        self.assertIn("going on without that folder", self.logged())
+        refused = self.ask("elect", "db", B, "--hooks", "hooks", "--hooks", shipped)
+        self.assertEqual(refused.returncode, 123)
+        self.assertIn("but has no on-demote", refused.stderr)
 
-    def test_hooks_that_cannot_start_or_are_misspelt_get_a_warning(self) -> None:
-        folder = self.hooks(on_leader="sh hook lead")
+    def test_hooks_that_cannot_start_get_a_warning_and_other_files_are_left_alone(self) -> None:
+        folder = self.hooks(on_leader="sh hook lead", on_demote="sh hook demote")
         self.write(f"{folder}/on_demote", "")
+        self.write(f"{folder}/on-detach.dpkg-old", "")
+        self.touch(f"{folder}/monitor.conf")
         self.write(f"{folder}/on-stop", "")
         self.write(f"{folder}/on-leader.orig", "")
         self.write(f"{folder}/on-leader-notify", "")
@@ -374,11 +374,10 @@ class OnConclaved(Folders):
         self.write(f"{folder}/on-follower", "#!/usr/bin/env no-such-shell\n")
         self.campaign(A, "--hooks", folder)
         self.serves("db", A)
-        self.assertIn("on_demote is no hook, and does not run; did you mean on-demote?", self.logged())
         self.assertIn("on-follower needs the interpreter no-such-shell, which is missing", self.logged())
         self.assertIn("on-stop is no hook", self.logged())
         self.assertIn("check has Windows line ends", self.logged())
-        self.assertEqual(self.logged().count("is no hook"), 2)
+        self.assertEqual(self.logged().count("is no hook"), 1)
 
     def problems(self) -> str:
         return self.ask("status").stdout

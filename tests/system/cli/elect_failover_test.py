@@ -252,12 +252,10 @@ class OnConclaved(Candidates):
         self.sees(f"{A} follow {B}")
         self.assertEqual([line.split()[1] for line in self.events(A) if "begins" in line], ["lead", "demote", "follow"])
 
-    def crash_as_leader(self, *flags: object) -> str:
+    def crash_as_leader(self) -> str:
         """Kills A's process with its guardians. Returns the lease of its key, which outlasts the test."""
         self.ttl = 600
-        leader = self.stand(A, *flags)
-        if "--max-lag" in flags:
-            self.choose_first_leader()
+        leader = self.stand(A)
         self.serves("db", A)
         lease = self.output("get", "db/", "--prefix", "--keys-only").removeprefix("db/").split("+")[0]
         processes = family(leader.pid)
@@ -293,32 +291,37 @@ class OnConclaved(Candidates):
                 os.kill(guardian, number)
         self.assertEqual(leader.wait(), 1)
         self.assertEqual(self.shown("elect", "db", "--list")["contenders"][0]["value"], A)
+        self.finding("no_leader", f"{A} cannot be demoted")
         self.stand(A)
         self.sees(f"{A} demote {A}")
         self.until("a new term", lambda: len(self.shown("elect", "db", "--history")["terms"]) == 2)
         self.assert_one_at_a_time()
 
-    def test_a_candidate_with_a_maximum_lag_insists_on_that_demotion(self) -> None:
-        flags = ("--max-lag", 0, "--priority-from", "echo 1")
-        self.do("lease", "revoke", self.crash_as_leader(*flags))
+    def test_the_next_process_insists_on_that_demotion(self) -> None:
+        self.do("lease", "revoke", self.crash_as_leader())
         self.touch(f"{A}.demote.fails")
-        self.stand(A, *flags)
+        self.stand(A)
         self.sees(f"{A} demote begins", 4)
         self.assertEqual(len(self.events(f"{A} lead begins")), 1)
         self.remove(f"{A}.demote.fails")
         self.sees(self.events(f"{A} lead {A}")[0].replace("lead", "demote"))  # with that term's fence
         self.sees(f"{A} lead {A}", 2)
 
-    def test_a_command_line_of_release_0_2_goes_on_if_that_demotion_fails(self) -> None:
-        lease = self.crash_as_leader()
+    def test_a_failed_demotion_blocks_the_failover_until_it_is_forced(self) -> None:
+        self.ttl = 4
+        leader, _ = self.pair("--check", "test ! -e $CONCLAVE_VALUE.ill")
         self.touch(f"{A}.demote.fails")
-        self.stand(A)
-        self.sees(f"{A} demote begins", 3)
-        self.do("lease", "revoke", lease)
-        self.sees(f"{A} lead {A}", 2)
-        self.assertEqual(self.events(f"{A} demote"), [f"{A} demote begins"] * 3)
-        self.assertIn("going on without that demotion", self.recent())
-        self.assertFalse(self.shown("elect", "db", "--history")["terms"][0]["demoted"])
+        self.touch(f"{A}.ill")
+        self.finding("no_leader", f"{A} cannot be demoted: repair on-demote, or stop that service and use --hand-over VALUE --force")
+        leader.terminate()
+        self.assertEqual(leader.wait(), 1)
+        self.finding("no_leader", f"waiting: {B} (it waits for the demotion of {A})")
+        self.finding("no_leader", "--hand-over VALUE --force")
+        self.assertEqual(self.ask("elect", "db", "--hand-over", B).returncode, 1)
+        self.assertIn("--force", self.ask("elect", "db", "--forget", A).stderr)
+        self.assertEqual(self.events(f"{B} lead"), [])
+        self.do("elect", "db", "--hand-over", B, "--force")
+        self.serves("db", B)
 
     def test_a_second_process_does_not_demote_the_first_ones_service(self) -> None:
         first = self.stand(A)

@@ -202,6 +202,19 @@ class OnConclaved(Candidates):
         self.assertIn("rename it to on-demote", refusal(folder))
         self.touch(f"{folder}/on-demote")
         self.assertIn("on-demote is not an executable", refusal(folder))
+        self.remove(f"{folder}/on-demote")
+        self.remove(f"{folder}/on-demote.sh")
+        self.assertIn("missing: No such file", refusal("missing", "--hooks", folder))
+        for file in ("on_demote", "On-Demote", "ondemote", "on-demote.py", "on-demote ", "demote", "on-stop"):
+            self.touch(f"{folder}/{file}")
+            self.assertRegex(refusal(folder), f"/{file} .*on-demote")
+            self.remove(f"{folder}/{file}")
+        self.touch(f"{folder}/set_copies")
+        self.assertIn("rename it to set-copies", refusal(folder))
+        self.remove(f"{folder}/set_copies")
+        self.hooks_folder(on_demote="")
+        (self.folder / folder / "on-demote").write_bytes(b"rm -f promoted\r\n")
+        self.assertIn("on-demote has Windows line ends", refusal(folder))
 
     def test_hooks_that_restart_the_service_run_once(self) -> None:
         restart = ('touch $CONCLAVE_VALUE.down; n=$(grep -c "$CONCLAVE_VALUE fails" events);'
@@ -343,11 +356,18 @@ class OnConclaved(Candidates):
         self.assertEqual(fields[0], fields[1])
         self.assertEqual(fields[1][1], ["cluster_id", "member_id", "raft_term", "revision"])
 
-    def test_hooks_that_hang_or_leave_children(self) -> None:
-        ended = self.ask("elect", "db", A, "--hook-timeout", "1s", "--on-leader", "sleep 600", "--on-demote",
-                         "sleep 600 & echo demoted")
+    def test_a_hook_that_hangs_is_terminated_with_its_children(self) -> None:
+        # The output ends only when the child has ended too.
+        ended = self.ask("elect", "db", A, "--hook-timeout", "1s", "--on-leader", "sleep 600 & sleep 600", "--on-demote", "echo demoted")
         self.assertEqual((ended.returncode, ended.stdout), (1, "demoted\n"))
-        self.assertIn("left processes behind", ended.stderr)
+
+    def test_a_daemon_outlives_the_hook_that_has_started_it(self) -> None:
+        daemon = '(for _ in $(seq 1200); do [ -e asked ] && break; sleep 0.05; done; echo "$CONCLAVE_VALUE answers" >> events) &'
+        self.pair("--on-leader", daemon, "--on-follower", daemon)
+        self.assertEqual(self.events(), [])
+        self.touch("asked")
+        self.sees(f"{A} answers")
+        self.sees(f"{B} answers")
 
     def test_checks_do_not_hang_up_a_group_with_a_stopped_member(self) -> None:
         group = self.start("/usr/bin/setsid", "sh", "-c", 'sleep 600 & kill -STOP $!; echo $! > stopped; exec "$@"',

@@ -31,7 +31,6 @@ class HookMachineTest : public testing::Test {
                                         "following_failed",
                                         "paused",
                                         "guarded",
-                                        "demotion_given_up",
                                         "waiting",
                                         "detached",
                                         "detach_failed",

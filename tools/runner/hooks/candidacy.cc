@@ -90,12 +90,6 @@ void Candidacy::on_report(election::Report report, const CommandEnd& command) {
   command_end_ = command;
   if (report == Report::work_ended) ending_.command_ended_itself = true;
   if (report == Report::demoted) ending_.owes_demotion = false;
-  if (report == Report::demotion_given_up) {
-    ending_.owes_demotion = false;
-    port_.warn(
-        "--on-demote keeps failing for an earlier term; going on without that demotion, so "
-        "make sure that the service does not act as the leader");
-  }
   // The guardian may have begun to demote before it heard of a pause.
   if (report == Report::out_of_time) ending_.owes_demotion = true;
   if (report != Report::demotion_failed) return;

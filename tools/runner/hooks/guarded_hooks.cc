@@ -28,9 +28,8 @@
 namespace conclave::runner {
 namespace {
 
-// A packet to the hook guardian has five bytes: the serial of the latest order, and an order's
-// kind, reason, `insists` and `continues`. A ToGuardian follows, whose kind `start` stands for that
-// order.
+// A packet to the hook guardian has four bytes: the serial of the latest order, and an order's
+// kind, reason and `continues`. A ToGuardian follows, whose kind `start` stands for that order.
 // A packet from the guardian has a byte for the latest serial that it has read, a byte for an
 // election::Report, and a CommandEnd. Or else it has kHookEndMark in the place of the report, a
 // byte for a HookJob, and the lines of a HookReport.
@@ -91,7 +90,8 @@ std::string hook_failure(HookJob job, const CommandEnd& end,
   return status == 0 ? "" : "exited with status " + std::to_string(status);
 }
 
-// Each hook and each run of the command gets a guardian of its own, which ends all its processes.
+// Each hook and each run of the command gets a guardian of its own, which can end its processes.
+// A daemon that a hook has started outlives the hook.
 class HookGuardian {
  public:
   HookGuardian(UniqueFd connection, const HookSetting& setting, std::span<char> command_line)
@@ -134,21 +134,18 @@ class HookGuardian {
     const std::string& bytes = *packet;
     if (bytes.empty()) {
       connection_.reset();
-      if (machine_.is_demotion_due() && machine_.insists()) {
-        listener_ = listen_for_next_process(setting_.identity);
-      }
+      if (machine_.is_demotion_due()) listener_ = listen_for_next_process(setting_.identity);
       if (command_) command_->orphan();
       machine_.abandon(BootClock::now());
       return true;
     }
-    auto body = decode_to_guardian(std::string_view(bytes).substr(5));
+    auto body = decode_to_guardian(std::string_view(bytes).substr(4));
     CONCLAVE_CHECK(body, "the supervisor is of the same program");
     serial_ = bytes[0];
     on_request({.kind = static_cast<election::Order::Kind>(bytes[1]),
                 .reason = static_cast<election::StopReason>(bytes[2]),
                 .valid_until = body.value().valid_until,
-                .insists = bytes[3] != 0,
-                .continues = bytes[4] != 0},
+                .continues = bytes[3] != 0},
                body.value());
     return true;
   }
@@ -217,8 +214,7 @@ class HookGuardian {
     // Each run has a file of its own, because a daemon that it starts keeps the file open.
     ReportFile& reports = reports_.emplace();
     auto hook = GuardedCommand::prepare(
-        {"/bin/sh", "-c", line},
-        {.leave_running = setting_.hooks_leave_running, .outlasts_readers = true}, command_line_);
+        {"/bin/sh", "-c", line}, {.leave_running = true, .outlasts_readers = true}, command_line_);
     reports.stop_passing_on();
     if (!hook) return on_hook_end({});
     GuardedHooks::Environment environment = job == HookJob::follow       ? of_leader_
@@ -370,8 +366,7 @@ Result<GuardedHooks> GuardedHooks::prepare(const HookSetting& setting,
 
 bool GuardedHooks::send(const ToGuardian& body, const election::Order& order) {
   const std::string head{static_cast<char>(serial_), static_cast<char>(order.kind),
-                         static_cast<char>(order.reason), static_cast<char>(order.insists),
-                         static_cast<char>(order.continues)};
+                         static_cast<char>(order.reason), static_cast<char>(order.continues)};
   // An extension may be dropped, since the next one replaces it.
   const bool may_block = body.kind != ToGuardian::Kind::extend;
   return send_packet(connection_, head + encode(body), may_block) == 0;

@@ -29,7 +29,6 @@ struct HookSetting {
   std::string set_copies{};            // unlike the others, this line fails if it is empty
   std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
   GuardOptions guard{};                // of the command
-  bool hooks_leave_running = false;    // a daemon that a hook starts outlives the hook
   HookRules rules{};
   // The same for each process of one candidate on this machine: see demotion_socket.h.
   std::string identity{};

@@ -29,6 +29,11 @@ Error wrong_folder(const std::string& why) {
   return {Errc::invalid_argument, "--hooks: " + printable(why)};
 }
 
+bool is_program(const std::string& path) {
+  std::error_code error;
+  return fs::is_regular_file(path, error) && ::access(path.c_str(), X_OK) == 0;
+}
+
 Result<HookFolder> read_folder(const std::string& given, std::vector<std::string>& warnings) {
   std::error_code error;
   const fs::path root = fs::absolute(given, error);
@@ -46,7 +51,7 @@ Result<HookFolder> read_folder(const std::string& given, std::vector<std::string
       return wrong_folder(
           std::string(file).append(".sh would not run; rename it to ").append(name));
     }
-    const bool can_run = fs::is_regular_file(file, error) && ::access(file.c_str(), X_OK) == 0;
+    const bool can_run = fs::exists(file, error) && is_program(file);
     if (is_basic && !can_run) {
       return wrong_folder(file + (error ? ": " + error.message() : " is not an executable file"));
     }
@@ -68,32 +73,51 @@ std::string_view hook_meant_by(const std::string& file) {
   const std::string stem(trimmed(file.substr(0, file.find('.', 1))));
   for (const std::string_view name : kHookNames) {
     const std::size_t mistakes_allowed = name.size() < 8 ? 1 : name.size() < 12 ? 2 : 3;
-    if (edit_distance(stem, name) <= mistakes_allowed) return name;
+    if (edit_distance(stem, name) <= mistakes_allowed || "on-" + file == name) return name;
   }
   return {};
 }
 
-void warn_of_misspelt(const HookFolder& folder, std::vector<std::string>& warnings) {
+// Whether an editor, a package manager or the user has put that file aside.
+bool is_put_aside(const std::string& file) {
+  constexpr std::string_view kSuffixes[] = {".dpkg-", ".rpm", ".ucf-",     ".orig",   ".bak",
+                                            ".old",   ".swp", ".disabled", ".sample", ".example"};
+  return file.ends_with('~') || std::ranges::any_of(kSuffixes, [&](std::string_view suffix) {
+           return file.find(suffix) != std::string::npos;
+         });
+}
+
+// The user would believe that such a file runs, and a service that nothing demotes stays promoted.
+Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>& warnings) {
   std::error_code error;
   for (fs::directory_iterator each(folder.given, error), end; !error && each != end;
        each.increment(error)) {
+    const std::string path = each->path();
     const std::string file = each->path().filename();
     const std::string_view meant = hook_meant_by(file);
-    const std::string text = each->path().string() + " is no hook, and does not run";
-    if (!meant.empty() && meant != file && !folder.has(meant)) {
-      warnings.push_back(text + "; did you mean " + std::string(meant) + "?");
+    if (meant == file || folder.has(meant) || is_put_aside(file)) continue;
+    // These two are common words, as in check.conf or a folder named checks.
+    const bool is_data = (meant == "check" || meant == "monitor") && !is_program(path);
+    if (!meant.empty() && !is_data) {
+      return wrong_folder(path + " would not run; rename it to " + std::string(meant) +
+                          ", or move it away if it is no hook");
     }
     // A name such as on-leader-notify is that of a helper.
-    const auto is_helper_of = [&](const auto& hook) { return file.starts_with(hook.first); };
-    if (meant.empty() && (file.starts_with("on-") || file.starts_with("on_")) &&
-        std::ranges::none_of(folder.files, is_helper_of)) {
-      warnings.push_back(text + "; the hooks are " + joined(kHookNames, ", "));
+    const auto is_helper_of = [&](std::string_view hook) { return file.starts_with(hook); };
+    if ((!file.starts_with("on-") && !file.starts_with("on_")) ||
+        std::ranges::any_of(kHookNames, is_helper_of)) {
+      continue;
     }
+    const std::string text =
+        path + " is no hook, and does not run; the hooks are " + joined(kHookNames, ", ");
+    if (!folder.has("on-leader") || !folder.has("on-demote")) return wrong_folder(text);
+    warnings.push_back(text);
   }
+  return {};
 }
 
-// A second --hooks used to replace the first. It still does if the two cannot be meant to work
-// together, as with a shipped folder and a changed copy of it. Empty: it does not.
+// A later folder replaces an earlier one if the two cannot be meant to work together, as with a
+// shipped folder and a changed copy of it. Empty: it does not.
 std::string why_replaced(const HookFolder& earlier, const HookFolder& later) {
   if (earlier.has("priority-from") && later.has("priority-from")) {
     return "both have a file priority-from";
@@ -129,25 +153,33 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
   HookFolders all;
   for (const std::string& path : paths) {
     Result<HookFolder> folder = read_folder(path, all.warnings);
-    if (!folder && &path == &paths.back()) return folder.error();
-    if (!folder) {
-      all.warnings.push_back(folder.error().message + "; going on without that folder");
-      continue;
+    if (!folder) return folder.error();
+    for (auto earlier = all.folders.begin(); earlier != all.folders.end();) {
+      const std::string why = why_replaced(*earlier, *folder);
+      if (why.empty()) {
+        ++earlier;
+        continue;
+      }
+      const std::string text =
+          std::string(path).append(" replaces ").append(earlier->given).append(", because ") + why;
+      for (const std::string_view hook : {"priority-from", "on-leader", "on-demote"}) {
+        if (!earlier->has(hook) || folder->has(hook)) continue;
+        return wrong_folder(text + ", but has no " + std::string(hook) + "; give only one of them");
+      }
+      all.warnings.push_back("--hooks " + text);
+      earlier = all.folders.erase(earlier);
     }
-    std::erase_if(all.folders, [&](const HookFolder& earlier) {
-      const std::string why = why_replaced(earlier, *folder);
-      if (why.empty()) return false;
-      all.warnings.push_back("--hooks " + path + " replaces " + earlier.given + ", because ");
-      all.warnings.back() += why;
-      return true;
-    });
     all.folders.push_back(*std::move(folder));
   }
   for (const HookFolder& folder : all.folders) {
-    warn_of_misspelt(folder, all.warnings);
+    if (const auto spelt = refuse_misspelt(folder, all.warnings); !spelt) return spelt.error();
     for (const auto& [hook, file] : folder.files) {
       const std::string doubt = why_may_misbehave(file);
-      if (!doubt.empty()) all.warnings.push_back(std::string(file).append(" ").append(doubt));
+      if (doubt.empty()) continue;
+      const std::string text = std::string(file).append(" ").append(doubt);
+      // Such a script can exit with 0 although it has done nothing.
+      if (hook == "on-demote") return wrong_folder(text);
+      all.warnings.push_back(text);
     }
   }
   return all;

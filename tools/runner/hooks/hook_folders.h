@@ -25,9 +25,10 @@ struct HookFolder {
 
 struct HookFolders {
   std::vector<HookFolder> folders{};
-  std::vector<std::string> warnings{};  // about doubtful files, and folders that are not used
+  std::vector<std::string> warnings{};  // about doubtful files, and folders that are replaced
 
-  // Errors: invalid_argument: the last folder has no hooks, or has one that is not executable.
+  // Errors: invalid_argument: a folder is missing or has no hooks, a hook is not executable or has
+  // a misspelt name, or a folder would replace another without having its hooks.
   static Result<HookFolders> read(const std::vector<std::string>& paths);
 
   // The shell line that runs that hook of all folders in their proper order; empty if none has it.

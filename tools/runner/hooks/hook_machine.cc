@@ -8,8 +8,6 @@
 namespace conclave::runner {
 namespace {
 
-constexpr int kAttemptsWithoutInsisting = 3;
-
 // Whether the hook runs during a term, and must not outlast the term.
 bool needs_leadership(HookJob job) {
   return job == HookJob::prepare || job == HookJob::set_copies;
@@ -84,7 +82,6 @@ void HookMachine::on_order(Instant now, const election::Order& order) {
       enter(Term::stopping, Urgency::lost);
       reason_ = StopReason::lost;
       demotion_due_ = true;
-      attempts_left_ = order.insists ? 0 : kAttemptsWithoutInsisting;
       break;
     case Kind::guard:
       if (term_ == Term::none) {
@@ -128,8 +125,6 @@ void HookMachine::extend(Instant now, Instant valid_until) {
 }
 
 void HookMachine::abandon(Instant now) {
-  // The candidate's next process makes its own attempts.
-  attempts_left_ = std::min(attempts_left_, 1);
   stop_following();
   stop_detaching();
   // Nobody renews the lease any more.
@@ -177,15 +172,6 @@ void HookMachine::on_hook_end(Instant now, HookJob job, bool succeeded) {
   (job == HookJob::follow   ? following_due_
    : job == HookJob::detach ? detach_due_
                             : demotion_due_) = !succeeded;
-  if (job == HookJob::demote && !insists()) {
-    attempts_left_ = succeeded ? 0 : attempts_left_ - 1;
-    if (!succeeded && attempts_left_ == 0) {
-      term_ = Term::none;
-      demotion_due_ = false;
-      forget_failures();
-      return report(Report::demotion_given_up);
-    }
-  }
   if (succeeded) {
     forget_failures();
     if (job == HookJob::follow) report(Report::followed);
@@ -286,8 +272,7 @@ void HookMachine::wind_down(Instant now) {
     force(*hook_, hurries ? Kind::kill : Kind::terminate);
   }
   // The candidate may give its key up once it knows of the failure, so the command must be gone.
-  if (demotion_due_ && has_failed_ && insists() && !command_ &&
-      !std::exchange(told_failure_, true)) {
+  if (demotion_due_ && has_failed_ && !command_ && !std::exchange(told_failure_, true)) {
     report(election::Report::demotion_failed);
   }
   if (demotion_due_ && !hook_ && (!command_ || hurries) && has_come(now, retry_at_)) {

@@ -80,7 +80,6 @@ class HookMachine {
   std::vector<HookAction> take_actions();
   Instant timer() const { return wake_at_; }
   bool is_demotion_due() const { return demotion_due_; }
-  bool insists() const { return attempts_left_ == 0; }
   // Why the demotion is due: the most urgent of its reasons.
   election::StopReason stop_reason() const { return reason_; }
   // The limit that the running hook has exceeded, if it was terminated for that.
@@ -129,7 +128,6 @@ class HookMachine {
   std::optional<Running> hook_;
   std::optional<Running> command_;
   bool demotion_due_ = false;
-  int attempts_left_ = 0;  // of the demotion that is due; 0: there is no limit
   // From an order to guard until the next term. The candidate awaits no demotion then, and a report
   // of one could cross its next order.
   bool demotes_silently_ = false;

@@ -48,6 +48,8 @@ using election::StopReason;
 constexpr std::chrono::milliseconds kIdleInterval(500);
 // A hook that delays a failover for this long is logged, because the log would be silent otherwise.
 constexpr std::chrono::seconds kLoggedHookTimeMin(2);
+// How long a candidate without a guardian waits until its failed demotion is stored.
+constexpr std::chrono::seconds kRecordingTimeMax(1);
 
 // Calls that other threads hand to the main thread, which polls fd().
 class MainThreadCalls {
@@ -388,7 +390,24 @@ class ElectionPolicy final : CandidacyPort {
         if (::poll(&output, 1, 0) != 0) print_(supervisor_.client(), leader);
       });
     }
-    if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) std::_Exit(EXIT_FAILURE);
+    if (hooks_->is_gone() && !candidacy_.on_guardian_killed()) exit_undemoted();
+  }
+
+  // No guardian is left to demote the service. The lease stays, and so does the record of the
+  // failure, which holds the other candidates back until the next process has demoted the service.
+  [[noreturn]] void exit_undemoted() {
+    report(election::Report::demotion_failed);
+    const Get get{.key = election::Keys(name_).records +
+                         election::candidate_id(request_.candidate.value,
+                                                HolderInfo::of_this_process({}).host)};
+    for (const Instant until = BootClock::now() + kRecordingTimeMax; BootClock::now() < until;) {
+      const Result<GetResult> read = supervisor_.client().get(get);
+      if (!read || read->kvs.empty()) break;
+      const auto record = election::Entry::decode(read->kvs.front().value);
+      if (record && record->reason == election::Reason::demotion_fails) break;
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    std::_Exit(EXIT_FAILURE);
   }
 
   void after_hook(election::Report report) {

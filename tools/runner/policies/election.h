@@ -31,7 +31,7 @@ struct ElectionRequest {
   // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies,
   // is_asynchronous, heir and service.insists_on_clean_up. The rest follows from the other fields.
   election::CandidateConfig candidate{};
-  // The caller sets the shell lines, `hooks_leave_running` and the identity.
+  // The caller sets the shell lines and the identity.
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
   std::optional<std::chrono::milliseconds> follow_timeout{};

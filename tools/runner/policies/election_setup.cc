@@ -151,7 +151,6 @@ Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
   setting.guard = options.guard;
   // This COMMAND is a server and no job, so its exit must lead to a failover at once.
   setting.guard.linger_after_success = KillSchedule::kLinger;
-  setting.hooks_leave_running = setting.hooks_leave_running || options.guard.leave_running;
   const std::chrono::milliseconds timeout = request.hook_timeout.value_or(kDefaultHookTimeout);
   setting.rules = {.ttl = options.ttl,
                    .timeout = timeout,
