@@ -161,6 +161,13 @@ class OnConclaved(Folders):
         self.sees(f"{A} demote")
         self.assertLess(len(self.events(f"{A} fails")), 3)
 
+    def test_a_check_is_told_whether_its_candidate_never_leads(self) -> None:
+        folder = self.database(check='echo "$CONCLAVE_VALUE never leads: $CONCLAVE_NEVER_LEAD" >> events')
+        self.campaign(A, "--hooks", folder)
+        self.campaign(B, "--hooks", folder, "--never-lead")
+        self.sees(f"{A} never leads: 0")
+        self.sees(f"{B} never leads: 1")
+
     def test_the_copies_are_set_by_each_folder_in_the_given_order(self) -> None:
         note = 'echo "$CONCLAVE_VALUE copies {} $CONCLAVE_WANTED_COPIES of $CONCLAVE_COPIES" >> events'
         database = self.monitored(on_detach="true", set_copies=note.format("database"))

@@ -190,6 +190,7 @@ constexpr std::string_view kElectDetails =
     "  CONCLAVE_ELECTION_NAME  the election's NAME\n"
     "  CONCLAVE_VALUE          this candidate's VALUE\n"
     "  CONCLAVE_COPIES         the N of --copies, or 1\n"
+    "  CONCLAVE_NEVER_LEAD     1 with --never-lead, or 0\n"
     "  CONCLAVE_LEADER         the leader's VALUE\n"
     "  CONCLAVE_FENCE          only for hooks: the leader's fence\n"
     "  CONCLAVE_REPORT         a file to which a hook may append the lines \"error TEXT\", "

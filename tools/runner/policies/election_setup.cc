@@ -81,6 +81,7 @@ Variables ElectionRequest::with_hook_variables(Variables variables) const {
   variables.emplace_back("CONCLAVE_ELECTION_NAME", candidate.name);
   variables.emplace_back("CONCLAVE_VALUE", candidate.value);
   variables.emplace_back("CONCLAVE_COPIES", std::to_string(std::max<std::int64_t>(*copies, 1)));
+  variables.emplace_back("CONCLAVE_NEVER_LEAD", candidate.never_leads ? "1" : "0");
   variables.emplace_back("CONCLAVE_HOOK_PROTOCOL", kHookProtocol);
   return variables;
 }
