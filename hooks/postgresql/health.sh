@@ -165,6 +165,16 @@ judge_settings() {
   fi
 }
 
+# Fails for a standby that is delayed on purpose, because its promotion would apply at once what it is meant to hold back. A former
+# primary that has followed nobody holds nothing back.
+check_not_delayed() {
+  local name=recovery_min_apply_delay delay=
+  [[ -e $data/standby.signal && ! -e $state/has-led ]] || return 0
+  may_set $name || { is_running && is_on_command_line $name; } || return 0
+  if is_running; then delay=$(running_setting $name); fi
+  [[ ${delay:-$(setting $name)} =~ ^0?$ ]] || fail "has $name, and must not be promoted; give its candidate --never-lead, or remove that setting"
+}
+
 # Sets `problem` if a standby's replay has stopped.
 judge_replay() {
   problem=

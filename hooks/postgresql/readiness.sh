@@ -45,9 +45,21 @@ HASHED_RULES="SELECT *, row_number() OVER () AS place, hashtext(concat(type, dat
     CASE WHEN options::text ~ 'map=' THEN ARRAY(SELECT (sys_name, pg_username) FROM pg_ident_file_mappings WHERE 'map=' || map_name = ANY (options)) END)) AS hash
   FROM pg_hba_file_rules"
 
+# The hooks' user and its roles, as pg_hba.conf writes them. Unlike pg_has_role(), a rule does not count a superuser into every role.
+OWN_ROLES="ARRAY(WITH RECURSIVE own (id) AS (SELECT oid FROM pg_roles WHERE rolname = session_user
+  UNION SELECT roleid FROM pg_auth_members JOIN own ON member = id) SELECT '+' || pg_get_userbyid(id) FROM own)"
+
+# Prints the condition that the rule's column $1 has the name $2, or one of the further words $3. Since version 16, a slash begins a pattern.
+print_match() {
+  echo "EXISTS (SELECT FROM unnest($1) word WHERE CASE WHEN word LIKE '/%' AND current_setting('server_version_num')::int >= 160000
+    THEN $2 ~ substr(word, 2) ELSE word IN ('all', $2) OR word = ANY ($3) END)"
+}
+
 # The columns are those that `test_reload` reads. Rules for the loopback addresses count only if the candidates are on one machine.
 print_reload_query() {
-  local is_own="type = 'local' AND database && '{all,postgres}' AND user_name && ARRAY['all', user::text]"
+  local is_own same="CASE WHEN session_user = 'postgres' THEN '{sameuser,samerole,samegroup}'::text[]
+    WHEN '+postgres' = ANY ($OWN_ROLES::text[]) THEN '{samerole,samegroup}' END"
+  is_own="type = 'local' AND $(print_match database "'postgres'" "$same") AND $(print_match user_name session_user::text "$OWN_ROLES::text[]")"
   local replicates="type <> 'local' AND 'replication' = ANY (database) AND (user_name && ARRAY['all', '${PGUSER//\'/\'\'}'] OR user_name::text ~ '[+/]')"
   [[ ${CONCLAVE_VALUE:-} =~ ^(localhost|127\.|\[::1\]) ]] || replicates+=" AND concat(address) NOT IN ('127.0.0.1', '::1')"
   echo "SELECT ($UNLOADED_SETTINGS), extract(epoch FROM pg_conf_load_time()), count(type) = count(*),
@@ -67,7 +79,7 @@ test_reload() {
   if [[ $loaded_at != "$noted_at" && -z $(run find -L "${files[@]}" -newerct "@$loaded_at" ! -newerct now 2> /dev/null) ]]; then
     write_file "$state/loaded-rules" <<< "$loaded_at|$own|$replication|$all" 2> /dev/null || true
   # A rule that follows the loaded ones locks nobody out. If nothing is noted, only a file without any rule for replication is a problem.
-  elif [[ $own != "$noted_own" || $replication != "$noted_replication"* ]] || [[ -z $noted_at && -z $replication && ${#peers[@]} != 0 ]]; then
+  elif [[ ($own != "$noted_own" && $all != "$noted_all") || $replication != "$noted_replication"* ]] || [[ -z $noted_at && -z $replication && ${#peers[@]} != 0 ]]; then
     finding 5 "a failover would load untested rules for replication or the hooks from pg_hba.conf or pg_ident.conf; reload PostgreSQL there now [unloaded_rules]"
   elif [[ $all != "$noted_all" ]]; then
     finding 0 "note: pg_hba.conf or pg_ident.conf has changed since the last reload; reload PostgreSQL there, or a failover will [unloaded_files]"

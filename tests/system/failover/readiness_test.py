@@ -40,6 +40,25 @@ class WithCandidates(WithCopies):
 
 
 class Readiness(WithCandidates):
+    def test_a_delayed_replica_needs_never_lead(self) -> None:
+        leader, replica = self.group(2)
+        for server in leader, replica:
+            self.change(server, "ALTER SYSTEM SET recovery_min_apply_delay = '1h'")
+        self.until("the reload", lambda: replica.answers("SHOW recovery_min_apply_delay", "1h"))
+        follows = {"CONCLAVE_ROLE": "follower", "CONCLAVE_LEADER": leader.value}
+        for flag in "1", "":
+            self.succeeds(replica, "check", CONCLAVE_NEVER_LEAD=flag, **follows)
+        self.refuses(replica, "on-leader", "--never-lead")
+        replica.environment["CONCLAVE_NEVER_LEAD"] = leader.environment["CONCLAVE_NEVER_LEAD"] = "0"
+        self.assertEqual(self.lines(self.monitor(replica), "follower", leader)[-1], "check")
+        self.refuses(replica, "check", "--never-lead", **follows)
+        replica.power_off()
+        self.refuses(replica, "check", "--never-lead", CONCLAVE_ROLE="none")
+        self.assertGreater(self.position(replica), 0)
+        # The setting means nothing to a primary whose hand-over is cancelled.
+        for name in "on-demote", "check", "on-leader":
+            self.succeeds(leader, name)
+
     def test_a_successor_that_nobody_could_follow_is_named_and_refused(self) -> None:
         leader, replica = self.group(2, SYNCHRONOUS)
         rules = replica.data / "pg_hba.conf"
@@ -172,6 +191,20 @@ class Reloads(WithCandidates):
             with self.subTest(rules):
                 self.rules.write_text(rules)
                 self.assertEqual(self.findings(), expected)
+
+    def test_every_way_to_name_the_login_of_the_hooks_counts(self) -> None:
+        name = OWNER.pw_name
+        for statement in "CREATE ROLE staff", "CREATE ROLE admins IN ROLE staff", "CREATE ROLE others", f'GRANT admins TO "{name}"':
+            self.change(self.leader, statement)
+        self.until("the roles", lambda: self.replica.answers("SELECT count(*) FROM pg_auth_members WHERE roleid = to_regrole('admins')", "1"))
+        self.assertEqual(self.findings(), [])
+        cases = {"all +staff": True, f"postgres +{name}": True, "all +others": False, "app all": False, "all other": False,
+                 "/^post all": self.replica.version() >= 16, "all /.": self.replica.version() >= 16, "all /^other": False}
+        cases |= {f"{word} all": name == "postgres" for word in ("sameuser", "samerole", "samegroup")}
+        for words, applies in cases.items():
+            with self.subTest(words):
+                self.rules.write_text(f"local {words} reject\n{self.RULES}")
+                self.assertEqual(self.findings(), ["unloaded_rules" if applies else "note unloaded_files"])
 
     def test_an_edit_of_a_file_that_the_rules_use_is_reported(self) -> None:
         files = {"pg_ident.conf": f"own {OWNER.pw_name} {OWNER.pw_name}\nown root {OWNER.pw_name}\n", "users": "all\n"}
