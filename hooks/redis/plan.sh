@@ -1,10 +1,12 @@
 # shellcheck shell=bash
 # When may the leader overwrite this server's data? This file decides that. It reads no file and asks no server.
 #
-# `plan_following` takes the facts NAME=VALUE that `gather_facts` prints, and prints one of these plans:
+# `plan_following` takes the facts NAME=VALUE that `gather_facts` and on-follower print, and prints one of these plans:
 #
 #   replicate         The leader has everything that this server has.
 #   save              The data are saved first, and then the server replicates.
+#   replace           The election has begun without this server's data, and its leader is still empty. That leader yields.
+#   keep              The election has never had this server's data. The operator chooses between them and the leader's.
 #   refuse REASON     Nothing changes.
 
 plan_following() {
@@ -26,6 +28,14 @@ plan_following() {
     echo replicate
   elif [[ ${fact[history]} == "${fact[leader_former_history]:-}" ]] && ((fact[position] < fact[leader_fork])); then
     echo replicate
+  elif [[ ${fact[history]} == "${fact[leader_history]:-}" || ${fact[history]} == "${fact[leader_former_history]:-}" ||
+    ${fact[former_history]:-none} == "${fact[leader_history]:-}" ]]; then
+    echo save
+  elif [[ ${fact[leader_is_unused]:-} == yes && ${fact[may_lead]:-} == yes &&
+    (${fact[had_role]:-} == no || ${fact[is_new_election]:-} == yes) ]]; then
+    echo replace
+  elif [[ ${fact[had_role]:-} == no ]]; then
+    echo keep
   else
     echo save
   fi

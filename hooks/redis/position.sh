@@ -142,6 +142,9 @@ report_history() {
   if [[ ${CONCLAVE_ROLE:-} == none && ${ours[role]} == master ]] && has_keys; then report own-history; fi
 }
 
+# The offset of data that are foreign to the election cannot be compared with the others'. on-follower notes what counts instead.
+apply_standing() { if [[ -s $notes.standing ]] && has_keys; then read -r position < "$notes.standing" || true; fi; }
+
 # It forgets the reading, so that a note which nobody renews prevents one promotion at most.
 has_restarted_since_reading() {
   local run

@@ -7,7 +7,7 @@ conclave_python_test(failover_redis_election long redis_election_test.Election v
 conclave_python_test(failover_redis_returns long redis_election_test.Returns)
 conclave_python_test(failover_redis_hooks processes redis_hooks_test.Follow redis_hooks_test.Restarts)
 conclave_python_test(failover_redis_readiness long readiness_test.Redis)
-foreach(group IN ITEMS Histories Alone Demotions Health Settings Oldest Newest Valkey)
+foreach(group IN ITEMS Eligibility Histories Alone Demotions Health Settings Oldest Newest Valkey)
   string(TOLOWER ${group} name)
   conclave_python_test(failover_redis_${name} long redis_hooks_test.${group})
 endforeach()

@@ -56,6 +56,7 @@ class Plans(unittest.TestCase):
     def test_redis(self) -> None:
         usual = dict(leader="b:1", leader_role="master", has_keys="yes", history="new", position=500, leader_history="new",
                      leader_position=500, leader_former_history="old", leader_fork=101)
+        new = dict(history="other", had_role="no", may_lead="yes", leader_is_unused="yes")
         for facts, plan in [
             ({}, "replicate"),
             (dict(history="old", position=100), "replicate"),
@@ -67,6 +68,16 @@ class Plans(unittest.TestCase):
             (dict(history=None, leader_history=None), "save"),
             (dict(position="-"), "save"),
             (dict(leader_position="x[$(echo runs >&2)]+999"), "save"),
+            (new, "replace"),
+            (new | dict(had_role="yes", is_new_election="yes"), "replace"),
+            (new | dict(had_role="yes"), "save"),
+            (new | dict(had_role="yes", is_new_election="yes", leader_is_unused="no"), "save"),
+            (new | dict(leader_is_unused="no"), "keep"),
+            (new | dict(leader_is_unused=None), "keep"),
+            (new | dict(may_lead=None), "keep"),
+            (new | dict(has_keys="no"), "replicate"),
+            (new | dict(history="old", position=101), "save"),
+            (new | dict(former_history="new"), "save"),
             (dict(leader_role="slave", has_keys="no"), "refuse"),
         ]:
             with self.subTest(facts):

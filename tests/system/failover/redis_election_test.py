@@ -201,6 +201,33 @@ class Returns(Site):
         self.until_whole()
         self.assertEqual(self.ask(self.master(), "dbsize"), "101")
 
+    def arrive_with_keys(self) -> int:
+        port = self.redis()
+        self.fill(port, 100)
+        self.campaign(port)
+        return port
+
+    def test_the_data_take_over_from_empty_servers_that_came_first(self) -> None:
+        self.enterContext(mock.patch.dict(os.environ, self.variables))
+        self.start_store(BIN / "conclaved")
+        self.flags, self.candidates = ("--copies", 2, "--ttl", 3), {}
+        for _ in range(2):
+            self.campaign(self.redis(AS_IN_THE_MANUAL, "repl-ping-replica-period 1"))
+        self.until("pings", lambda: self.listed("cache-replica") and int(self.info(self.master()).get("master_repl_offset", 0)) > 1)
+        full = self.arrive_with_keys()
+        self.until("the data", lambda: self.master() == full)
+        self.until_whole()
+        self.assertEqual([self.ask(port, "exists", "key99") for port in self.candidates], ["1"] * 3)
+
+    def test_the_operator_chooses_between_two_sets_of_data(self) -> None:
+        first, _ = self.begin(flags=("--copies", 2, "--ttl", 3), count=2)
+        full = self.arrive_with_keys()
+        self.until("a problem", lambda: "has other data" in self.status())
+        self.assertEqual((self.master(), self.ask(full, "dbsize")), (first, "100"))
+        self.until("a hand-over", lambda: self.conclave("elect", "cache", "--hand-over", f"127.0.0.1:{full}", "--force").wait() == 0)
+        self.until_whole()
+        self.assertEqual((self.master(), self.ask(first, "exists", "key99")), (full, "1"))
+
     def restart_before_the_first_replica(self, *settings: str, awaits_backlog: bool) -> None:
         master, *replicas = self.begin(*settings, flags=("--max-lag", 1000, "--ttl", 3))
         self.fill(master, 100)

@@ -91,14 +91,14 @@ class Follow(RedisRig):
         self.assertEqual((hook.returncode, self.info(port)["role"]), (0, "master"))
 
     def test_an_empty_leader_does_not_cost_the_data(self) -> None:
-        full, empty = self.redis(), self.redis()
+        full, empty = self.former_master(), self.redis()
         self.ask(full, "set", "k", "precious")
         [copy] = self.follow(full, empty)
         self.assertEqual(self.ask(self.redis(dump=copy), "get", "k"), "precious")
 
     def test_a_master_saves_anew_and_for_the_readers_of_its_dump_only(self) -> None:
         self.addCleanup(os.umask, os.umask(0o077))
-        full, empty = self.redis(), self.redis()
+        full, empty = self.former_master(), self.redis()
         os.umask(0o022)
         self.ask(full, "set", "k", "early")
         # As if a hook had been ended after its copy.
@@ -130,7 +130,7 @@ class Follow(RedisRig):
     def test_a_server_in_a_container_saves_its_data_once_and_follows(self) -> None:
         self.variables["REDISCLI_AUTH"] = "secret"
         leader = self.redis("requirepass secret")
-        port = self.redis(f"dir {self.folder}/volume", "requirepass secret", enter=self.container())
+        port = self.former_master(f"dir {self.folder}/volume", "requirepass secret", enter=self.container())
         self.ask(port, "set", "k", "precious")
         self.succeed("on-demote", port)
         # The first attempt is ended while it waits for a link that lacks masterauth.
@@ -454,9 +454,105 @@ class Restarts(RedisRig):
         self.succeed("check", port, "leader")
         # Earlier hooks left no note of a promotion.
         self.succeed("check", port, "leader", REDIS_NOTES=str(self.folder / "none"))
+        configuration = self.folder / str(port) / "redis.conf"
+        configuration.write_text(configuration.read_text().replace(AS_IN_THE_MANUAL, ""))
         self.restart(port)
         self.assertEqual(self.hook("check", port, "leader"), 1)
         self.assertIn("has restarted", self.reported)
+
+
+class Eligibility(RedisRig):
+    def with_keys(self, *settings: str) -> int:
+        port = self.redis(*settings)
+        self.fill(port, 3)
+        return port
+
+    def test_an_unused_leader_yields_to_a_server_with_keys(self) -> None:
+        empty, replica = self.site(2)
+        self.ask(empty, "publish", "channel", "this moves the offset")
+        full = self.with_keys()
+        self.succeed("on-follower", full, leader=empty)
+        self.assertIn("READONLY", self.ask(empty, "set", "k", 1))
+        self.assertEqual(self.hook("check", empty, "leader"), 1)
+        self.assertIn("crashed\n", self.reported)
+        self.succeed("check", full, "follower", empty)
+        self.assertGreater(self.position(full), max(self.position(empty), self.position(replica)))
+        self.assertRegex(self.round(self.monitor(full), "none"), f"ok {self.position(full)}$")
+        self.succeed("on-leader", full)
+        self.assertEqual((self.follow(empty, full), self.ask(empty, "dbsize")), ([], "3"))
+        self.assertEqual(self.position(full), max(1, int(self.info(full)["master_repl_offset"])))
+
+    def test_it_also_yields_to_a_server_of_an_earlier_election(self) -> None:
+        for variables in {"CONCLAVE_FENCE": "1"}, {"CONCLAVE_ELECTION_NAME": "other"}:
+            full, empty = self.former_master(), self.redis()
+            self.fill(full, 3)
+            self.succeed("on-follower", full, leader=empty, **variables)
+            self.assertEqual((self.info(empty)["role"], self.ask(full, "dbsize")), ("slave", "3"))
+
+    def test_a_new_server_keeps_its_keys_if_it_cannot_replace_the_leader(self) -> None:
+        for commands, variables in ((["set k 1"], {}), (["set k 1", "flushall"], {}), ([], {"CONCLAVE_NEVER_LEAD": "1"})):
+            leader, full = self.former_master(), self.with_keys()
+            for command in commands:
+                self.ask(leader, *command.split())
+            self.assertEqual(self.hook("on-follower", full, leader=leader, **variables), 1)
+            self.assertIn(f"REPLICAOF 127.0.0.1 {leader}", self.reported)
+            self.assertEqual((self.info(leader)["role"], self.ask(full, "dbsize"), self.position(full)), ("master", "3", 0))
+        self.ask(full, "replicaof", "127.0.0.1", leader)
+        self.assertEqual((self.follow(full, leader), self.ask(full, "dbsize")), ([], "0"))
+
+    def test_the_replica_of_a_master_without_a_candidate_does_not_lead(self) -> None:
+        master = self.with_keys()
+        replica = self.redis(f"replicaof 127.0.0.1 {master}")
+        self.until("the link", lambda: self.info(replica)["master_link_status"] == "up")
+        self.fill(master, 1)
+        for name in "check", "on-leader":
+            self.assertEqual(self.hook(name, replica), 1)
+            self.assertIn("has not been elected yet", self.reported)
+        self.succeed("on-leader", master)
+        self.assertEqual(self.follow(replica, master), [])
+        self.succeed("check", replica)
+
+    def test_a_forgotten_boot_line_is_added(self) -> None:
+        leader = self.redis()
+        for look in (lambda port: self.succeed("check", port), lambda port: self.round(self.monitor(port), "none"),
+                     lambda port: self.succeed("on-leader", port), lambda port: self.follow(port, leader)):
+            port = self.redis()
+            for _ in range(2):
+                look(port)
+            self.assertEqual((self.folder / str(port) / "redis.conf").read_text().count(AS_IN_THE_MANUAL), 1)
+            self.crash(port)
+            self.boot(port)
+            self.assertEqual(self.info(port)["master_port"], "0")
+
+    def test_a_promotion_is_refused_only_if_the_boot_line_is_known_to_be_missing_for_good(self) -> None:
+        leader = self.redis()
+        (self.folder / "bin/dd").symlink_to("/bin/false")
+        (self.folder / "read-only.conf").touch()
+        for file in (), (self.folder / "read-only.conf",):
+            for flags in (), ("--replicaof", "127.0.0.1", 0):
+                port = self.port()
+                self.start(self.programs / f"{self.flavour}-server", *file, "--port", port, "--bind", "127.0.0.1", "--dbfilename", port, *flags)
+                self.until("a Redis", lambda port=port: self.info(port).get("loading") == "0")
+                self.follow(port, leader)
+                self.succeed("check", port, "follower", leader)
+                self.assertEqual("[boot_line]" in self.reported, not flags)
+                self.assertEqual("\nfail " in self.round(self.monitor(port), "none"), not flags)
+                self.assertEqual([self.hook(name, port) for name in ("check", "on-leader")], [0, 0] if flags else [1, 1])
+
+    def test_a_server_with_priority_0_needs_never_lead(self) -> None:
+        [master], replica = self.site(1), self.redis("replica-priority 0")
+        self.assertEqual(self.hook("check", replica, CONCLAVE_NEVER_LEAD="0"), 1)
+        self.follow(replica, master)
+        for role in "follower", "none":
+            for flag, status in ("0", 1), ("1", 0), ("", 0):
+                self.assertEqual(self.hook("check", replica, role, master, CONCLAVE_NEVER_LEAD=flag), status)
+                self.assertEqual("--never-lead" in self.round(self.monitor(replica, CONCLAVE_NEVER_LEAD=flag), role, master), status == 1)
+        self.assertEqual((self.hook("on-leader", replica), self.info(replica)["role"]), (1, "slave"))
+        self.assertIn("replica-priority 0", self.reported)
+        # The setting is about promotions, so a master stays, also through a pause.
+        self.ask(master, "config", "set", "replica-priority", 0)
+        for name in "check", "on-leader":
+            self.succeed(name, master, CONCLAVE_NEVER_LEAD="0")
 
 
 class Histories(RedisRig):
@@ -868,14 +964,14 @@ class Settings(RedisRig):
             self.assertRegex(self.reported, f"^error .*{cause}.*\n$")
 
 
-class Oldest(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
+class Oldest(Follow, Restarts, Eligibility, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "redis-oldest/bin"
 
 
-class Newest(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
+class Newest(Follow, Restarts, Eligibility, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "redis-newest/bin"
 
 
-class Valkey(Follow, Restarts, Histories, Alone, Demotions, Health, Settings):
+class Valkey(Follow, Restarts, Eligibility, Histories, Alone, Demotions, Health, Settings):
     programs = PEERS.parents[1] / "valkey/bin"
     flavour = "valkey"

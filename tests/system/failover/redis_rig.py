@@ -20,6 +20,7 @@ class RedisRig(Rig):
         super().setUp()
         self.servers: dict[int, Process] = {}
         self.cli_words: list[str] = []
+        self.fence = 1
         if not self.programs.is_dir():
             self.skipTest(f"there is no {self.programs}: see scripts/setup.sh")
         (self.folder / "bin").mkdir()
@@ -81,12 +82,13 @@ class RedisRig(Rig):
             return ""
 
     def environment(self, port: int, **variables: str) -> dict[str, str]:
-        return {**self.variables, "CONCLAVE_VALUE": f"127.0.0.1:{port}", "CONCLAVE_FENCE": "1", **variables}
+        return {**self.variables, "CONCLAVE_VALUE": f"127.0.0.1:{port}", "CONCLAVE_FENCE": str(self.fence), **variables}
 
     def hook(self, name: str, port: int, role: str = "none", leader: object = "", **variables: str) -> int:
         """Keeps the hook's output in `said`, and its report in `reported`."""
         report = self.folder / "report"
         report.write_text("")
+        self.fence += name == "on-leader"
         environment = self.environment(port, CONCLAVE_ROLE=role, CONCLAVE_REPORT=str(report), **variables,
                                        CONCLAVE_LEADER=f"127.0.0.1:{leader}" if isinstance(leader, int) else str(leader))
         done = subprocess.run([HOOKS / name], env=environment, stdout=subprocess.PIPE, stderr=self.log, text=True)
@@ -105,6 +107,13 @@ class RedisRig(Rig):
         self.until("the hook", lambda: self.hook("on-follower", port, leader=f"{host}:{leader}") == 0)
         self.assertEqual(self.info(port)["master_link_status"], "up")
         return [*(self.folder / str(port)).glob("*.saved-*"), *(self.folder / "notes").glob(f"*_{port}.rdb.saved-*")]
+
+    def former_master(self, *settings: str, enter: tuple[str, ...] = ()) -> int:
+        """A server that takes writes, although a later term has begun."""
+        port = self.redis(*settings, enter=enter)
+        self.succeed("on-leader", port, REDIS_MIN_REPLICAS="0")
+        self.fence += 1
+        return port
 
     def site(self, count: int, *settings: str) -> list[int]:
         """A master that takes writes, and its replicas."""
