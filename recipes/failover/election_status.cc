@@ -227,8 +227,13 @@ Result<ElectionRead> read_election(Store& store, const std::string& name, bool m
   const auto queue = session::read(store, session::read_queue(name, SortOrder::ascending, 0));
   if (!queue) return queue.error();
   const session::ScopedOptionalRight optional(may_lack_right);
-  auto own = session::read(
-      store, {.key = keys.root, .range_end = prefix_end(keys.root), .revision = queue->revision});
+  const auto read_up_to = [&](const std::string& end) {
+    return session::read(store, {.key = keys.root, .range_end = end, .revision = queue->revision});
+  };
+  auto own = read_up_to(prefix_end(keys.root));
+  // An observer may read all but the last key, which has the secret of the failsafe mode.
+  if (!own && own.error().code == Errc::permission_denied && may_lack_right)
+    own = read_up_to(keys.roster);
   if (!own && own.error().code == Errc::compacted)
     return read_election(store, name, may_lack_right);
   if (!own && own.error().code == Errc::permission_denied && may_lack_right) own = GetResult{};

@@ -17,7 +17,7 @@ std::string exit_status_help(bool holding, bool reporting) {
       "  123  the command line is wrong\n";
   if (holding) {
     text +=
-        "  124  COMMAND ran for longer than --max-runtime, or its last processes were terminated\n"
+        "  124  COMMAND or its last processes ran for too long, and were terminated\n"
         "  126  COMMAND cannot be executed\n"
         "  127  COMMAND was not found\n"
         "  Otherwise conclave exits with COMMAND's own status or signal. If COMMAND\n"

@@ -218,6 +218,11 @@ void CandidateMachine::inherit_limits(const Snapshot& snapshot, Heir heir) {
   const bool is_new = std::exchange(config.copies, (*source)->copies) != (*source)->copies;
   position_.take_limits();
   if (is_new && config.on_copies) config.on_copies(config.copies);
+  if (is_new && config.copies == 0) {
+    context_.actions.emplace_back(
+        Remark{"taking over the leader's --copies 1 or --max-lag, so a failover can lose writes; "
+               "--copies 2 ends that"});
+  }
 }
 
 void CandidateMachine::log_differences() {

@@ -112,6 +112,7 @@ void CandidatePlace::give_up_undemoted(Instant now) {
     give_by_ = now + kGivingTimeout;
     give(now);
   } else if (context_.ending || role_.stop_reason() == StopReason::lost ||
+             (role_.stop_reason() == StopReason::promotion_failed && context_.config.copies >= 2) ||
              (role_.stop_reason() != StopReason::hand_over &&
               !demotion_blocks_failover(position_.entry()))) {
     leave();

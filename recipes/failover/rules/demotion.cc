@@ -21,6 +21,8 @@ const Entry* undemoted_leader(const Memory& memory, const std::map<std::string, 
   // A promotion that has failed may have been half done, so its term counts too.
   for (const Term& term : std::views::reverse(memory.terms)) {
     const auto record = records.find(term.candidate);
+    // Nobody has followed such a term, so its service cannot get the copies that a write needs.
+    if (!term.promoted && record != records.end() && record->second.copies >= 2) continue;
     if (term.has_ended() && memory.awaits_demotion(term) && record != records.end() &&
         demotion_blocks_failover(record->second)) {
       return &record->second;

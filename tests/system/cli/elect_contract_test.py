@@ -222,6 +222,16 @@ class OnConclaved(Folders):
         leader.terminate()
         self.serves("db", B)
 
+    def test_a_service_that_freezes_at_its_promotion_does_not_stop_a_site_with_copies(self) -> None:
+        self.ttl = 3
+        flags = "--hooks", self.database(priority_from="echo 1", on_detach="true"), "--copies", 2
+        self.touch(f"{A}.lead.fails")
+        self.touch(f"{A}.demote.fails")
+        self.conclave("elect", "db", A, "--ttl", self.ttl, *flags)
+        self.sees(f"{A} lead")
+        self.campaign(B, *flags)
+        self.serves("db", B)
+
     def test_only_a_promoted_candidate_is_printed_as_the_leader(self) -> None:
         self.start(BIN / "conclave", "--endpoints", self.endpoints, "elect", "db", "--listen", output="heard")
         self.touch(f"{A}.lead.hangs")

@@ -91,6 +91,15 @@ class OnConclaved(Rig):
         self.assertEqual(logins, {})
         self.assertNotRegex((self.folder / "log").read_text(), "(?m)^conclave.*permission denied")
 
+    def test_an_observer_sees_only_a_promoted_leader(self) -> None:
+        candidate, observer = self.user_for("elect db"), self.user_for("elect db --leader")
+        self.conclave(candidate, "elect", "db", "a", "--on-leader", "touch begun; until [ -e go ]; do sleep 0.1; done", "--on-demote", "true")
+        self.until("the promotion's start", (self.folder / "begun").exists)
+        self.assertEqual(self.conclave(observer, "elect", "db", "--leader").wait(), 1)
+        (self.folder / "go").touch()
+        self.until("the leader", lambda: self.conclave(observer, "elect", "db", "--leader").wait() == 0)
+        self.assertEqual(self.conclave(observer, "get", "+elect/db/s/roster").wait(), 1)
+
     def test_a_host_reaches_nothing_else(self) -> None:
         host = self.user_for("elect db --register db", "rollout run upgrades", "lock deploy", "elect other --leader")
         for line in ("rollout set upgrades --limit 9", "rollout start upgrades --version evil --fleet 1", "rollout hold upgrades x",

@@ -142,8 +142,9 @@ class Election(Site):
         self.assertEqual(self.ask(self.master(), "get", "k"), "precious")
 
     def test_a_stale_replica_without_copies_does_not_overtake_one_with_that_flag(self) -> None:
-        master, holder = self.begin(flags=("--ttl", 5), count=2)
-        self.flags = ("--copies", 1, "--ttl", 5)
+        # The stale candidate waits for the other's position only for its TTL, which a loaded machine must not exceed.
+        master, holder = self.begin(flags=("--ttl", 20), count=2)
+        self.flags = ("--copies", 1, "--ttl", 20)
         stale = self.redis(AS_IN_THE_MANUAL)
         self.campaign(stale)
         self.until("the replica", lambda: stale in self.listed("cache-replica"))

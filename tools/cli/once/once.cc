@@ -151,7 +151,7 @@ constexpr std::string_view kOnceDetails =
     "If COMMAND ran on this machine, conclave exits with COMMAND's status or signal, or with "
     "one of these statuses:\n"
     "  121  the cluster was unreachable for too long, and COMMAND was terminated\n"
-    "  124  COMMAND ran for longer than --max-runtime, or its last processes were terminated\n"
+    "  124  COMMAND or its last processes ran for too long, and were terminated\n"
     "  126  COMMAND cannot be executed\n"
     "  127  COMMAND was not found\n"
     "\n"

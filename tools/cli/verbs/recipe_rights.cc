@@ -69,10 +69,14 @@ void needs_of_lock(Needs& needs) {
   for (const std::string& other : needs.command.list(kAlsoFlag)) needs.item(other, true);
 }
 
-// Whoever reads an election's own keys has the secret of its failsafe mode.
+// An observer must see who is promoted, but not the roster, which has the failsafe mode's secret.
 void needs_of_election(Needs& needs) {
-  if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag))
-    return needs.read(election::Keys(needs.name()).queue);
+  if (needs.has(kLeaderFlag) || needs.has(kElectListenFlag)) {
+    const election::Keys keys(needs.name());
+    needs.read(keys.queue);
+    add_right(needs.rights, {true, false, keys.root, keys.roster});
+    return;
+  }
   needs_of_item(needs);
   if (!needs.has(kRegisterFlag)) return;
   for (const char* suffix : {"", "-replica"})
@@ -105,6 +109,7 @@ void needs_of_instance(Needs& needs) {
 }
 
 void needs_of_override(Needs& needs) {
+  if (needs.has(kOverrideHostFlag)) needs.read(std::string(roots::kMissing));
   needs.use(needs.has(kOverrideHostFlag) ? registry::registry_prefix()
                                          : registry::service_prefix(needs.name()));
 }
