@@ -48,6 +48,7 @@ services:
     volumes: ["data-c:/var/lib/conclave"]
 
   # Each copy registers its address, and the copies take turns at one job. Your program goes in place of the loop.
+  # The loop listens on no port, so --check true turns the health check off. Remove that flag for your program.
   worker:
     <<: *container
     deploy:
@@ -62,7 +63,7 @@ services:
       - sh
       - -c
       - |
-        exec conclave register worker "$$(hostname -i | cut -d ' ' -f 1):8080" -- sh -c '
+        exec conclave register worker "$$(hostname -i | cut -d ' ' -f 1):8080" --check true -- sh -c '
           while sleep 1; do
             conclave lock report -- sh -c "echo $$(hostname) has the lock; sleep 2"
           done'

@@ -36,8 +36,8 @@ run_residents() {
   # shellcheck disable=SC2046  # a word for each process
   trap 'kill $(jobs -p); wait; exit 0' TERM
   trap 'kill $(jobs -p) 2> /dev/null || true' EXIT
-  "$old" register web 127.0.1.1:80 --ttl 60 --drain 0s &
-  "$new" register web 127.0.1.2:80 --ttl 60 --drain 0s &
+  "$old" register web 127.0.1.1:80 --check true --ttl 60 --drain 0s &
+  "$new" register web 127.0.1.2:80 --check true --ttl 60 --drain 0s &
   "$old" lock schema --shared --ttl 60 -- sh -c 'touch reads; exec sleep 3600' &
   "$old" semaphore pinned --limit 1 --id a --durable --pinned --state-dir pinned --ttl 60 -- \
     sh -c 'touch pins; exec sleep 3600' &

@@ -74,8 +74,8 @@ store_recipes() {
   conclave semaphore backups --freeze --reason 'disk is full'
   conclave once report --every 1h -- false || true
   conclave once report --every 1h --attempts 2 -- true
-  in_background 127.0.0.1:81 register web 127.0.0.1:81 --zone rack-1 --weight 7 --version 2 --meta colour=blue
-  in_background 127.0.0.1:82 register web 127.0.0.1:82 --id second --go-naming go --skydns example.internal
+  in_background 127.0.0.1:81 register web 127.0.0.1:81 --check true --zone rack-1 --weight 7 --version 2 --meta colour=blue
+  in_background 127.0.0.1:82 register web 127.0.0.1:82 --check true --id second --go-naming go --skydns example.internal
   conclave override web second --status down --reason 'bad disk'
   "$shard_holder" 127.0.0.1:2379 > shards.log &
   await grep '4 shards' shards.log
@@ -90,7 +90,7 @@ store_recipes_of_0_2() {
   in_background first-reader lock schema --shared --label first-reader
   in_background ranked-leader elect db ranked-leader --stay --priority 10 --on-leader true
   in_background ranked-follower elect db ranked-follower --stay --priority 5 --on-follower true
-  in_background 127.0.0.2:83 register tagged 127.0.0.2:83 --tag blue --tag 'a, b'
+  in_background 127.0.0.2:83 register tagged 127.0.0.2:83 --check true --tag blue --tag 'a, b'
   conclave override tagged 127.0.0.2:83 --weight 3
   conclave override --host 127.0.0.2 --reason reboot
   conclave semaphore pinned --limit 1 --id web-1 --durable --pinned --state-dir host --ttl 24h -- \
@@ -140,7 +140,7 @@ store_recipes_of_0_3() {
     wait "$process" || true
   done
 
-  for host in 1 2 3; do in_background "127.0.1.$host:80" register guarded "127.0.1.$host:80"; done
+  for host in 1 2 3; do in_background "127.0.1.$host:80" register guarded "127.0.1.$host:80" --check true; done
   printf '%s\n' 'g1 rack-1' 'g2 rack-2' 'g3 rack-2' > hosts
   conclave rollout start guarded --version v1 --hosts hosts --limit 2 --canary g1 --keep-up guarded=2 --deadline 876000h
   local run=(conclave rollout run guarded --state-dir host/guarded --boot-id-file boot-id --drain-time 10ms)
@@ -247,7 +247,7 @@ store_recipes_of_0_6() {
 
   # Two plans have failed on one host, and each has left its drain.
   local run=(conclave rollout run --boot-id-file boot-id --drain-time 10ms)
-  in_background 127.0.7.1:80 register twice 127.0.7.1:80
+  in_background 127.0.7.1:80 register twice 127.0.7.1:80 --check true
   for plan in packages firmware; do
     conclave rollout start "$plan" --version v1 --fleet 2
     "${run[@]}" "$plan" --state-dir "host/$plan" --id t1 --drain-host 127.0.7.1 --every 876000h -- false || true
@@ -255,8 +255,8 @@ store_recipes_of_0_6() {
 
   # Two machines have an instance at their bridge's address, so only the fingerprints tell them apart. One is rebooting.
   ip address add 172.17.0.1/32 dev lo
-  in_background 172.17.0.1:81 register bridged 172.17.0.1:81
-  "${on_machine[@]}" other conclave register bridged 172.17.0.1:82 --ttl 24h &
+  in_background 172.17.0.1:81 register bridged 172.17.0.1:81 --check true
+  "${on_machine[@]}" other conclave register bridged 172.17.0.1:82 --check true --ttl 24h &
   await shows 172.17.0.1:82 discover bridged
   conclave rollout start bridges --limit 1 --ignore-groups
   "${on_machine[@]}" other "${run[@]}" bridges --state-dir host/bridges --id other --drain --reboot -- true
@@ -278,7 +278,7 @@ store_recipes_of_0_6() {
 
 store_recipes_of_0_7() {
   # One of a service's two hosts is away: its upgrade has failed, and it has lost its permit.
-  for host in 1 2; do in_background "127.0.8.$host:80" register pair "127.0.8.$host:80" -- sleep 600; done
+  for host in 1 2; do in_background "127.0.8.$host:80" register pair "127.0.8.$host:80" --check true -- sleep 600; done
   for plan in libraries application; do conclave rollout start "$plan" --version v1 --fleet 2; done
   conclave rollout run application --state-dir host/application --boot-id-file boot-id --id a1 --drain-host 127.0.8.1 --drain-time 10ms -- false || true
   await shows draining discover pair
@@ -288,7 +288,7 @@ store_recipes_of_0_7() {
 
 store_recipes_of_0_8() {
   # The drain of a failed upgrade records its script and its check.
-  in_background 127.0.9.1:80 register checked 127.0.9.1:80
+  in_background 127.0.9.1:80 register checked 127.0.9.1:80 --check true
   conclave rollout start release-1 --version v1 --fleet 1
   conclave rollout run release-1 --state-dir host/release-1 --boot-id-file boot-id --id c1 --drain-host 127.0.9.1 --drain-time 10ms \
     --until 'test -e repaired' -- false || true
@@ -341,7 +341,7 @@ store_recipes_of_0_9() {
   local -x CONCLAVE_NAMESPACE=/staging/
   conclave put key0 staged
   in_background staged-holder lock deploy --label staged-holder
-  in_background 127.0.10.1:80 register web 127.0.10.1:80
+  in_background 127.0.10.1:80 register web 127.0.10.1:80 --check true
   conclave discover web --copy large-copy
   conclave tasks add videos staged.mov
   conclave once report --every 1h --label report -- true

@@ -115,7 +115,7 @@ TEST_F(AbsenceTest, WithoutAServerTheCommandSaysWhatToDo) {
     EXPECT_EQ(status_of(failing), 122);
     EXPECT_EQ(failing.output(), "Error: " + cause + "; " + advice);
   }
-  Process& registering = conclave(nowhere, {"register", "web", "127.0.0.1:80"});
+  Process& registering = conclave(nowhere, {"register", "web", "127.0.0.1:80", "--check", "true"});
   for (const char* action : {"--step-down", "--pause"}) {
     Process& failing = conclave(nowhere, {"elect", "db", action});
     EXPECT_EQ(status_of(failing), 122);

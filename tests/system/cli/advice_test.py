@@ -71,7 +71,7 @@ class Advice(Rig):
         for text, flaw in (("#!/bin/sh\r\ntrue\r\n", CRLF), ("#!/usr/bin/env sh\r\ntrue\r\n", CRLF),
                            ("#!/no/bash\n", "needs the interpreter /no/bash")):
             self.script("bad.sh", text)
-            for line in "lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --drain 0":
+            for line in "lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --check true --drain 0":
                 said = self.said(line + " -- ./bad.sh", 127)
                 self.assertEqual(said.count(flaw), 1, said)
                 self.assertNotIn("bad.sh: No such file", said)
@@ -92,7 +92,7 @@ class Advice(Rig):
         self.said("rollout start up --limit 9 --failure-budget 9", 0)
         for number, (command, advice) in enumerate((("job.sh", "did you mean ./job.sh?"), ("cd /tmp", "write -- sh -c 'LINE'"),
                                                     (". job.sh", "write -- sh -c 'LINE'"), ("source x", "write -- bash -c 'LINE'"))):
-            for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --drain 0", f"once a{number} --every 1h",
+            for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --check true --drain 0", f"once a{number} --every 1h",
                          f"rollout run up --id h{number} --state-dir h{number}"):
                 self.assertIn(advice, self.said(f"{line} -- {command}", 126 if command[0] == "." else 127))
             self.says(f"watch a -- {command}", advice)
@@ -181,7 +181,7 @@ class Advice(Rig):
         self.conclave("--user=root:secret", "elect", "db", "a")
         self.until("a leader", lambda: self.said("--user root:secret elect db --leader", None) == "a\n")
         # These keep trying.
-        for line, right in ("register web 127.0.0.1:80", "readwrite '+svc/web/'"), ("render nginx-upstreams out", "read '+svc/'"):
+        for line, right in ("register web 127.0.0.1:80 --check true", "readwrite '+svc/web/'"), ("render nginx-upstreams out", "read '+svc/'"):
             self.says(f"--user bob:secret {line}", f"the user needs: conclave role grant-permission ROLE {right} --prefix")
         txn = 'version("c") = "0"\n\nput p 1\nget g --prefix\n\ndel d e\n\n'
         for line in ("txn", "elect db --leader", "elect db --list", "elect db --history",

@@ -81,7 +81,7 @@ class OnConclaved(NamespaceRig):
         self.ask("role", "add", "team")
         lines = {"lock x": "-- true", "elect x2": "me -- true", "semaphore x": "--limit 1 -- true", "once x": "--every 1h -- true",
                  "rollout start x": "--limit 1", "rollout run x": "--state-dir state --drain -- true", "services": "",
-                 "register x": "127.0.0.1:80 --drain 0 -- true"}
+                 "register x": "127.0.0.1:80 --check true --drain 0 -- true"}
         for line in lines:
             granted = self.inside(A, f"role grant-permission team --for '{line}'")
             self.assertEqual({key[:len(A)] for key in re.findall("'(.*?)'", granted)}, {A})
@@ -123,7 +123,7 @@ class OnConclaved(NamespaceRig):
         self.assertEqual(len(leases), 2)
 
     def test_a_mirror_of_the_whole_store_keeps_the_leases_of_recipes(self) -> None:
-        self.begin(A, "register web 127.0.0.1:80")
+        self.begin(A, "register web 127.0.0.1:80 --check true")
         self.begin(A, f"semaphore jobs --limit 1 -- sh -c 'echo yes > holds; {WAIT}'")
         self.await_file("holds")
         self.until("the instance", lambda: any("+svc/" in key for key in self.keys()))

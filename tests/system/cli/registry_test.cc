@@ -32,6 +32,7 @@ class RegistryCommandTest : public CommandTest {
   Process& serve(const std::string& id, const Words& flags = {}, const std::string& script = "") {
     const std::string address = "10.0.0." + std::to_string(id.front() - 'a' + 1) + ":80";
     Words words{"register", name_, address, "--id", id, "--ttl", "3", "--drain", "0"};
+    words.insert(words.end(), {"--check", "true"});
     words.insert(words.end(), flags.begin(), flags.end());
     if (!script.empty()) words.insert(words.end(), {"--", "sh", "-c", script});
     return conclave(std::move(words));
@@ -175,7 +176,8 @@ TEST_F(RegistryCommandTest, EachServiceKeepsItsLastInstances) {
       << "{{#services}}{{#available}}{{id}} {{/available}}{{/services}}";
   const std::string other = name_ + "-other";
   Process& a = serve("a");
-  Process& x = conclave({"register", other, "10.0.1.1:80", "--id", "x", "--drain", "0"});
+  Process& x =
+      conclave({"register", other, "10.0.1.1:80", "--id", "x", "--check", "true", "--drain", "0"});
   Process& gateway = conclave({"render", file("template"), file("out"), "--service",
                                name_ + "," + other, "--min", "1", "--wait", "10ms"});
   ASSERT_TRUE(wait_until([&] { return contents("out") == "a x "; })) << gateway.output();
@@ -333,7 +335,9 @@ TEST_F(RegistryCommandTest, WrongInputIsOneClearError) {
     EXPECT_THAT(ended.output, StartsWith("Error: " + error));
     EXPECT_EQ(std::count(ended.output.begin(), ended.output.end(), '\n'), 1) << ended.output;
   }
-  EXPECT_EQ(status_of(conclave({"register", "web", "h:1", "--", "/nowhere/program"})), 127);
+  EXPECT_EQ(
+      status_of(conclave({"register", "web", "h:1", "--check", "true", "--", "/nowhere/program"})),
+      127);
 }
 
 // With a store of its own, which goes away.
@@ -356,7 +360,7 @@ class AwayStoreTest : public RegistryCommandTest {
 };
 
 TEST_F(AwayStoreTest, AProcessEndsWithoutIt) {
-  Process& served = at_store({"register", name_, "10.0.0.1:80", "--drain", "0"});
+  Process& served = at_store({"register", name_, "10.0.0.1:80", "--check", "true", "--drain", "0"});
   ASSERT_TRUE(says(served, "is registered")) << served.output();
   store_->kill(SIGSTOP);
   const auto begun = std::chrono::steady_clock::now();

@@ -64,7 +64,7 @@ class OnConclaved(Rig):
                 "tasks work videos": f"--limit 1 --until-empty -- {BIN}/conclave checkpoint put 1",
                 "tasks wait videos": "", "tasks list videos": "",
                 "rollout status upgrades": "", "override web": "a --weight 5", "override --host 10.0.0.7": "--weight 7",
-                "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --drain 0 -- sleep 1"}.items():
+                "discover web": "", "services": "", "status": "", "register web": "127.0.0.1:80 --check true --drain 0 -- sleep 1"}.items():
             self.do(*words(command, more))
         self.root("semaphore", "jobs", "--freeze", "--reason", "disks")
         operator = logins["silence add"].removeprefix("--user=").removesuffix(":secret")

@@ -164,13 +164,13 @@ class Drains(Machine):
         self.assertEqual((self.serving("web").split(), self.drains()), (["127.0.0.7:81"], []))
 
     def test_an_instance_that_returns_on_another_port_stays_drained_until_the_repair(self) -> None:
-        first = self.conclave("register", "api", "127.0.0.7:81", "--drain", 0)
+        first = self.conclave("register", "api", "127.0.0.7:81", "--check", "true", "--drain", 0)
         self.until("the instance", lambda: self.serving("api"))
         self.fail_upgrade()
         first.terminate()
         first.wait()
         for address in "127.0.0.7:82", "127.0.0.70:82":
-            self.conclave("register", "api", address, "--drain", 0)
+            self.conclave("register", "api", address, "--check", "true", "--drain", 0)
             self.until("the instance", lambda address=address: address in self.ask("discover", "api").stdout)
         self.assertEqual(self.serving("api").split(), ["127.0.0.70:82"])
         self.assertIn("copied=1", self.output("get", "+svc/api/127.0.0.7:81/override"))
@@ -214,7 +214,7 @@ class Drains(Machine):
 
     def test_an_active_instance_may_come_back_as_the_standby_if_it_says_so(self) -> None:
         register = ("register", "pair", "127.0.0.7:81", "--id", "a", "--drain", 0, "--meta", "standby=true")
-        active = self.conclave(*register)
+        active = self.conclave(*register, "--check", "true")
         self.until("the instance", lambda: self.serving("pair"))
         self.order("start", "--version", "v1")
         host = self.host("a", BLOCK, *DRAIN)

@@ -91,7 +91,7 @@ class Instances(Cloud):
 
     def register(self, machine: int, *addresses: str, flags: tuple[str, ...] = ()) -> None:
         for address in addresses:
-            self.conclave_on(machine, "register", "web", address, "--id", address, *flags)
+            self.conclave_on(machine, "register", "web", address, "--id", address, "--check", "true", *flags)
         self.until("the instances", lambda: set(addresses) <= set(self.output("discover", "web", "-w", "addr").split()))
 
     def test_a_drain_takes_the_machines_instances_and_no_others(self) -> None:
@@ -131,7 +131,7 @@ class Instances(Cloud):
         host = address.rpartition(":")[0].strip("[]")
         script = f'hostname container; ip link set lo up; ip address add {host} dev lo; exec "$@"'
         return self.on(machine, "unshare", "--kill-child", "unshare", "-nu", "sh", "-ec", script, "sh",
-                       CONCLAVE, "--endpoints", "unix:socket:0", "register", "web", address, "--drain", 0, *flags)
+                       CONCLAVE, "--endpoints", "unix:socket:0", "register", "web", address, "--check", "true", "--drain", 0, *flags)
 
     def served(self) -> list[str]:
         return sorted(self.output("discover", "web", "-w", "addr").split())
@@ -198,7 +198,7 @@ class Instances(Cloud):
 
     def test_a_repair_finds_an_alias_whose_instance_has_gone(self) -> None:
         self.do("rollout", "start", "up", "--version", "v1")
-        broken = self.conclave_on(1, "register", "web", "one.example:1", "--id", "first", "--drain", 0)
+        broken = self.conclave_on(1, "register", "web", "one.example:1", "--check", "true", "--id", "first", "--drain", 0)
         self.until("the instance", lambda: self.output("discover", "web", "-w", "addr"))
         self.assertEqual(self.turn(1, "false").wait(120), 1, self.recent())
         broken.terminate()
@@ -206,7 +206,7 @@ class Instances(Cloud):
         self.do("rollout", "start", "up", "--version", "v2")
         repair = self.turn(1, "touch began; until test -e go; do sleep 0.1; done")
         self.until("its start", (self.folder / "began").exists)
-        self.conclave_on(1, "register", "web", "one.example:1", "--id", "second")
+        self.conclave_on(1, "register", "web", "one.example:1", "--check", "true", "--id", "second")
         self.until("its drain", lambda: self.output("get", "+svc/web/second/override"))
         (self.folder / "go").touch()
         self.assertEqual(repair.wait(120), 0, self.recent())

@@ -15,7 +15,7 @@ from terminal_rig import Step, Terminal as T
 
 FLOCK, CONCLAVE = "flock file", "conclave lock NAME --"
 VERBS = ("semaphore NAME --limit 1", "once NAME --every 1d", "elect NAME a", "elect NAME a --stay",
-         "elect NAME a --on-leader true --on-demote true", "register NAME 127.0.0.1:80 --drain 0")
+         "elect NAME a --on-leader true --on-demote true", "register NAME 127.0.0.1:80 --check true --drain 0")
 REFUSED = "?cannot be suspended"
 
 
@@ -279,7 +279,7 @@ class WithAReader(TableRig):
     def test_a_rollback_under_the_other_verbs(self) -> None:
         self.do("tasks", "add", "jobs", "one")
         self.do("rollout", "start", "plan")
-        for verb in *VERBS, "register NAME 127.0.0.1:80 --drain 3s", "tasks work jobs", "rollout run plan":
+        for verb in *VERBS, "register NAME 127.0.0.1:80 --check true --drain 3s", "tasks work jobs", "rollout run plan":
             with self.subTest(verb):
                 self.check(ROLLBACKS["much output"], "bash", f"conclave {verb} --")
 
@@ -367,7 +367,7 @@ class UnderAServiceManager(Rig):
         self.assertEqual((self.unit / "count").read_text(), "1")
 
     def test_a_signal_to_all_processes_arrives_once(self) -> None:
-        for verb in "lock a", "elect b v", "elect c v --on-leader true --on-demote true", "register d 127.0.0.1:80 --drain 0":
+        for verb in "lock a", "elect b v", "elect c v --on-leader true --on-demote true", "register d 127.0.0.1:80 --check true --drain 0":
             with self.subTest(verb):
                 process = self.service(verb)
                 # systemd begins with the main process. Here it comes last, so that the test's own pace does not matter.

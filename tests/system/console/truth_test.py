@@ -152,7 +152,7 @@ class Rollouts(StatusRig):
         (self.member,) = self.start_store(self.program).values()
 
     def register(self, name: str, *flags: object) -> Process:
-        instance = self.conclave("register", "web", f"{name}:80", "--id", name, *flags)
+        instance = self.conclave("register", "web", f"{name}:80", "--id", name, *(flags if "--check" in flags else ("--check", "true", *flags)))
         self.until(name, lambda: f"{name}:80" in self.run_conclave("discover", "web", "-w", "addr").stdout)
         return instance
 

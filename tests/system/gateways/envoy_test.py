@@ -36,7 +36,7 @@ class Envoy(EnvoyRig, Promise):
         port = self.port()
         backend = self.start(sys.executable, HERE / "slow_backend.py", port, name)
         self.until("a backend", lambda: get(port, "/")[1] == name)
-        self.conclave("register", service, f"127.0.0.1:{port}", "--id", name, "--ttl", "60s", *flags)
+        self.conclave("register", service, f"127.0.0.1:{port}", "--id", name, "--ttl", "60s", "--check", "true", *flags)
         return backend
 
     def comes_to(self, port: int, names: str, **headers: str) -> None:

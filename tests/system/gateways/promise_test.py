@@ -35,7 +35,7 @@ class Promise(ManualGateways):
         """Its COMMAND ends when the file NAME.runs is deleted."""
         (self.folder / f"{name}.runs").touch()
         return self.conclave("register", "web", f"127.0.0.1:{port}", "--id", name, "--tag", "traefik.enable=true",
-                             "--drain", "1h", "--", "sh", "-c", f"while test -e {name}.runs; do sleep 0.1; done")
+                             "--check", "true", "--drain", "1h", "--", "sh", "-c", f"while test -e {name}.runs; do sleep 0.1; done")
 
     def take_out(self, way: str, name: str, process: Process) -> None:
         if way == "drained":

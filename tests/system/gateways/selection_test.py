@@ -14,7 +14,7 @@ class Selection(Rig):
                 ("web", "a", "127.0.0.7:1", "--tag", "x", "--tag", RULE, "--zone", "z1", "--meta", "k=1"),
                 ("web", "b", "127.0.0.70:2", "--tag", "x", "--zone", "z2", "--version", "2"),
                 ("web", "c", "127.0.0.7:3", "--zone", "z1", "--meta", "k=2"), ("db", "d", "127.0.0.7:4")):
-            self.conclave("register", service, address, "--id", name, "--ttl", "60s", *more)
+            self.conclave("register", service, address, "--id", name, "--ttl", "60s", "--check", "true", *more)
         self.until("all instances", lambda: self.rendered() == "dabc")
 
     def rendered(self, *flags: str, each: str = "{{id}}") -> str:
@@ -45,7 +45,7 @@ class Selection(Rig):
         self.assertEqual(self.conclave("override", "--host", "127.0.0.8").wait(), 1)
 
     def test_a_host_drain_leaves_the_entry_of_an_election_alone(self) -> None:
-        self.conclave("register", "cache", "127.0.0.9:5", "--id", "leader")
+        self.conclave("register", "cache", "127.0.0.9:5", "--check", "true", "--id", "leader")
         first = self.conclave("elect", "pg", "127.0.0.9:6", "--register", "pg")
         self.until("the leader", lambda: self.rendered("--service", "cache,pg") == "leaderleader")
         self.conclave("elect", "pg", "127.0.0.10:6", "--register", "pg")

@@ -167,7 +167,7 @@ class Long(Silent):
         order = sorted(members, key=lambda port: "\netcd_server_is_leader 1" in get(port, "/metrics")[1])
         self.endpoints = ",".join(f"127.0.0.1:{port}" for port in order)
         self.bridge("catalog")
-        instance = self.conclave("register", "web", "127.0.0.1:1", "--", "sleep", "1h")
+        instance = self.conclave("register", "web", "127.0.0.1:1", "--check", "true", "--", "sleep", "1h")
 
         def listed() -> bool:
             return "127.0.0.1" in get(self.bridge_ports["8500"], "/v1/health/service/web?passing")[1]

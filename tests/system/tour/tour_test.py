@@ -87,8 +87,8 @@ class Recipes(Tour):
         self.assertEqual(self.events()[-2:], ["a ends", "c begins"])
 
     def test_the_registry_lists_an_instance_while_it_runs(self) -> None:
-        first = self.conclave("register", "web", "127.0.0.1:1", "--id", "a", *TTL)
-        self.conclave("register", "web", "127.0.0.1:2", "--id", "b", *TTL)
+        first = self.conclave("register", "web", "127.0.0.1:1", "--check", "true", "--id", "a", *TTL)
+        self.conclave("register", "web", "127.0.0.1:2", "--check", "true", "--id", "b", *TTL)
         self.serves("web", "127.0.0.1:1", "127.0.0.1:2")
         first.terminate()
         self.serves("web", "127.0.0.1:2")
