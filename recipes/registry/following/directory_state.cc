@@ -31,7 +31,7 @@ InstancePointer DirectoryState::Service::known(const std::string& id) const {
   static const Entry none;
   const auto found = entries.find(id);
   const Entry& entry = found == entries.end() ? none : found->second;
-  if (missing.is_kept(id)) {
+  if (missing.is_kept(id) && missing.find(id)->dropped_at == Instant::max()) {
     const MissingInstances::Missing& gone = *missing.find(id);
     return std::make_shared<const KnownInstance>(KnownInstance{
         overridden(gone.instance, entry.decided), entry.decided, gone.revision, /*missing=*/true});
@@ -174,6 +174,7 @@ void DirectoryState::leave_address(const Instance& instance) {
 
 template <class Change>
 void DirectoryState::update(Instant now, const EntryName& name, Origin origin, Change change) {
+  now_ = now;
   Service& service = services_[name.service];
   Entry& entry = service.entries[name.id];
   const Entry before = entry;
@@ -273,6 +274,7 @@ void DirectoryState::erase(Instant now, const std::string& key) {
 }
 
 void DirectoryState::expire(Instant now) {
+  now_ = now;
   begun_at_ = std::min(begun_at_, now);
   while (next_expiry() != Instant::max() && now >= next_expiry()) {
     if (ignored_.empty() || now < ignored_.front().first) {
@@ -336,6 +338,7 @@ void DirectoryState::refresh(Service& service) const {
     const auto place = std::ranges::lower_bound(next, old.end(), id, {}, id_of);
     instances.insert(instances.end(), next, place);
     next = place != old.end() && id_of(*place) == id ? place + 1 : place;
+    service.missing.note_view(id, now_);
     InstancePointer known = service.known(id);
     if (known && selector_.matches(known->instance)) instances.push_back(std::move(known));
   }

@@ -37,7 +37,7 @@ struct KeepRule {
 // instance with its id or its address is announced. The missing ones of a service are kept in the
 // views if at least KeepRule::min are missing, and KeepRule::percent of those that got requests
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
-// if others come back.
+// if others come back. One that the views have left out for over 10 s counts, but stays out.
 //
 // A rollout can leave a service with fewer than KeepRule::min instances. So if the last instances
 // of a service that was that large vanish, the missing ones are kept too, but only until another
@@ -161,6 +161,7 @@ class DirectoryState {
   InstanceSelector selector_;
   Instant keeps_missing_until_ = Instant::min();
   Instant begun_at_ = Instant::max();  // the first expire(); a copy is loaded without a time
+  Instant now_ = Instant::min();       // of the last change or expire(), for the next view
   std::int64_t revision_ = 0;
   std::unordered_map<std::string, KeyValue> keys_;
   std::map<std::string, std::string> unreadable_;  // the parse error of each key

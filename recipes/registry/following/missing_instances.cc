@@ -1,6 +1,7 @@
 #include "conclave/registry/following/missing_instances.h"
 
 #include <algorithm>
+#include <chrono>
 
 namespace conclave::registry {
 
@@ -22,6 +23,17 @@ void MissingInstances::remove(const std::string& id) {
 void MissingInstances::one_has_left() {
   // Never let expected() fall below count(), even if one instance leaves and returns repeatedly.
   if (expected() > count()) ++left_;
+}
+
+void MissingInstances::note_view(const std::string& id, Instant now) {
+  // Leases that one fault ends expire within a TTL of each other, so an instance that was dropped
+  // earlier has died of another cause. A key does not tell its TTL, and this is the default.
+  constexpr Duration kRevivalTime = std::chrono::seconds(10);
+  const auto found = by_id_.find(id);
+  if (found == by_id_.end()) return;
+  Instant& dropped_at = found->second.dropped_at;
+  dropped_at = std::min(dropped_at, now);
+  if (is_kept(id) && now <= dropped_at + kRevivalTime) dropped_at = Instant::max();
 }
 
 const MissingInstances::Missing* MissingInstances::find(const std::string& id) const {

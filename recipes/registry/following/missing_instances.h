@@ -22,6 +22,7 @@ class MissingInstances {
     std::int64_t written = 0;   // the mod revision of the instance's key
     std::int64_t expected = 0;  // set by add() to the number of available and missing instances,
                                 // plus the number that have left normally so far
+    Instant dropped_at = Instant::max();  // since when the views have left it out
   };
 
   // Records that an instance has vanished. It must not be recorded already. `available` is the
@@ -42,6 +43,9 @@ class MissingInstances {
   bool is_kept(const std::string& id) const {
     return by_id_.contains(id) && (is_last_resort_ || !not_kept_.contains(id));
   }
+  // Call this for each view in which is_kept() may have changed. It sets or clears `dropped_at`.
+  // An instance that the views have left out for too long stays out, even if it is_kept().
+  void note_view(const std::string& id, Instant now);
   bool keeps_any() const { return by_id_.size() > (is_last_resort_ ? 0 : not_kept_.size()); }
 
   const Missing* find(const std::string& id) const;  // Returns nullptr if `id` is not missing.

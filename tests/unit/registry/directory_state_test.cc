@@ -118,6 +118,35 @@ TEST(DirectoryState, WhenMostVanishAllAreKeptForAWhile) {
   EXPECT_EQ(story.state().next_expiry(), Instant::max());
 }
 
+TEST(DirectoryState, WhoWasDroppedMoreThanATtlAgoStaysOut) {
+  for (const Duration pause : {5s, 15s}) {
+    Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+    for (const char* id : {"a", "b", "c", "d"}) story.says(id);
+    story.vanishes("a");
+    EXPECT_EQ(story.available(), "b c d");
+    story.pass(pause);
+    for (const char* id : {"b", "c"}) story.vanishes(id);
+    const std::string first = pause == 5s ? "(a) " : "";
+    EXPECT_EQ(story.available(), first + "(b) (c) d");
+    story.pass(20s);
+    story.vanishes("d");
+    EXPECT_EQ(story.available(), first + "(b) (c) (d)");
+    story.says("a");
+    EXPECT_EQ(story.available(), "a (b) (c) (d)");
+  }
+}
+
+TEST(DirectoryState, TheLastResortRevivesNobodyWhoWasDroppedLongAgo) {
+  Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
+  for (const char* id : {"a", "b", "c"}) story.says(id);
+  story.says("a", InstanceStatus::draining);
+  story.vanishes("b");
+  EXPECT_EQ(story.available(), "c");
+  story.pass(15s);
+  story.vanishes("c");
+  EXPECT_EQ(story.available(), "(c)");
+}
+
 TEST(DirectoryState, AFewThatVanishHaveDied) {
   Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
   for (const char* id : {"a", "b", "c"}) story.says(id);
