@@ -7,6 +7,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/registry/entries.h"
+#include "conclave/registry/following/missing_report.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/session/key_roots.h"
 #include "conclave/session/optional_right.h"
@@ -75,6 +76,25 @@ Result<std::vector<InstanceName>> edit_overrides(Store& store, const KeyTest& is
   return names;
 }
 
+// Applies `edit` to the overrides of the instances at `host` that only the bridges still list, and
+// adds them to `names`. An override of an election's entry would also hide the next leader.
+Result<void> edit_missing(Store& store, const std::string& host, const OverrideEdit& edit,
+                          std::vector<InstanceName>& names) {
+  const registry::BridgeReport report = registry::read_bridge_reports(store);
+  for (const auto& [service, addresses] : report.missing) {
+    for (const auto& [id, address] : addresses) {
+      if (id == "leader" || machine_of({.address = address}) != host) continue;
+      const auto returned = session::read(store, {.key = registry::instance_key(service, id)});
+      if (!returned) return returned.error();
+      if (!returned->kvs.empty()) continue;
+      Result<void> done = edit_override(store, registry::override_key(service, id), edit);
+      if (!done) return done;
+      names.push_back({service, id});
+    }
+  }
+  return {};
+}
+
 // Returns the value of the override `kv` with the latest drain of `host` undone. Drains are
 // stacked, so this also undoes any drains of `host` by rollouts that lie directly below that one.
 std::string cleared(KeyValue kv, const std::string& host) {
@@ -116,9 +136,13 @@ Result<std::vector<InstanceName>> decide_host(Store& store, const std::string& h
   const Result<std::string> wanted = checked_host(host);
   if (!wanted) return wanted.error();
   if (Result<void> good = decided.check(); !good) return good.error();
-  return edit_overrides(store, registry::is_instance_on, *wanted, [&](const KeyValue& kv) {
+  const OverrideEdit decide = [&](const KeyValue& kv) {
     return registry::with_host_decision(kv, *wanted, decided);
-  });
+  };
+  auto names = edit_overrides(store, registry::is_instance_on, *wanted, decide);
+  if (!names) return names;
+  if (auto done = edit_missing(store, *wanted, decide, *names); !done) return done.error();
+  return names;
 }
 
 Result<std::vector<InstanceName>> undecide_host(Store& store, const std::string& host) {

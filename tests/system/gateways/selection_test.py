@@ -49,11 +49,37 @@ class Selection(Rig):
         first = self.conclave("elect", "pg", "127.0.0.9:6", "--register", "pg")
         self.until("the leader", lambda: self.rendered("--service", "cache,pg") == "leaderleader")
         self.conclave("elect", "pg", "127.0.0.10:6", "--register", "pg")
-        self.assertEqual(self.output("override", "--host", "127.0.0.9"), "cache leader\n")
+        self.assertEqual(self.conclave("override", "--host", "127.0.0.9").wait(), 1)
+        self.assertIn("cache leader\n", self.recent())
         self.assertIn("pg still gets requests here", self.recent())
         first.terminate()
         self.until("the next leader", lambda: self.rendered("--service", "pg", each="{{host}}") == "127.0.0.10")
-        self.assertEqual(self.output("override", "--host", "127.0.0.10"), "")
+        self.assertEqual(self.output("override", "--host", "127.0.0.10", "--weight", "5"), "")
+
+    def test_a_host_drain_takes_out_missing_instances(self) -> None:
+        keys = {name: f"+svc/api/{name}/instance" for name in "xyz"}
+        for number, key in enumerate(keys.values()):
+            self.do("put", key, f"address=127.0.1.{number + 1}:80")
+        (self.folder / "ids").write_text("{{#service.api}}{{#available}}{{id}}{{/available}}{{/service.api}}")
+        gateway = self.folder / "gateway"
+        self.conclave("render", "ids", gateway)
+        self.until("the instances", lambda: gateway.exists() and gateway.read_text() == "xyz")
+        self.do("del", "+svc/api/", "--prefix")
+        self.until("the report", lambda: keys["z"] in self.output("get", "+missing/", "--prefix"))
+        self.assertEqual(self.output("override", "--host", "127.0.1.2"), "api y\n")
+        self.until("the drain", lambda: gateway.read_text() == "xz")
+        self.assertEqual(self.output("override", "--host", "127.0.1.2", "--clear"), "api y\n")
+
+    def test_a_value_may_have_commas(self) -> None:
+        values = {"peers=a,b": {"peers": "a,b"}, "a=1, 2,,3,b=4,": {"a": "1, 2,,3", "b": "4"},
+                  r"dn=cn=x\,ou=y,e=": {"dn": "cn=x,ou=y", "e": ""}, r"a=x\,,,b=\y": {"a": "x,", "b": r"\y"}}
+        for number, (text, metadata) in enumerate(values.items()):
+            self.conclave("register", "api", f"127.0.0.1:{number + 1}", "--check", "true", "--meta", text)
+            self.until(text, lambda text=text: self.conclave("discover", "api", "--meta", text).wait() == 0)
+            [found] = json.loads(self.output("discover", "api", "--meta", text, "-w", "json"))["instances"]
+            self.assertEqual(found["metadata"], metadata)
+        for wrong in ("a=1", "--meta", "b"), ("b,a=1",):
+            self.assertEqual(self.conclave("discover", "api", "--meta", *wrong).wait(), 123)
 
     def test_all_checks_must_pass(self) -> None:
         checks = ("--check", "test -e a,b", "--check", f"tcp://{self.endpoints}", "--check", "test -e c",

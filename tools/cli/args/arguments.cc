@@ -41,7 +41,9 @@ std::vector<std::string> Arguments::get(RepeatedFlag flag) const {
 
 Result<std::map<std::string, std::string>> Arguments::pairs(ListFlag flag) const {
   std::map<std::string, std::string> values;
-  for (const std::string& pair : list(flag)) {
+  for (const std::string_view item : items_of(value(flag).text, '\0')) {
+    if (item.empty()) continue;
+    const std::string pair(item);
     const std::size_t equals = pair.find('=');
     if (equals == 0 || equals == std::string::npos) {
       return usage_error(dashed(flag) + " takes NAME=VALUE,NAME=VALUE, not " + pair);

@@ -41,6 +41,26 @@ std::string in_seconds(std::string_view text) {
   return std::to_string(time->count() / 1000);
 }
 
+// Puts a NUL between the pairs of "a=1,b=2". A comma belongs to the value if no "=" follows before
+// the next one, or if it is written as "\,". Commas after the end of a value mean nothing.
+std::string as_named_values(std::string_view text) {
+  std::string pairs;
+  std::string gap;  // the commas and blanks since the last piece
+  for (const std::string_view piece : split_at(text, ',')) {
+    if (gap == "," && pairs.ends_with('\\')) {
+      pairs.back() = ',';
+    } else if (trimmed(piece).empty()) {
+      gap.append(piece).append(",");
+      continue;
+    } else if (!pairs.empty()) {
+      pairs += piece.find('=') == piece.npos ? gap : std::string(1, '\0');
+    }
+    pairs += piece;
+    gap = ",";
+  }
+  return pairs;
+}
+
 }  // namespace
 
 std::vector<std::string_view> items_of(std::string_view text, char separator) {
@@ -51,6 +71,8 @@ std::vector<std::string_view> items_of(std::string_view text, char separator) {
 
 std::string cleaned_input(ValueKind kind, std::string_view text) {
   switch (kind) {
+    case ValueKind::named_value:
+      return as_named_values(text);
     case ValueKind::login:
       return std::string(text.find(':') == std::string_view::npos ? text : without_line_end(text));
     case ValueKind::line:

@@ -511,7 +511,7 @@ class Parser {
     const ValueKind kind = flag.kind;
     const std::string text = cleaned_input(kind, given);
     if (const auto bad = value_error(flag, text)) return wrong(origin + " " + *bad);
-    const char separator = flag.items_have_commas ? '\0' : ',';
+    const char separator = flag.items_have_commas || kind == ValueKind::named_value ? '\0' : ',';
     for (const std::string_view item : items_to_check(flag, text, separator)) {
       // If a login succeeds, its name is no mistake; if it fails, the store says so.
       if (kind == ValueKind::login) continue;

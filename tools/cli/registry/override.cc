@@ -10,6 +10,7 @@
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/machine/actions.h"
+#include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/registry/registry.h"
@@ -76,11 +77,6 @@ int override_host(Client& client, const std::string& host,
   }
   const auto leaders = leaders_at(client, host);
   if (!leaders) return fail(leaders.error());
-  for (const InstanceName& name : *leaders) {
-    if (!decided) break;
-    say(printable(name.service) + " still gets requests here, because this machine leads its " +
-        "election; to move them, use " + advised_command("elect", {"NAME"}, {{"--hand-over"}}));
-  }
   if (names->empty() && leaders->empty()) {
     return fail({Errc::not_found, decided ? "no instance has an address at " + host
                                           : "nothing was decided about " + host +
@@ -91,7 +87,13 @@ int override_host(Client& client, const std::string& host,
   for (const InstanceName& name : *names) {
     lines.append(printable(name.service)).append(" ").append(printable(name.id)).append("\n");
   }
-  return print(lines);
+  const int printed = print(lines);
+  // A script must not go on to stop a machine that still gets requests.
+  if (!decided || leaders->empty() || registry::gets_requests(Instance{}, decided)) return printed;
+  return fail({Errc::refused, printable(leaders->front().service) +
+                                  " still gets requests here, because this machine leads its " +
+                                  "election; to move them, use " +
+                                  advised_command("elect", {"NAME"}, {{"--hand-over"}})});
 }
 
 // Says whose drain an order ends or leaves. `host` is empty if the order is for one instance.
@@ -152,12 +154,12 @@ constexpr Verb kOverrideVerbs[] = {
          "--clear, even if the instance restarts. Flags that are not given change nothing.\n"
          "\n"
          "--host drains the instances that a machine has now, in all services, and prints them. "
+         "That includes missing instances, which only the bridges still list. "
          "With --status or --weight, it sets those values instead. It does not affect a leader "
          "that conclave elect --register has listed; hand the leadership over instead. --host "
-         "with "
-         "--clear gives each instance its previous override back, even while the machine is off. "
-         "If there is nothing of --host to undo, it ends the drains of rollouts. "
-         "The exit status is 1 if --host finds nothing.",
+         "with --clear gives each instance its previous override back, even while the machine is "
+         "off. If there is nothing of --host to undo, it ends the drains of rollouts. The exit "
+         "status is 1 if --host finds nothing, or if a drained machine still has such a leader.",
      .example = "  conclave override web web-3 --status down --reason hangs\n"
                 "  conclave override web web-4 --weight 10\n"
                 "  conclave override web web-3 --clear\n"
