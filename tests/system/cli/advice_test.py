@@ -92,8 +92,8 @@ class Advice(Rig):
         self.said("rollout start up --limit 9 --failure-budget 9", 0)
         for number, (command, advice) in enumerate((("job.sh", "did you mean ./job.sh?"), ("cd /tmp", "write -- sh -c 'LINE'"),
                                                     (". job.sh", "write -- sh -c 'LINE'"), ("source x", "write -- bash -c 'LINE'"))):
-            for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --check true --drain 0", f"once a{number} --every 1h",
-                         f"rollout run up --id h{number} --state-dir h{number}"):
+            for line in ("lock a", "semaphore a --limit 1", "elect a b", "register web 127.0.0.1:80 --check true --drain 0",
+                         f"once a{number} --every 1h", f"rollout run up --id h{number} --state-dir h{number}"):
                 self.assertIn(advice, self.said(f"{line} -- {command}", 126 if command[0] == "." else 127))
             self.says(f"watch a -- {command}", advice)
         for line in "register web 127.0.0.1:80 --drain 0 --check job.sh", "elect db a --stay --on-leader job.sh":

@@ -1,4 +1,5 @@
 # The bridges with real clients.
+conclave_python_test(gateways_address_check processes address_check_test)
 conclave_python_test(gateways_catalog processes catalog_test)
 conclave_python_test(gateways_fleetlock processes fleetlock_test)
 conclave_python_test(gateways_render processes render_test)

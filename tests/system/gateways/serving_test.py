@@ -107,8 +107,8 @@ class Serving(Rig):
 
     def test_an_address_that_nobody_can_reach_is_not_announced_in_silence(self) -> None:
         self.start_store(BIN / "conclaved")
-        self.conclave("register", "web", "[::]:80")
-        self.conclave("register", "web", "%H:80")
+        for address in "[::]:80", "%H:80":
+            self.assertEqual(self.conclave("register", "web", address, "--check", "true").wait(), 123)
         self.conclave("elect", "db", "0.0.0.0:81", "--register", "db")
         for words in "[::]:80 is an address to listen on", "%H:80 has a", "0.0.0.0:81 is an address to listen on":
             self.until(words, lambda: words in self.recent())
@@ -117,11 +117,11 @@ class Serving(Rig):
         self.start_store(BIN / "conclaved")
         (self.folder / "db:1").mkdir()
         (self.folder / "db:1/ready").symlink_to("/bin/true")
-        for number, check in enumerate(("db:1/ready", "redis://db || true", " ")):
+        for number, check in enumerate(("db:1/ready", "redis://db || true")):
             self.conclave("register", "web", f"127.0.0.7:{number + 1}", "--check", check)
         self.until("health", lambda: self.conclave("discover", "web").wait() == 0
-                   and len(self.output("discover", "web", "-w", "addr").split()) == 3)
-        for wrong in "db:1/absent", "redis://db", "":
+                   and len(self.output("discover", "web", "-w", "addr").split()) == 2)
+        for wrong in "db:1/absent", "redis://db", "", " ":
             self.assertEqual(self.conclave("register", "web", "127.0.0.7:9", "--check", wrong).wait(), 123)
 
     def test_dns_is_healthy_once_it_has_a_view(self) -> None:

@@ -2,6 +2,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "conclave/cli/turns/supervised.h"
 #include "conclave/cli/verbs/check_flags.h"
@@ -38,7 +39,6 @@ Result<Instance> instance_of(const Arguments& arguments) {
   instance.service = arguments.operands.at(0);
   instance.id = arguments.has(kRegisterIdFlag) ? arguments.get(kRegisterIdFlag) : address;
   instance.address = address;
-  instance.status = arguments.has(kCheckFlag) ? InstanceStatus::starting : InstanceStatus::up;
   instance.weight = arguments.get(kRegisterWeightFlag);
   instance.zone = arguments.get(kRegisterZoneFlag);
   instance.version = arguments.get(kRegisterVersionFlag);
@@ -53,9 +53,13 @@ Result<runner::RegistrationRequest> registration_request(const Arguments& argume
   if (!instance) return instance.error();
   const OtherForms forms{arguments.get(kGoNamingFlag), arguments.get(kSkydnsFlag)};
   if (const auto good = check_forms(forms); !good) return good.error();
-  const auto check = check_options(arguments, /*allows_blank=*/true);
+  if (const auto good = runner::check_reachable(instance->address); !good) return good.error();
+  const auto check = check_options(arguments);
   if (!check) return check.error();
-  return runner::RegistrationRequest{*instance, forms, *check, arguments.get(kRegisterDrainFlag)};
+  runner::RegistrationRequest request{*instance, forms, *check, arguments.get(kRegisterDrainFlag)};
+  request.checks_address = !arguments.has(kCheckFlag);
+  if (arguments.get(kCheckFlag) == std::vector<std::string>{"true"}) request.check.checks.clear();
+  return request;
 }
 
 int run_register(const Arguments& arguments) {
@@ -73,7 +77,9 @@ constexpr Flag kRegisterFlags[] = {
      {.fallback = "100", .help = "the instance's share of the requests, from 0 to 256"}},
     {kRegisterZoneFlag, {.help = "the instance's zone, such as its rack"}},
     {kRegisterVersionFlag, {.help = "the version of the instance's software"}},
-    {kMetaFlag, {.help = "metadata that clients can read: NAME=VALUE,NAME=VALUE"}},
+    {kMetaFlag,
+     {.help = "metadata that clients can read: NAME=VALUE,…; a value may have commas, but write "
+              "\\, before a text with ="}},
     {kTagFlag, {.help = "a label by which clients can select the instance; may be repeated"}},
     {kRegisterDrainFlag,
      {.fallback = "3s",
@@ -94,9 +100,13 @@ constexpr auto kRegisterAndCheckFlags = concatenated(kRegisterFlags, kCheckFlags
 
 constexpr std::string_view kRegisterDetails =
     "Runs COMMAND, and lists it as an instance of SERVICE. ADDRESS is the HOST:PORT at which "
-    "clients reach it. With --check, the instance gets requests only while the check passes. "
+    "clients reach it. "
     "To register a process that something else has started, leave COMMAND out. The instance "
     "then stays listed until conclave gets a signal.\n"
+    "\n"
+    "The instance gets requests only while its check passes. Without --check, ADDRESS must accept "
+    "a TCP connection, or its port must be bound for UDP on this machine. If the first three "
+    "attempts time out, as behind NAT, the instance is up unchecked. --check true checks nothing.\n"
     "\n"
     "On SIGTERM or SIGINT, the instance drains: it gets no new requests, and COMMAND has the "
     "time of --drain to finish those that it has. Then conclave passes the signal on to "

@@ -114,8 +114,7 @@ bool is_path_of_url(const std::string& line) {
 }
 
 // `what` is one value of --check.
-Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what,
-                                            bool allows_blank) {
+Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const std::string& what) {
   if (is_check_address(what)) {
     Result<ProbeTarget> target = ProbeTarget::parse(what);
     if (!target) return wrong_check_flag(kCheckFlag, ": " + target.error().message);
@@ -123,23 +122,22 @@ Result<runner::CheckTarget> check_target_of(const Arguments& arguments, const st
     if (!target) return target.error();
     return runner::CheckTarget(*std::move(target));
   }
-  const bool is_blank = trimmed(what).empty();
-  if (what.empty() || (is_blank && !allows_blank)) {
+  // Blanks, as from "$PROGRAM $FLAGS", would be a shell line that always succeeds.
+  if (trimmed(what).empty()) {
     return wrong_check_flag(kCheckFlag,
                             " takes an address, as http://HOST:PORT/PATH, or a shell line");
   }
-  if (is_blank) say("--check is blank, and so always succeeds");
   return runner::CheckTarget(what);
 }
 
 }  // namespace
 
-Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allows_blank) {
+Result<runner::CheckOptions> check_options(const Arguments& arguments) {
   const Result<runner::CheckOptions::Pace> pace = check_pace_of(arguments);
   if (!pace) return pace.error();
   runner::CheckOptions options{.pace = *pace, .timeout = arguments.get(kCheckTimeoutFlag)};
   for (const std::string& what : arguments.get(kCheckFlag)) {
-    Result<runner::CheckTarget> target = check_target_of(arguments, what, allows_blank);
+    Result<runner::CheckTarget> target = check_target_of(arguments, what);
     if (!target) return target.error();
     if (std::holds_alternative<std::string>(*target) && is_path_of_url(what)) {
       const bool has_address = arguments.verb->name == "register";

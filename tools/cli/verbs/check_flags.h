@@ -48,9 +48,7 @@ inline constexpr Flag kCheckFlags[] = {
     {kCheckKeyFlag, {.help = "PEM file: the key of --check-cert", .needs = "check-cert"}},
 };
 
-// A --check of blanks, as from "$PROGRAM $FLAGS", is a shell line that always succeeds. It is
-// refused unless `allows_blank`, because it must not make a leader. Errors: invalid_argument,
-// naming the flag.
-Result<runner::CheckOptions> check_options(const Arguments& arguments, bool allows_blank = false);
+// Errors: invalid_argument, naming the flag.
+Result<runner::CheckOptions> check_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

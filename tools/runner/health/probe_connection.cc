@@ -31,7 +31,7 @@ std::string take_tls_reason() {
 Result<void> ProbeConnection::connect(const SocketAddress& address, Instant until) const {
   if (::connect(socket_->fd(), address.get(), address.size) == 0) return {};
   if (errno != EINPROGRESS) return probe_failure(errno);
-  if (!wait(POLLOUT, until)) return Error{Errc::io, "no connection in time"};
+  if (!wait(POLLOUT, until)) return Error{Errc::io, kNoConnectionInTime};
   int error = 0;
   socklen_t size = sizeof(error);
   if (::getsockopt(socket_->fd(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;

@@ -15,6 +15,9 @@ struct ssl_st;
 
 namespace conclave {
 
+// The error's message if the target has neither accepted nor refused the connection.
+inline constexpr char kNoConnectionInTime[] = "no connection in time";
+
 // The connection of one check, with TLS or without. All its calls end by the one `deadline`, and at
 // once at a stop request. Errors: io.
 class ProbeConnection {

@@ -13,6 +13,7 @@
 #include "conclave/registry/registry.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/health/address_check.h"
 
 namespace conclave::runner {
 namespace {
@@ -35,6 +36,7 @@ class RegistrationPolicy {
         registration_(registration),
         name_(request.instance.service + "/" + request.instance.id),
         pace_(request.check.pace),
+        checks_address_(request.checks_address),
         drain_time_(request.drain) {}
 
   Outcome run(const CheckRun& check) {
@@ -81,6 +83,8 @@ class RegistrationPolicy {
   // On a thread of its own.
   void repeat(const CheckRun& check, const std::stop_token& stop) {
     HealthCount count(pace_.rise, pace_.fall);
+    // The user has not asked for the default check, so its first failure is reported at once.
+    for (int i = 1; checks_address_ && i < pace_.fall; ++i) count.add(false);
     bool was_healthy = false;
     Instant next_update{};
     do {
@@ -98,7 +102,11 @@ class RegistrationPolicy {
       static_cast<void>(registration_.set(std::move(instance)));
       if (!has_changed) continue;
       const char* const trouble = was_healthy ? " gets no requests: " : " is not up yet: ";
-      tell(name_ + (passed ? " is healthy" : trouble + passed.error().message));
+      const char* const success = checks_address_ ? " is up" : " is healthy";
+      const std::string news = name_ + (passed ? success : trouble + passed.error().message);
+      // Without COMMAND, no server is about to start, so --quiet must not hide this error.
+      const bool is_error = checks_address_ && !was_healthy && supervisor_.command() == nullptr;
+      is_error ? remark(news) : tell(news);
     } while (sleep_for(pace_.interval, stop));
   }
 
@@ -142,6 +150,7 @@ class RegistrationPolicy {
   Registration& registration_;
   std::string name_;
   CheckOptions::Pace pace_;
+  bool checks_address_;
   std::chrono::milliseconds drain_time_;
   std::optional<Instant> announces_until_;  // set while the drain waits for the store
   RegistrationState told_ = RegistrationState::pending;
@@ -161,9 +170,11 @@ Result<Outcome> run_registered(const SupervisorOptions& options,
   Instance instance = request.instance;
   instance.runs_at_announcer =
       !options.command.empty() || std::ranges::any_of(request.check.checks, is_local);
-  warn_of_unreachable(instance.address);
-  const auto check = prepare_check_run(request.check, options.command_line);
+  const auto check = request.checks_address
+                         ? prepare_address_check(instance.address, request.check.timeout)
+                         : prepare_check_run(request.check, options.command_line);
   if (!check) return check.error();
+  if (*check) instance.status = InstanceStatus::starting;
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
     RegistryOptions registry_options;
     registry_options.session.ttl = options.ttl;
@@ -188,17 +199,22 @@ Result<Outcome> run_registered(const SupervisorOptions& options,
   });
 }
 
-void warn_of_unreachable(const std::string& address) {
+Result<void> check_reachable(const std::string& address) {
   std::string host = parse_host_port(address).value().host;
   if (registry::has_impossible_host(address)) {
-    remark(address + " has a \"%\", which no host name has: gateways will send it nothing");
+    return Error{Errc::invalid_argument, address + " has a \"%\", which no host name has"};
   }
   // 0.0.0.0, and [::] in all its spellings.
   constexpr std::string_view kMapped = "::ffff:";
   if (host.starts_with(kMapped)) host.erase(0, kMapped.size());
-  if (host.find_first_not_of("0.:") != std::string::npos) return;
-  remark(address + " is an address to listen on: each client will connect to its own machine. " +
-         "Announce the one at which they reach this process");
+  if (host.find_first_not_of("0.:") != std::string::npos) return {};
+  return Error{Errc::invalid_argument,
+               address + " is an address to listen on; give the one at which clients reach this " +
+                   "process, or 127.0.0.1 if they all run on this machine"};
+}
+
+void warn_of_unreachable(const std::string& address) {
+  if (const Result<void> good = check_reachable(address); !good) remark(good.error().message);
 }
 
 }  // namespace conclave::runner

@@ -15,6 +15,7 @@ struct RegistrationRequest {
   OtherForms forms{};
   CheckOptions check{};
   std::chrono::milliseconds drain{3000};
+  bool checks_address = false;  // the default check, at the pace of `check`
 };
 
 // `conclave register`: announces the instance until COMMAND ends or, without COMMAND, until a
@@ -22,8 +23,9 @@ struct RegistrationRequest {
 Result<Outcome> run_registered(const SupervisorOptions& options,
                                const RegistrationRequest& request);
 
-// Says on stderr if clients will hardly reach an instance at `address`, which must be valid. A
-// wildcard is no error: it works where all clients run on the same machine.
+// `address` must be valid. Errors: invalid_argument: clients cannot reach an instance there.
+Result<void> check_reachable(const std::string& address);
+// Prints the error of check_reachable() on stderr.
 void warn_of_unreachable(const std::string& address);
 
 }  // namespace conclave::runner
