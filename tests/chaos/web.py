@@ -42,7 +42,8 @@ class Web:
 
     def set_up_server(self, host: Host) -> None:
         if self.has_agents:
-            line = self.manual.command("agent.md", "conclave catalog").replace("--drain 3s", f"--drain {self.drain_s}s")
+            # The manual of an earlier release has the flag already.
+            line = self.manual.command("agent.md", "conclave catalog").replace(" --drain 3s", "") + f" --drain {self.drain_s}s"
             host.enable("agent", Unit(f"exec {line} --ttl {self.ttl_s}" + f" --advertise {host.address}" * host.is_behind_nat))
         host.enable("web", self.unit(host, "web", PORT))
 

@@ -224,12 +224,12 @@ class Agent(Rig):
         self.until("both", lambda: self.output("discover", "web", "-w", "addr").split() == ["127.0.0.1:80", "127.0.0.2:80"])
 
     def test_an_application_waits_for_its_drain(self) -> None:
-        self.start_agent("--drain", "1s")
+        self.start_agent()
         self.register("a")
         self.comes_to(a="up")
         began = time.monotonic()
         self.assertEqual(self.put("service/deregister/a"), 200)
-        self.assertGreaterEqual(time.monotonic() - began, 1)
+        self.assertGreaterEqual(time.monotonic() - began, 3)
 
     def test_who_may_register(self) -> None:
         service = {"Name": "web", "Port": 80}

@@ -89,7 +89,7 @@ class Events(EnvoyRig):
 
     def nginx_whole(self) -> int:
         template = "daemon off; pid whole.pid;\n" + self.output("render", "nginx", "--show").replace("http {", "http {" + NGINX_PATHS)
-        return self.whole(template, DEBIAN / "nginx", f"-p {self.folder} -e stderr -c FILE", "kill -HUP PID", "--set", "idle=1s")
+        return self.whole(template, DEBIAN / "nginx", f"-p {self.folder} -e stderr -c FILE", "kill -HUP PID")
 
     def haproxy_whole(self) -> int:
         reload = self.command("render haproxy-backends", "gateways.md")[-1].replace("haproxy-master", "FILE")

@@ -39,7 +39,7 @@ class LoneInstance(ManualGateways):
         return server
 
     def render(self, template: str) -> None:
-        self.do("render", template, "rendered", "--set", f"port={self.gateway}", "--once")
+        self.do("render", template, "rendered", "--set", f"port={self.gateway},timeout=60s", "--once")
 
     def expect_tries(self, method: str, count: int) -> None:
         self.start_backend()

@@ -119,7 +119,7 @@ class ManualGateways(Rig):
 
     def caddy_by_whole_file(self) -> int:
         port = self.port()
-        self.do("render", "caddy", "whole", "--set", f"port={port}", "--once")
+        self.do("render", "caddy", "whole", "--set", f"port={port},timeout=60s", "--once")
         (self.folder / "Caddyfile").write_text("{\nadmin off\ndefault_bind 127.0.0.1\n}\nimport whole\n")
         self.start(CONDA / "caddy", "run", "--config", "Caddyfile")
         return self.listening(port)

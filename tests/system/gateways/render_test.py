@@ -56,18 +56,28 @@ class Render(Rig):
         self.enterContext(mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"))
         caddy = self.folder / "caddy"
         caddy.touch(0o755)
-        for version, flags, is_new in (("", (), False), ("2.6.2", (), True), ("v2.5.2 h1:x", (), False), ("2.4.6", (), False),
-                                       ("v2.11.9 h1:x", (), True), ("unknown", (), False),
+        for version, flags, is_new in (("", (), None), ("2.6.2", (), True), ("v2.5.2 h1:x", (), False), ("2.4.6", (), False),
+                                       ("v2.11.9 h1:x", (), True), ("unknown", (), None),
                                        ("", ("--set", "caddy_2_5=no"), True), ("2.6.2", ("--set", "caddy_2_5=yes"), False)):
             caddy.write_text(f"#!/bin/sh\necho {version}")
             for template in "caddy", "caddy-upstreams":
                 self.out.unlink(missing_ok=True)
-                words = ("render", template, "out", "--service", "web", "--once", "--check", "true", *flags)
-                warnings = (self.folder / "log").read_text().count("caddy_2_5=no")
-                for _ in range(2):
-                    self.assertEqual(self.conclave(*words).wait(), 0)
-                self.assertEqual((self.folder / "log").read_text().count("caddy_2_5=no") - warnings, not is_new and not flags, version)
-                self.assertEqual("lb_retry_match" in self.out.read_text(), is_new, version)
+                render = self.conclave("render", template, "out", "--service", "web", "--once", "--set", "timeout=60s", *flags)
+                self.assertEqual(render.wait(), 123 if is_new is None else 0, version)
+                self.assertEqual("lb_retry_match" in self.out.read_text() if self.out.exists() else None, is_new, version)
+        self.assertIn("add --set caddy_2_5=no", self.recent())
+
+    def test_the_built_in_templates_have_their_time_limits(self) -> None:
+        self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")
+        for flags in (), ("--set", "timeout="):
+            self.assertEqual(self.conclave("render", "caddy", "out", "--once", "--set", "caddy_2_5=no", *flags).wait(), 123)
+        self.assertEqual(self.recent().count("such as --set timeout=60s"), 2)
+        self.assertFalse(self.out.exists())
+        for template, values, line in (("nginx", "port=80", "keepalive_timeout 1s;"), ("nginx-upstreams", "port=80", "keepalive_timeout 1s;"),
+                                       ("nginx-upstreams", "idle=5s", "keepalive_timeout 5s;"),
+                                       ("caddy", "caddy_2_5=no,timeout=1h", "response_header_timeout 1h")):
+            self.do("render", template, "out", "--once", "--set", values)
+            self.assertIn(line, self.out.read_text())
 
     def test_a_template_that_is_cut_off_empties_no_file(self) -> None:
         self.do("put", "+svc/web/a/instance", "address=127.0.0.7:80")

@@ -8,7 +8,7 @@ namespace {
 
 // nginx repeats a GET that gets no answer on every server, and then counts them all as failed. So
 // each instance is also a backup that never counts as failed. A lone server needs none.
-// nginx before 1.15.3 refuses keepalive_timeout in an upstream, so the user has to ask for it.
+// A request on an idle connection to a dead machine would hang, so such connections close soon.
 constexpr std::string_view kNginx = R"(# Written by conclave render.
 worker_processes auto;
 events {
@@ -25,8 +25,8 @@ http {
 {{/available}}{{^available}}
     server 127.0.0.1:1 down;
 {{/available}}
-    keepalive 32;{{#set.idle}}
-    keepalive_timeout {{set.idle}};{{/set.idle}}
+    keepalive 32;
+    keepalive_timeout {{#set.idle}}{{set.idle}}{{/set.idle}}{{^set.idle}}1s{{/set.idle}};
   }
 {{/services}}
   map $http_host $client_host {
@@ -85,7 +85,7 @@ backend {{label}}
 )";
 
 // Caddy before 2.7, as in Debian 12, knows no weights. So an address is listed several times.
-// A time limit for answers would end long requests that work today, so the user has to choose it.
+// Any default time limit for answers would cut long requests, so render demands one of the user.
 // Caddy holds each try without an answer against the instance, so one GET must not reach max_fails.
 // A request that could not connect is always repeated. Any other needs an lb_retry_match:
 // - The first lets a request wait if all instances are out. Caddy 2.6 would fail it.
@@ -147,8 +147,8 @@ upstream {{caseless_label}} {
 {{/available}}{{^available}}
   server 127.0.0.1:1 down;
 {{/available}}
-  keepalive 32;{{#set.idle}}
-  keepalive_timeout {{set.idle}};{{/set.idle}}
+  keepalive 32;
+  keepalive_timeout {{#set.idle}}{{set.idle}}{{/set.idle}}{{^set.idle}}1s{{/set.idle}};
 }
 {{/services}}
 )";

@@ -93,7 +93,7 @@ constexpr Flag kCatalogFlags[] = {
               "address, if it has only one)",
       .needs = "agent"}},
     {kCatalogDrainFlag,
-     {.fallback = "0s",
+     {.fallback = "3s",
       .help = "how long an application that deregisters or enters maintenance waits for the "
               "answer, so that it finishes its requests",
       .needs = "agent"}},

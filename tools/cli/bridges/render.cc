@@ -124,7 +124,8 @@ constexpr std::string_view kRenderDetails =
     "\n"
     "TEMPLATE is a file, or one of the built-in templates that are listed below. A built-in "
     "template with a \"-\" in its name writes only the backends, for your own configuration to "
-    "include. The others write a whole configuration.\n"
+    "include. The others write a whole configuration. The template caddy needs "
+    "--set timeout=TIME, the longest time that an instance may take to answer.\n"
     "\n"
     "If FILE has text that render did not write, render first saves a copy as .FILE.saved-N. "
     "The file .FILE.conclave records what render wrote. FILE keeps its owner, mode and ACL. "
@@ -203,7 +204,7 @@ std::span<const Verb> render_verbs() {
        .summary = "keep a configuration file up to date with services or keys",
        .details = details,
        .example = "  conclave render nginx-upstreams /etc/nginx/conf.d/upstreams.conf \\\n"
-                  "    --service web --set idle=1s --exec ./reload\n"
+                  "    --service web --exec ./reload\n"
                   "  conclave render limits.tmpl /etc/app/limits --prefix config/app/ --min 1\n"
                   "  conclave render nginx --show",
        .flags = kRenderFlags,

@@ -16,6 +16,7 @@
 #include <netdb.h>
 #include <poll.h>
 #include <sys/signalfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
@@ -38,37 +39,41 @@ namespace {
 constexpr std::chrono::seconds kLookupTimeout(2);
 constexpr std::chrono::seconds kAnswerAge(5);
 
-// Whether the program `caddy` is on the PATH, and is release 2.6 or later. Forks.
-bool has_new_caddy(std::span<char> command_line) {
+// Whether the program `caddy` on the PATH is older than 2.6; nullopt if it does not tell. Forks.
+std::optional<bool> has_old_caddy(std::span<char> command_line) {
   constexpr const char* kLine = R"sh(case $(caddy version 2>/dev/null) in
-    2.[0-5].* | v2.[0-5].*) false ;;
+    2.[0-5].* | v2.[0-5].*) exit 25 ;;
     [0-9]* | v[0-9]*) true ;;
     *) false
   esac)sh";
   auto probe = prepare_repeated({"/bin/sh", "-c", kLine}, command_line);
-  if (!probe) return false;
+  if (!probe) return std::nullopt;
   const CommandEnd end = run_once(*probe, {}, {}, BootClock::now() + std::chrono::seconds(10));
-  return end.started && end.wait_status == 0;
+  if (!end.started || (end.wait_status != 0 && WEXITSTATUS(end.wait_status) != 25)) return {};
+  return end.wait_status != 0;
 }
 
-// Caddy 2.5 refuses the file for later releases, while every release takes the file for 2.5.
-void choose_caddy_release(JobOptions& options, std::span<char> command_line,
-                          const WarningSink& tell) {
+// Caddy 2.5 refuses the file for later releases. With the file for 2.5, one bad GET can take all
+// instances out.
+Result<void> settle_caddy_values(JobOptions& options, std::span<char> command_line) {
   Values& values = options.renderer.values;
+  if (options.template_name == "caddy" && values["timeout"].empty()) {
+    return Error{Errc::invalid_argument,
+                 "the template caddy needs the longest time that an instance may take to answer, "
+                 "such as --set timeout=60s; with timeout=0, a request to a dead machine hangs"};
+  }
   if (const auto given = values.find("caddy_2_5"); given != values.end()) {
     if (given->second == "no") values.erase(given);
-    return;
+    return {};
   }
-  if (has_new_caddy(command_line)) return;
-  values.emplace("caddy_2_5", "yes");
-  // Cron would mail the line for every run.
-  std::error_code absent;
-  const bool is_routine =
-      options.renderer.once && std::filesystem::exists(options.file.path, absent);
-  if (options.renderer.quiet || is_routine) return;
-  tell(
-      "no Caddy 2.6 or later is on the PATH, so this file suits 2.5, and one bad GET can take all "
-      "instances out; if your Caddy is newer, add --set caddy_2_5=no");
+  const std::optional<bool> is_old = has_old_caddy(command_line);
+  if (!is_old) {
+    return Error{Errc::invalid_argument,
+                 "`caddy version` tells no release here; add --set caddy_2_5=no for Caddy 2.6 or "
+                 "later, or --set caddy_2_5=yes for an older one"};
+  }
+  if (*is_old) values.emplace("caddy_2_5", "yes");
+  return {};
 }
 
 // A template of keys alone does not read the registry, to which its user may have no right.
@@ -501,7 +506,7 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell) {
   const std::string& name = options.template_name;
   if (name.starts_with("caddy") && built_in_template(name)) {
-    choose_caddy_release(options, command_line, tell);
+    if (auto settled = settle_caddy_values(options, command_line); !settled) return settled.error();
   }
   const auto job = std::make_shared<RenderJob>(std::move(options), std::move(tell));
   const Result<Template> first_template = job->prepare(command_line);
