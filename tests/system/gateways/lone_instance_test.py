@@ -84,6 +84,11 @@ class Haproxy(LoneInstance):
 class Caddy(LoneInstance):
     program = CONDA / "caddy"
 
+    def setUp(self) -> None:
+        super().setUp()
+        self.need(self.program)
+        self.stand_in("caddy", f'exec {self.program} "$@"')
+
     def run_caddy(self, template: str) -> None:
         self.render(template)
         site = "" if template == "caddy" else f":{self.gateway} {{\nreverse_proxy /web/* {{\nimport upstreams-web\nlb_retries 20\n}}\n}}\n"

@@ -59,6 +59,10 @@ class ManualGateways(Rig):
         if words not in self.bridges:
             self.bridges[words] = self.conclave(*words)
 
+    def need(self, program: pathlib.Path) -> None:
+        if not program.exists():
+            self.skipTest(f"there is no {program}: see scripts/setup.sh")
+
     def first_file(self, template: str, path: str, *flags: str) -> None:
         self.do("render", template, path, "--service", "web", "--once", *flags)
 
@@ -111,6 +115,7 @@ class ManualGateways(Rig):
         return self.start_caddy("Caddyfile")
 
     def caddy_by_render(self) -> int:
+        self.need(CONDA / "caddy")
         self.first_file("caddy-upstreams", "etc/caddy/upstreams")
         port = self.start_caddy("etc/caddy/Caddyfile")
         self.stand_in("reload-caddy", "exec caddy reload --config etc/caddy/Caddyfile")
@@ -118,6 +123,7 @@ class ManualGateways(Rig):
         return port
 
     def caddy_by_whole_file(self) -> int:
+        self.need(CONDA / "caddy")
         port = self.port()
         self.do("render", "caddy", "whole", "--set", f"port={port},timeout=60s", "--once")
         (self.folder / "Caddyfile").write_text("{\nadmin off\ndefault_bind 127.0.0.1\n}\nimport whole\n")
