@@ -1,5 +1,6 @@
 // What `conclave render` does to files, in real processes.
 
+#include <algorithm>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
@@ -25,7 +26,8 @@ class RenderCommandTest : public test::CommandTest {
  protected:
   void put(const std::string& value) { EXPECT_EQ(run({"put", name_ + "/a", value}).status, 0); }
   Words words(const Words& more) const {
-    Words all{"render", file("template"), file("out"), "--prefix", name_ + "/", "--wait", "10ms"};
+    Words all{"render", file("template"), file("out"), "--prefix", name_ + "/"};
+    if (std::ranges::count(more, "--once") == 0) all.emplace_back("--wait=10ms");
     all.insert(all.end(), more.begin(), more.end());
     return all;
   }
@@ -79,17 +81,17 @@ TEST_F(RenderCommandTest, AnEmptyTemplateMakesAnEmptyFileButEmptiesNone) {
 TEST_F(RenderCommandTest, AFileWithTheNameOfABuiltInTemplateNeedsItsPath) {
   const auto render = [&](const std::string& operands) {
     const std::string line = "cd " + file("") + " && " CONCLAVE_COMMAND " --endpoints " +
-                             server_->endpoint() + " render --once " + operands;
+                             server_->endpoint() + " render " + operands;
     return status_of(processes_.emplace_back(Words{"/bin/sh", "-c", line}, file("said")));
   };
   std::ofstream(file("haproxy-backends")) << "mine";
-  EXPECT_NE(render("haproxy-backends out"), 0);
+  EXPECT_NE(render("haproxy-backends out --once"), 0);
   EXPECT_THAT(contents("said"), HasSubstr("write ./haproxy-backends for the file"));
-  EXPECT_EQ(render("./haproxy-backends out"), 0) << contents("said");
+  EXPECT_EQ(render("./haproxy-backends out --once"), 0) << contents("said");
   EXPECT_EQ(contents("out"), "mine");
   EXPECT_EQ(render("nginx-upstreams --show > nginx-upstreams"), 0) << contents("said");
   EXPECT_THAT(contents("nginx-upstreams"), HasSubstr("{{#services}}"));
-  EXPECT_EQ(render("haproxy-backends haproxy-backends"), 0) << contents("said");
+  EXPECT_EQ(render("haproxy-backends haproxy-backends --once"), 0) << contents("said");
   EXPECT_EQ(contents(".haproxy-backends.saved-1"), "mine");
 }
 
