@@ -121,6 +121,10 @@ void Change::count_begun(Holder& holder) {
   if (!is_current(holder)) return;
   holder.fresh = !snapshot_.record.begun;
   if (holder.fresh) ++tally_.begun;
+  // A backup from before a retry has the host as done, and counts it in the first wave. This
+  // attempt takes that place. admit() has already given the place up.
+  const bool is_counted = !admits_ && snapshot_.record.state == HostState::done;
+  if (is_counted && !tally_.past_first && tally_.first > 0) --tally_.first;
   if (holder.first_wave && !tally_.past_first) ++tally_.first;
 }
 

@@ -12,8 +12,10 @@
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/permit/acquire_machine.h"
+#include "conclave/rollout/rules/needs.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/rules/other_plans.h"
+#include "conclave/rollout/rules/service_groups.h"
 #include "conclave/rollout/status/status.h"
 #include "conclave/rollout/stored/change.h"
 
@@ -266,6 +268,36 @@ TEST_F(RareRolloutOrders, AWaiterThatMissedTheOutageLetsPermitsComeBackFirst) {
   EXPECT_EQ(snapshot().holders.size(), 1U);
 }
 
+TEST_F(RareRolloutOrders, AHostThatWasDoneInTheBackupCountsOnceInTheFirstWave) {
+  const RolloutPlan plan{.version = "1", .waves = {{1}, {100, true}}, .failure_budget = 9};
+  const RolloutRequest request{.id = "a", .machine = "a"};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  ASSERT_TRUE(runs(request));
+  const sim::ModelStore backup = store_;
+  ASSERT_TRUE(commit(made({.kind = Kind::retry, .host = "a"})));
+  ASSERT_TRUE(commit(admission(request)));
+  const Snapshot at_work = snapshot("a");
+  const SavedPermit permit{*at_work.own(), at_work.plan.value()};
+  const auto count_after_restore = [&](const std::function<void(Change&)>& write_back) {
+    store_ = backup;
+    const Snapshot restored = snapshot("a");
+    Change change(keys_, restored, kNowMs);
+    write_back(change);
+    EXPECT_TRUE(commit(change.txn()));
+    return snapshot().tally.first;
+  };
+  EXPECT_EQ(count_after_restore([&](Change& it) { it.record_late(permit.holder, {}); }), 1);
+  const RolloutResult failure{RolloutResult::Kind::failure};
+  EXPECT_EQ(count_after_restore([&](Change& it) { it.record_late(permit.holder, failure); }), 0);
+  EXPECT_EQ(count_after_restore([&](Change& it) { it.reinstate(permit); }), 1);
+
+  ASSERT_TRUE(finish("a", {RolloutResult::Kind::postponed}));
+  EXPECT_EQ(snapshot().tally.first, 0);
+  ASSERT_TRUE(commit(made({.kind = Kind::resume})));
+  ASSERT_TRUE(commit(admission(request)));
+  EXPECT_TRUE(snapshot("a").own()->first_wave);
+}
+
 TEST_F(RareRolloutOrders, ALateStartDoesNotPassALaterPlanThatWasDeleted) {
   const Txn late = made({.kind = Kind::start, .plan = {.version = "1"}});
   ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = {.version = "2"}})));
@@ -332,6 +364,42 @@ TEST_F(RareRolloutOrders, ACanaryThatTheServiceCannotSpareWaitsForTheOperator) {
   ASSERT_TRUE(commit(made({.kind = Kind::set, .plan = plan})));
   EXPECT_TRUE(runs({.id = "a", .drain_host = "a"}));
   EXPECT_TRUE(runs({.id = "c", .drain_host = "c"}));
+}
+
+TEST_F(RareRolloutOrders, AHostThatIsAwayGoesFirstOnlyWhileItCanBeSpared) {
+  const auto report = [this](const std::string& id, const std::string& status) {
+    return commit({.success = {Put{.key = registry::instance_key("web", id),
+                                   .value = "address=" + id + ":80\nstatus=" + status + "\n"}}});
+  };
+  ASSERT_TRUE(report("away", "up") && report("b", "down"));
+  RolloutPlan plan{.version = "1", .canaries = {"b", "c"}};
+  plan.keep_up = {{"web", 1}};
+  ASSERT_TRUE(commit(made({.kind = Kind::start, .plan = plan})));
+  AcquireMachine away("r", {.id = "away", .drain_host = "away"}, true, 1,
+                      AcquireMachine::Surveys::always);
+  machine::Clocks clocks{Instant(), kNowMs};
+  const auto let_it_wait = [&] {
+    for (int second = 0; second < 15; ++second) {
+      away.on_survey(
+          GroupSurvey{.own_drains = {{.host = "away", .rollout = "other", .service = "api"}}});
+      serve(away, clocks);
+      clocks.now += std::chrono::seconds(1);
+    }
+  };
+  away.start(clocks);
+  let_it_wait();
+  EXPECT_TRUE(snapshot().holders.empty());
+  EXPECT_TRUE(runs({.id = "b", .drain_host = "b"}));
+
+  // The other canary needs the host back, but the host has the only instance of web that is up.
+  const Snapshot now = snapshot("c");
+  const std::string need = Needs::read(keys_, now, {}).update(group_id("api")).value();
+  ASSERT_TRUE(commit({.success = {Put{.key = Keys::of(keys_.needs, "c"), .value = need}}}));
+  let_it_wait();
+  EXPECT_TRUE(snapshot().holders.empty());
+  ASSERT_TRUE(report("b", "up"));
+  let_it_wait();
+  EXPECT_NE(snapshot("away").own(), nullptr);
 }
 
 TEST_F(RareRolloutOrders, AnUpgradeDoesNotPassARebootThatComesMeanwhile) {
