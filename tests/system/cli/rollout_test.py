@@ -366,6 +366,14 @@ class OnConclaved(Fleet):
             self.ends(host)
         self.assertEqual((self.lines(), self.obstacles()), (["a v1", "c v1", "b v1"], []))
 
+    def test_a_command_that_outstays_its_revoked_permit_is_killed(self) -> None:
+        self.order("start", "--version", "v1")
+        host = self.host("a", f"trap 'echo told >> ran' TERM; {BLOCK}", "--kill-after", "2s")
+        self.until("its start", self.lines)
+        self.order("release", "a")
+        self.ends(host, 121)
+        self.assertEqual((self.lines(), self.hosts()), (["a v1", "told"], {"a": "failed"}))
+
     def test_a_new_version_while_a_host_runs_the_last(self) -> None:
         self.order("start", "--version", "v1")
         old = self.host("a", f"{BLOCK}; exit 3")

@@ -188,7 +188,10 @@ class RolloutPolicy {
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
         report(rollout::kWorkingActivity, "its command runs");
-        const HeldTurn turn = keep();
+        HeldTurn turn = keep();
+        // A package manager that is killed leaves the machine broken, so it may finish its step.
+        turn.grace_after_loss =
+            options_.supervisor.guard.kill_after.value_or(std::chrono::minutes(30));
         const std::jthread drain_keeper = keep_drain();
         const CommandEnd end = supervisor_.run_command(turn);
         const Outcome outcome = supervisor_.outcome_of(end, turn);

@@ -229,6 +229,10 @@ RunningCommand::RunningCommand(GuardedCommand& command, const HeldTurn& turn, Du
 
 void RunningCommand::poll() {
   end_ = command_.poll_end();
+  if (end_ && lost_at_ && turn_.grace_after_loss > Duration(0) && end_->signal == SIGTERM) {
+    end_->cause = EndCause::lost;
+    end_->signal = 0;
+  }
   if (end_ && asked_to_end_ != 0) end_->signal = asked_to_end_;
 }
 
@@ -242,7 +246,12 @@ void RunningCommand::pass_signal(int signal) {
 void RunningCommand::follow_turn() {
   if (!turn_.lost.stop_requested()) {
     command_.extend(turn_.valid_until());
-  } else if (!std::exchange(is_killed_, true)) {
+  } else if (!lost_at_) {
+    lost_at_ = BootClock::now();
+    if (turn_.grace_after_loss > Duration(0)) command_.pass_signal(SIGTERM);
+  }
+  if (lost_at_ && BootClock::now() - *lost_at_ >= turn_.grace_after_loss &&
+      !std::exchange(is_killed_, true)) {
     command_.end_now();
   }
   if (turn_.asked_back.stop_requested() && !std::exchange(is_terminated_, true)) {
@@ -259,7 +268,7 @@ CommandEnd Supervisor::run_command(const HeldTurn& turn) {
     while (const std::optional<int> signal = next_signal()) run.pass_signal(*signal);
     if (const std::optional<CommandEnd>& end = run.end()) return *end;
     run.follow_turn();
-    sleep(extend_interval_for(options_.ttl), {command.fd(), run.is_killed() ? -1 : lost.fd()});
+    sleep(extend_interval_for(options_.ttl), {command.fd(), run.has_seen_loss() ? -1 : lost.fd()});
   }
 }
 

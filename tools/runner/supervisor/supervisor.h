@@ -64,6 +64,9 @@ struct HeldTurn {
   std::stop_token lost{};        // COMMAND is killed at once
   std::stop_token asked_back{};  // COMMAND is terminated, for a hand-over
   Variables environment{};       // for COMMAND
+  // If not 0, a loss first sends COMMAND's process group SIGTERM, and the kill comes this much
+  // later. That suits only a turn that guards no data.
+  Duration grace_after_loss{0};
 };
 
 // One run of COMMAND under a turn. Both must outlive this object. No call blocks.
@@ -80,13 +83,14 @@ class RunningCommand {
   void pass_signal(int signal);
   // Tells the guardian of a renewal, a loss or a hand-over.
   void follow_turn();
-  bool is_killed() const { return is_killed_; }
+  bool has_seen_loss() const { return lost_at_.has_value(); }
 
  private:
   GuardedCommand& command_;
   const HeldTurn& turn_;
   std::optional<CommandEnd> end_;
   int asked_to_end_ = 0;  // by this signal
+  std::optional<Instant> lost_at_;
   bool is_killed_ = false;
   bool is_terminated_ = false;
 };
