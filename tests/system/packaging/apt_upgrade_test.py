@@ -130,6 +130,51 @@ class AptUpgrade(Rig):
         self.succeed(UPGRADE)
         self.assertEqual(self.installed(), ["app 1", "image 2", "kernel 2"])
 
+    def test_it_removes_a_package_only_if_that_is_allowed(self) -> None:
+        self.publish("library", 1)
+        self.succeed(UPGRADE, "library")
+        self.publish("library", 2, "Breaks: app\n")
+        for words in ("library",), ("library", "--autoremove"):
+            self.assertEqual(self.start(*self.host, UPGRADE, *words).wait(), 100, self.recent())
+            self.assertIn("add the argument --remove", self.recent())
+            self.assertEqual(self.installed(), ["app 1", "library 1"])
+        self.succeed(UPGRADE, "library", "--remove", "--purge")
+        self.assertEqual(self.installed(), ["library 2"])
+
+    def test_autoremove_removes_what_is_unused(self) -> None:
+        self.publish("library", 1)
+        self.publish("app", 2, "Depends: library\n")
+        self.succeed(UPGRADE)
+        self.publish("app", 3)
+        self.succeed(UPGRADE, "--autoremove", "--purge")
+        self.assertEqual(self.installed(), ["app 3"])
+
+    def test_it_installs_a_phased_update_that_is_not_offered_to_this_machine(self) -> None:
+        with open(self.folder / "apt.conf", "a") as settings:
+            settings.write(f'Dir::Bin::ischroot "/bin/false"; APT::Machine-ID "{"1" * 32}";\n')
+        self.publish("app", 2, "Phased-Update-Percentage: 0\n")
+        self.succeed(UPGRADE)
+        self.assertEqual(self.installed(), ["app 2"])
+
+    def test_it_ends_although_a_daemon_keeps_its_standard_error(self) -> None:
+        (self.folder / "slow").touch()
+        self.addCleanup((self.folder / "slow").unlink, missing_ok=True)
+        with open(self.folder / "apt.conf", "a") as settings:
+            settings.write('DPkg::Post-Invoke { "(cd $HOME; while [ -e slow ]; do sleep 0.05; done; touch ended) > /dev/null &"; };\n')
+        self.publish("app", 2)
+        self.assertEqual(self.start(*self.host, UPGRADE).wait(60), 0, self.recent())
+        (self.folder / "slow").unlink()
+        self.until("the daemon's end", (self.folder / "ended").exists)
+
+    def test_it_waits_for_a_dpkg_that_names_the_holder_of_its_lock(self) -> None:
+        dpkg = self.folder / "bin/dpkg"
+        dpkg.parent.mkdir()
+        dpkg.write_text('#!/bin/sh\nrm "$0"\n'
+                        'echo "dpkg: error: dpkg frontend lock was locked by /usr/bin/apt process with pid 7" >&2\nexit 2\n')
+        dpkg.chmod(0o755)
+        self.succeed(f"PATH={dpkg.parent}:/usr/bin:/bin", UPGRADE)
+        self.assertIn("waiting for that lock", (self.folder / "log").read_text())
+
     def test_arguments_choose_a_version_and_go_back(self) -> None:
         for version in 2, 3:
             self.publish("app", version)
@@ -193,3 +238,16 @@ class AptUpgrade(Rig):
         self.assertEqual(self.installed(), ["app 2"], self.recent())
         self.succeed(*run)
         self.assertIn("1 of 1 done", self.output("rollout", "status", "upgrades"))
+
+    def test_skipping_the_host_lets_dpkg_finish(self) -> None:
+        self.publish("app", 2, postinst=f"{SLOW}; sleep 2")
+        self.start_store(BIN / "conclaved")
+        self.do("rollout", "start", "upgrades", "--version", "2", "--fleet", "1")
+        host = self.start_until_slow_script(BIN / "conclave", "--endpoints", self.endpoints, "rollout", "run", "upgrades",
+                                            "--id", "a", "--state-dir", "state", "--", UPGRADE)
+        self.do("rollout", "skip", "upgrades", "a")
+        with self.assertRaises(subprocess.TimeoutExpired):
+            host.wait(3)
+        (self.folder / "slow").unlink()
+        self.assertEqual(host.wait(), 121, self.recent())
+        self.assertEqual(self.installed(), ["app 2"], self.recent())
