@@ -87,6 +87,7 @@ class OnConclaved(Rig):
             other = f"127.0.0.1:{self.port()} --listen-metrics" if path == "/health" else ""
             self.conclave(*words(command, f"--listen {other} 127.0.0.1:{port}"))
             self.until(command, lambda asked=(port, path, body), text=text: text in self.answer(*asked))
+        self.root("put", "+svc/web/spare/instance", "address=10.0.0.8:80")
         self.do(*words("rollout start upgrades", "--version 2 --fleet 2 --keep-up web=1"))
         self.assertEqual(logins, {})
         self.assertNotRegex((self.folder / "log").read_text(), "(?m)^conclave.*permission denied")
@@ -121,7 +122,7 @@ class OnConclaved(Rig):
 
     def test_a_wrong_line_grants_nothing(self) -> None:
         self.user_for()
-        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "lock 'x\\", "fleetlock"):
+        for line in ("", "lock", "lock ''", "lock +elect", "elect +svc", "elect db --register", "lok x", "auth disable", "lock 'x\\"):
             self.assertEqual(self.conclave("--user=root:secret", "role", "grant-permission", "u1", "--for", "lock good", "--for", line).wait(), 123, line)
         self.assertNotIn("good", self.root("role", "get", "u1"))
 

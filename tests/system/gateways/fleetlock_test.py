@@ -43,7 +43,7 @@ class OnConclaved(Rig):
         return self.ask(host, group, "/v1/steady-state")
 
     def test_the_protocol(self) -> None:
-        self.serve("--long-poll", "0")
+        self.serve("--long-poll", "0", "--groups", "default,versioned,typo")
         self.assertEqual([self.back("a"), self.ask("a"), self.ask("a"), self.back("A"), self.ask("A"), self.back("a"),
                           self.back("a"), self.ask("A")], [OK, OK, OK, OK, (423, "full"), OK, OK, OK])
         self.do("rollout", "pause", "default")
@@ -64,9 +64,10 @@ class OnConclaved(Rig):
         wrong = self.conclave("fleetlock", "--listen", "127.0.0.1:0", "--groups", "default,db_servers")
         self.assertEqual(wrong.wait(60), 123)
         self.assertIn("db_servers", self.recent())
-        self.serve("--long-poll", "1s", "--groups", "default")
+        self.serve("--long-poll", "1s")
         self.do("rollout", "start", "other")
-        self.assertEqual(self.ask("a", "other"), (400, "unknown_group"))
+        self.assertEqual([self.ask("a", "other"), self.back("a", "other")], [(400, "unknown_group")] * 2)
+        self.until("the log", lambda: "the group other is not in --groups" in self.recent())
         self.do("rollout", "set", "default", "--limit", 3, "--zone-limit", 1)
         east, west = "/zone/east/v1/pre-reboot", "/zone/west/v1/pre-reboot"
         self.assertEqual([self.ask("a", path=east), self.ask("b", path=east), self.ask("b", path=west), self.back("b")],
@@ -127,6 +128,8 @@ class OnConclaved(Rig):
         self.serve("--long-poll", "0")
         self.assertEqual([self.ask("a"), self.ask("b"), self.ask("c"), self.back("c")],
                          [OK, (423, "zone_full"), (409, "not_listed"), OK])
+        for name in "xy":
+            self.do("put", f"+svc/web/{name}/instance", f"address={name}:80")
         self.do("rollout", "set", "default", "--keep-up", "web=1")
         self.assertEqual([self.ask("a"), self.back("a"), self.ask("b")], [OK, OK, (409, "no_drain_host")])
         self.until("the log", lambda: "c (127.0.0.1) is refused" in self.recent() and "--keep-up none" in self.recent())

@@ -184,9 +184,10 @@ class Bridge {
     Result<Call, http::Response> call = read_call(request);
     if (!call) return reply.send(std::move(call).error());
     const auto& groups = options_.groups;
-    if (!groups.empty() && std::ranges::find(groups, call->group) == groups.end()) {
-      return reply.send(
-          error_response(400, "unknown_group", "the group " + call->group + " is not in --groups"));
+    if (std::ranges::find(groups, call->group) == groups.end()) {
+      const std::string why = "the group " + call->group + " is not in --groups";
+      options_.log.warn(call->host() + " is refused: " + why);
+      return reply.send(error_response(400, "unknown_group", why));
     }
     std::stop_source over;
     std::stop_source poll_over;

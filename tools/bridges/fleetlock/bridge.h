@@ -16,7 +16,7 @@ namespace conclave::fleetlock {
 inline constexpr std::chrono::seconds kLongPollMax(20);
 
 struct ServeOptions {
-  std::vector<std::string> groups{};  // that are served; empty: all
+  std::vector<std::string> groups{};  // that are served
   Duration long_poll = kLongPollMax;
   http::ServerOptions listener{};
   http::OperatorLog log{};  // is informed of each permit that is given or given back

@@ -17,9 +17,7 @@ Result<fleetlock::ServeOptions> fleetlock_flags(const Arguments& arguments) {
   if (options.long_poll > fleetlock::kLongPollMax) {
     return usage_error("--long-poll is 20s at most: clients give up soon after");
   }
-  if (arguments.has(kGroupsFlag) && options.groups.empty()) {
-    return usage_error("--groups names no group");
-  }
+  if (options.groups.empty()) return usage_error("--groups names no group");
   const auto wrong = std::ranges::find_if_not(options.groups, fleetlock::is_group);
   if (wrong != options.groups.end()) {
     return usage_error("no client can name the group " + go_quoted(*wrong) +
@@ -39,7 +37,8 @@ int run_fleetlock(const Arguments& arguments) {
 constexpr Flag kFleetLockFlags[] = {
     listen_row("127.0.0.1:3333"),
     {kGroupsFlag,
-     {.help = "groups to serve, separated by commas (default: all rollouts that have no version)",
+     {.fallback = "default",
+      .help = "groups to serve, separated by commas",
       .recipe = &kRolloutRecipe}},
     {kLongPollFlag,
      {.fallback = "20s", .help = "how long a request waits for a free permit, from 0 to 20s"}},

@@ -218,10 +218,7 @@ Result<std::vector<Right>> rights_of_line(const std::string& line, std::string k
     return usage_error("no rights are known for it; name a command such as 'lock deploy'");
   Needs needs{*command};
   row->collect(needs);
-  if (needs.lacks_name) {
-    return usage_error(row->verb == "fleetlock" ? "it needs --groups"
-                                                : "it needs the name of what it works on");
-  }
+  if (needs.lacks_name) return usage_error("it needs the name of what it works on");
   // The keys of the lock "+elect" would be those of all elections.
   const auto is_foreign = [](const Right& right) { return right.key.starts_with('+'); };
   if (((row->verb == "lock" || row->verb == "unlock") &&
