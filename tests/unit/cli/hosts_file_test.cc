@@ -49,16 +49,10 @@ TEST(HostsFile, SaysWhatItAssumed) {
            {"web1\nweb2\nweb1\n", "line 3: 'web1' is also in line 1, and counts once"},
            {"Our hosts\n\nhost\nweb1\nweb2\n", "line 1: this line is above the header"},
            {"server\nweb1\nweb2\n", "line 1: 'server' is read as a header"},
-           {"host,owner\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
-           {"NAME  STATUS  AGE\nweb1  Ready   3d\nweb2  Ready   4d\n",
-            "line 1: no column is named zone"},
            {"host,zone\nweb1,a\nweb2,\n", "line 3: 'web2' has no zone, or shares a merged cell"},
            {"host,zone\nweb1,a\nweb2,n/a\n", "line 3: 'n/a' is read as the name of a zone"},
            {"web1 rack-1\nweb2 Rack-1\n",
             "line 2: 'Rack-1' is read as the zone 'rack-1' of line 1"},
-           {"host,rack\nweb1,a\nweb2,a\n",
-            "line 1: no column is named zone, so the hosts have no zones; for --zone-limit to "
-            "count 'rack'"},
            {"web1 switch=3\nweb2 switch=3\n",
             "line 1: 'switch=3' looks like a variable, but is read as a zone"},
            {"computer,site\nweb2,b\n", "line 1: 'computer' is read as a host"},
@@ -98,9 +92,30 @@ TEST(HostsFile, ReadsAnInventoryAndTheSpellingsOfAZone) {
             "a/rack-1 b/rack-1 c/rack-1 d/rack-10 e/1-11 f/11-1");
 }
 
+TEST(HostsFile, ReadsAnInventorysCommentsAndKeepsItsVariablesWhole) {
+  for (const char* bytes :
+       {"; our web servers\nweb1 zone=a\nweb2 zone=b\n",
+        ";;; hosts ;;;\nweb1 zone=a\n  ;web3 zone=c\nweb2 zone=b\n; old; do not use\n",
+        "web1 zone=a note=\"old box\"\nweb2 note='a \"host\" # 2'\tzone=\"b\" # new\n",
+        "web1 zone=a roles=web,host\nweb2 roles=db,server,zone zone=b run=x;y\n",
+        "web1 note=\"a \\\" b\" zone=a\r\nweb2 zone=b args='-o A=b' ports=[1,2]\r\n",
+        ";host;zone\n;web1;a\n;web2;b\n", "web1,zone=a,os=x\nweb2, zone=b, os=x\n"}) {
+    EXPECT_EQ(hosts_read_from(bytes), "web1/a web2/b") << bytes;
+  }
+  EXPECT_EQ(hosts_read_from("web1\nweb2 note='old\nweb3 note='\n"),
+            "line 2: a quote is not closed");
+}
+
 TEST(HostsFile, DoubtsZonesThatMayMeanSomethingElse) {
   for (const auto& [bytes, doubt] : std::vector<std::pair<std::string, std::string>>{
            {"host,zone\na,r1\nb,\nc,r2\nd,\n", "line 3: 'b' has no zone, or shares a merged cell"},
+           {"host,owner\nweb1,a\nweb2,b\n", "line 1: no column is named zone"},
+           {"NAME  STATUS  AGE\nweb1  Ready   3d\nweb2  Ready   4d\n",
+            "line 1: no column is named zone"},
+           {"host,rack\nweb1,a\nweb2,a\n",
+            "line 1: no column is named zone, so the hosts have no zones; for --zone-limit to "
+            "count 'rack'"},
+           {"a w\nb x\nc y\nd z\n", "line 1: 'w' is read as a zone, but no two hosts share one"},
            {"host,zone\na,r1\nb,ditto\n", "line 3: 'ditto' may stand for the zone above"},
            {"HOST NOTE ZONE\na    old  r1\nb         r1\n", "line 3: this line has fewer columns"},
            {"a ansible_port=22 group=x\nb group=x\n", "line 1: 'group=x' is ignored"},
@@ -121,7 +136,7 @@ TEST(HostsFile, DoubtsZonesThatMayMeanSomethingElse) {
 // Release 0.3.0 read each of these as it is meant.
 TEST(HostsFile, AcceptsZonesThatOnlyResembleAMistake) {
   for (const auto& [bytes, hosts] : std::vector<std::pair<std::string, std::string>>{
-           {"host,site\na,berlin\nb,berlin\n", "a/ b/"},
+           {"host,site,zone\na,berlin,\nb,berlin,\n", "a/ b/"},
            {"host,zone\na,r1\nb,r2\nc,\nd,\n", "a/r1 b/r2 c/ d/"},
            {"a r1\nb\nc r2\nd\n", "a/r1 b/ c/r2 d/"},
            {"HOST NOTE ZONE\na    old  r1\nb    new\n", "a/r1 b/"},

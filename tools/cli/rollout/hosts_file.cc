@@ -80,6 +80,37 @@ std::optional<std::string> take_quoted_cell(std::string_view& text) {
   return std::nullopt;
 }
 
+// Returns the size of the inventory's variable that begins `text`, such as note="old box" or
+// roles=web,cache. It is 0 if there is none, and nothing if a quote is not closed.
+std::optional<std::size_t> inventory_variable_size(std::string_view text) {
+  std::size_t at = text.find_first_of("=,;\t \n");
+  if (at == std::string_view::npos || text[at] != '=') return 0;
+  char quote = '\0';
+  for (; at < text.size() && text[at] != '\n'; ++at) {
+    const char c = text[at];
+    if (quote == '\0' && (c == ' ' || c == '\t')) break;
+    if (c == '\\' && quote != '\'' && at + 1 < text.size() && text[at + 1] != '\n') {
+      ++at;
+    } else if (c == '"' || c == '\'') {
+      if (quote == '\0' || quote == c) quote = quote == c ? '\0' : c;
+    }
+  }
+  return quote == '\0' ? std::optional(at) : std::nullopt;
+}
+
+// An inventory's comment may begin with a semicolon. But ";host;zone" is a row of a table whose
+// first column is empty.
+bool begins_inventory_comment(std::string_view text) {
+  if (!text.starts_with(';')) return false;
+  std::string_view line = take_until(text, '\n');
+  int cells = 0;
+  while (!line.empty()) {
+    const std::string_view cell = take_until(line, ';');
+    if (!cell.empty() && !cell.starts_with(' ')) ++cells;
+  }
+  return cells < 2;
+}
+
 // Removes one row from the start of `text`, and returns its cells without the empty ones at its
 // end. A quoted cell may span lines. Returns nothing if a quote is not closed.
 std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayout& layout) {
@@ -89,8 +120,18 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
     while (text.starts_with(' ') || (is_list && text.starts_with('\t'))) text.remove_prefix(1);
   };
   HostCells cells;
+  bool follows_blank = false;
   for (skip_blanks(); !text.empty() && text.front() != '\n'; skip_blanks()) {
     if (text.front() == '#' && (is_list || cells.empty())) break;
+    if (cells.empty() && layout.separators != ";" && begins_inventory_comment(text)) break;
+    const std::optional<std::size_t> variable =
+        is_list && follows_blank ? inventory_variable_size(text) : 0;
+    if (!variable) return std::nullopt;
+    if (*variable > 0) {
+      cells.emplace_back(text.substr(0, *variable));
+      text.remove_prefix(*variable);
+      continue;
+    }
     std::optional<std::string> cell = text.front() == '"' ? take_quoted_cell(text) : "";
     if (!cell) return std::nullopt;
     std::string_view plain = text.substr(0, text.find_first_of(ends));
@@ -102,7 +143,8 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
     if (comment != std::string_view::npos) break;
     text.remove_prefix(plain.size());
     skip_blanks();
-    if (text.substr(0, 1).find_first_of(layout.separators) == 0) text.remove_prefix(1);
+    follows_blank = text.substr(0, 1).find_first_of(layout.separators) != 0;
+    if (!follows_blank) text.remove_prefix(1);
   }
   take_until(text, '\n');
   while (!cells.empty() && cells.back().empty()) cells.pop_back();
@@ -172,7 +214,10 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
     const HostCells words = take_hosts_row(copy, {}).value_or(HostCells{"\""});
     if (words.empty() || line.starts_with("sep=")) continue;
     const bool at_top = titles.empty() && first_name_line == 0;
-    Result<std::optional<HostsLayout>> header = as_hosts_header(line, number, at_top);
+    // A variable such as roles=db,host must not pass for a heading.
+    const bool has_variable = words.size() > 1 && words[1].find('=') != std::string::npos;
+    Result<std::optional<HostsLayout>> header =
+        as_hosts_header(has_variable ? "" : line, number, at_top);
     if (!header) return header.error();
     std::optional<HostsLayout>& layout = *header;
     if (layout && first_name_line != 0) {
@@ -356,16 +401,18 @@ Result<void> check_unnamed_zones(HostsFile& file, const std::vector<std::size_t>
 }
 
 // A column such as "site" may be no zone at all, and the hosts may name their own with --zone.
-void warn_of_hosts_header(const HostsLayout& layout, std::vector<std::string>& warnings) {
+void warn_of_hosts_header(const HostsLayout& layout, HostsFile& file) {
   if (layout.header.size() > 1 && !layout.zone_column) {
     std::string text = "no column is named zone, so the hosts have no zones";
     if (const auto vague = columns_headed(layout.header, kVagueZoneHeadings); !vague.empty()) {
       text += "; for --zone-limit to count " + shown_cell(layout.header[vague[0]]) +
               ", rename that column to zone";
     }
-    warnings.push_back(at_hosts_line(layout.header_line, text));
+    file.doubt_about_zones =
+        at_hosts_line(layout.header_line,
+                      text + "; if the hosts give their own --zone, add an empty column zone");
   } else if (layout.header.size() == 1 && columns_headed(layout.header, kHostHeadings).empty()) {
-    warnings.push_back(at_hosts_line(
+    file.warnings.push_back(at_hosts_line(
         layout.header_line, shown_cell(layout.header[0]) + " is read as a header, not as a host"));
   }
 }
@@ -406,7 +453,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   HostsFile file;
   const Result<HostsLayout> layout = take_hosts_header(text, file.warnings);
   if (!layout) return layout.error();
-  warn_of_hosts_header(*layout, file.warnings);
+  warn_of_hosts_header(*layout, file);
 
   int doubts = 0;
   ZoneColumn zone_column{.has_heading = !layout->header.empty()};

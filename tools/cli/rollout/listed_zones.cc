@@ -170,8 +170,8 @@ void check_unnamed_column(HostsFile& file, const std::vector<std::size_t>& lines
     file.doubt_about_zones = about_zone(lines.front(), file.hosts.front().id,
                                         "looks like a number of the line, not a host" + advice);
   } else if (zones.size() >= kHostsForPattern) {
-    file.warnings.push_back(about_zone(lines.front(), file.hosts.front().zone,
-                                       "is read as a zone, but no two hosts share one" + advice));
+    file.doubt_about_zones = about_zone(lines.front(), file.hosts.front().zone,
+                                        "is read as a zone, but no two hosts share one" + advice);
   }
 }
 
