@@ -59,7 +59,7 @@ Command start_first_release(bool drains) {
   return conclave_command(words);
 }
 
-// The new plan keeps the canary, the waves and the other safeguards of the stopped one.
+// The new plan keeps the canary, the waves and the other safeguards of the previous one.
 Command start_better_release() {
   return conclave_command(start_words(kGoodRelease));
 }

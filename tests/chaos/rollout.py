@@ -97,9 +97,8 @@ class Rollout:
     def store_plan(self) -> None:
         rows = "".join(f"{host.name},{self.zone(host)}\n" for host in self.hosts)
         (self.site.workstation.folder / "root/hosts.csv").write_text("host,zone\n" + rows)
-        limits = "--limit 50%" if self.has_no_zones() else "--limit 4 --zone-limit 1"
-        if self.canary:
-            limits += f" --canary {self.canary.name}"
+        limits = "--limit 50% --zone-limit none" if self.has_no_zones() else "--limit 4 --zone-limit 1"
+        limits += f" --canary {self.canary.name if self.canary else 'none'}"
         self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
                               f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
 

@@ -1,7 +1,6 @@
 #include "conclave/rollout/orders/keep_up_advice.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -43,22 +42,18 @@ void KeepUpAdvice::add_other_plan(const RolloutPlan& plan) {
 }
 
 std::string KeepUpAdvice::text(const std::string& name, const RolloutPlan& plan) const {
-  // The minimums of other plans come first, and then the services with the fewest machines.
-  std::set<std::tuple<bool, std::size_t, std::string>> lacking;
+  std::vector<RolloutPlan::KeepUp> lacking;
   for (const auto& [service, known] : services_) {
-    // A service's only machine would wait for ever.
-    if (known.machines.size() < (known.kept > 0 ? 1U : 2U)) continue;
+    if (known.kept == 0 || known.machines.empty()) continue;
     if (std::ranges::count(plan.keep_up, service, &RolloutPlan::KeepUp::service) > 0) continue;
-    lacking.emplace(known.kept == 0, known.machines.size(), service);
+    lacking.push_back({service, known.kept});
   }
   if (lacking.empty() || plan.keep_up.size() >= kMostKeptServices) return "";
-  std::string text = "this plan has no minimum for " + std::get<2>(*lacking.begin());
+  std::string text = "this plan has no minimum for " + lacking.front().service;
   if (lacking.size() > 1) text += " and " + std::to_string(lacking.size() - 1) + " more";
   text += ", so a host may start while other instances are down; ";
   auto terms = plan.keep_up;
-  for (const auto& [is_new, machines, service] : lacking) {
-    terms.push_back({service, is_new ? 1 : services_.at(service).kept});
-  }
+  terms.insert(terms.end(), lacking.begin(), lacking.end());
   return text + how_to_set(name, std::move(terms));
 }
 

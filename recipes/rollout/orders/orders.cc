@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/rollout/orders/plan_change.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/rollout/stored/change.h"
 #include "conclave/session/key_part.h"
@@ -109,13 +110,16 @@ Result<void> retire_host(const Keys& keys, const Snapshot& snapshot, RolloutOrde
                                     keys.postponements, keys.successes, keys.check_ins}) {
     change.erase(Keys::of(prefix, snapshot.id));
   }
-  if (order.reason.empty()) order.reason = "retired";
+  order.reason = std::string(kRetiredReason) + (order.reason.empty() ? "" : ": ") + order.reason;
   if (snapshot.plan.value().terms.is_standing()) {
     if (const Holder* own = snapshot.own()) change.free_permit(*own, RolloutHost::State::due, "");
     change.erase(Keys::of(keys.records, snapshot.id));
     return {};
   }
   if (snapshot.record.state != RolloutHost::State::done) return skip_host(snapshot, order, change);
+  Record record = snapshot.record;
+  record.reason = order.reason;
+  change.write(snapshot.id, record);
   change.waive_recheck();
   return {};
 }

@@ -1,5 +1,7 @@
 #include "conclave/rollout/orders/plan_change.h"
 
+#include <string>
+
 #include "conclave/rollout/plan/time_zones.h"
 
 namespace conclave::rollout {
@@ -9,35 +11,34 @@ RolloutPlan PlanChange::applied_to(RolloutPlan plan) const {
   return plan;
 }
 
-// Settings are inherited if failures stopped the previous version. Starting a version clears those
-// failures. So if the operator repeats the same `rollout start`, use the answer that the first
-// command stored, to produce the same plan again.
-bool PlanChange::inherits_from(const RolloutTerms& stored) const {
-  const std::string version = named().version;
-  if (resets_ || version.empty() || stored.plan.is_standing()) return false;
-  return version == stored.plan.version ? stored.inherited : stored.stopped;
-}
-
-// `rollout set` changes only the settings on its command line. `rollout start` resets all others,
-// but keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour. If
-// failures stopped the previous version, it also keeps safety settings such as canaries and waves,
-// because hosts that are still waiting would otherwise get the new version without that protection.
+// `rollout set` changes only the settings on its command line. `rollout start` keeps the safeguards
+// too, because waiting hosts would otherwise get the new version without that protection. Even
+// --reset keeps the maintenance windows and blackouts, so that hosts do not upgrade at any hour.
 Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
                                            const RolloutTerms& stored) const {
   const bool starts = kind == RolloutOrder::Kind::start;
   RolloutPlan plan = stored.plan;
-  if (starts && inherits_from(stored)) {
+  const RolloutPlan own = named();
+  if (starts && !resets_) {
     // These three settings are not inherited, because their defaults are the safest values.
     plan.limit = RolloutPlan().limit;
     plan.ignore_groups = false;
     plan.failure_budget = RolloutPlan().failure_budget;
+    plan.version = own.version;
+    if (own.fleet != 0) plan.hosts.clear();
+    if (own.is_standing()) {
+      plan.waves.clear();
+      plan.canaries.clear();
+    }
   } else if (starts) {
     plan = {.windows = stored.plan.windows, .blackouts = stored.plan.blackouts};
   }
   plan = applied_to(std::move(plan));
-  const RolloutPlan own = named();
   if (starts && plan.deadline.count() == 0) plan.release_overdue = own.release_overdue;
-  if (starts && plan.wave_sizes().empty()) plan.recheck = own.recheck;
+  if (starts && plan.wave_sizes().empty()) {
+    plan.recheck = own.recheck;
+    plan.soak = own.soak;
+  }
   if (!plan.hosts.empty()) plan.fleet = std::ssize(plan.hosts);
   if (own.fleet != 0 && own.fleet != plan.fleet) {
     return Error{Errc::invalid_argument,
@@ -49,11 +50,16 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }
+  const bool is_one_wave = plan.waves.size() == 1 && plan.waves.front() == Share{100, true};
+  if (is_one_wave && (own.soak.count() != 0 || own.recheck)) {
+    return Error{Errc::invalid_argument,
+                 "--soak and --recheck lie between waves, but --waves 100% is a single wave: "
+                 "begin with a smaller one, as in --waves 1,100%"};
+  }
   return plan;
 }
 
-Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
-                                                 RolloutOrder::Kind kind) const {
+Result<void> PlanChange::commit(const Rollout& rollout, RolloutOrder::Kind kind) const {
   constexpr int kMostTries = 20;
   const bool starts = kind == RolloutOrder::Kind::start;
   const bool names_times = !named().windows.empty() || !named().blackouts.empty();
@@ -63,43 +69,22 @@ Result<PlanChange::Committed> PlanChange::commit(const Rollout& rollout,
     if (!stored) return stored.error();
     const Result<RolloutPlan> plan = plan_after(kind, *stored);
     if (!plan) return plan.error();
-    const bool inherited = starts && inherits_from(*stored);
+    const bool inherited = starts && !resets_ && stored->revision != 0;
+    const bool replaces_list = names_hosts_ || (starts && named().fleet != 0);
     const Result<void> done = rollout.order({.kind = kind,
                                              .plan = *plan,
-                                             .force = names_hosts_,
+                                             .force = replaces_list,
                                              .if_revision = stored->revision,
                                              .inherited = inherited,
                                              .local_zone = names_times ? local_zone_name() : ""});
-    if (done) return Committed{stored->plan, *plan, inherited};
+    if (done) return {};
     Error error = done.error();
-    if (inherited && error.code == Errc::invalid_argument) {
-      error.message +=
-          " (settings are inherited from the stopped version; change them, or add --reset)";
+    // Windows stay even after --reset, so the time at which they are checked does not matter here.
+    if (inherited && error.code == Errc::invalid_argument && named().check(/*now_ms=*/0)) {
+      error.message += " (settings are inherited from the last plan; change them, or add --reset)";
     }
     if (error.code != Errc::mismatch || tries == kMostTries) return error;
   }
-}
-
-std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after) {
-  const auto safeguards = [](const RolloutPlan& plan) {
-    std::vector<std::string> flags;
-    for (const auto& [flag, is_set] :
-         {std::pair("--canary", !plan.canaries.empty()), std::pair("--waves", !plan.waves.empty()),
-          std::pair("--soak", plan.soak.count() != 0 && !plan.wave_sizes().empty()),
-          std::pair("--recheck", plan.recheck),
-          std::pair("--zone-limit", plan.zone_limit.has_value()),
-          std::pair("--deadline", plan.deadline.count() != 0),
-          std::pair("--hosts", !plan.hosts.empty()), std::pair("--window", !plan.windows.empty()),
-          std::pair("--blackout", !plan.blackouts.empty())}) {
-      if (is_set) flags.emplace_back(flag);
-    }
-    for (const RolloutPlan::KeepUp& term : plan.keep_up)
-      flags.push_back("--keep-up " + term.service);
-    return flags;
-  };
-  std::vector<std::string> lost = safeguards(before);
-  for (const std::string& kept : safeguards(after)) std::erase(lost, kept);
-  return lost;
 }
 
 }  // namespace conclave::rollout

@@ -1,7 +1,7 @@
 #pragma once
 
 #include <functional>
-#include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -9,6 +9,10 @@
 #include "conclave/rollout/rollout.h"
 
 namespace conclave::rollout {
+
+// The reason in a retired host's result begins with this word. A new version must not inherit such
+// a host as its canary.
+inline constexpr std::string_view kRetiredReason = "retired";
 
 // The settings that an operator has given on the command line of `rollout start` or `rollout set`.
 class PlanChange {
@@ -21,24 +25,17 @@ class PlanChange {
   }
   bool empty() const { return edits_.empty(); }
 
-  // Stops `rollout start` from copying safety settings from the plan of a failed version.
+  // Stops `rollout start` from copying safety settings from the stored plan.
   void reset() { resets_ = true; }
 
-  // Whether `start` copies safety settings, such as canaries and waves, from the plan `stored`.
-  bool inherits_from(const RolloutTerms& stored) const;
   // Returns the plan that results from a `start` or `set`. Errors: invalid_argument.
   Result<RolloutPlan> plan_after(RolloutOrder::Kind kind, const RolloutTerms& stored) const;
   // Returns a plan with the settings passed to set(), and with the defaults for all others.
   RolloutPlan named() const { return applied_to({}); }
 
-  struct Committed {
-    RolloutPlan before{};  // Empty if the rollout did not exist.
-    RolloutPlan after{};
-    bool inherited = false;
-  };
   // Stores the result of plan_after(), and retries if another operator changes the plan meanwhile.
   // Blocks, and returns the errors of Rollout::order().
-  Result<Committed> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
+  Result<void> commit(const Rollout& rollout, RolloutOrder::Kind kind) const;
 
  private:
   RolloutPlan applied_to(RolloutPlan plan) const;
@@ -47,8 +44,5 @@ class PlanChange {
   bool resets_ = false;
   bool names_hosts_ = false;  // The operator has given a host list, even an empty one.
 };
-
-// Returns the command-line flags, such as "--soak", of the safety settings that `after` has lost.
-std::vector<std::string> lost_safeguards(const RolloutPlan& before, const RolloutPlan& after);
 
 }  // namespace conclave::rollout

@@ -71,6 +71,13 @@ class Cloud(Rig):
         self.assertEqual(self.turn(machine, "true", "--timeout", 0).wait(120), 120, self.recent())
         self.assertIn(why, log.read_bytes()[before:].decode())
 
+    def keep_up(self, instances: int) -> None:
+        """A minimum is refused unless the service has an instance to spare at that time."""
+        for number in range(instances + 1):
+            self.do("put", f"+svc/web/spare{number}/instance", "address=192.0.2.1:80\nstatus=down")
+        self.do("rollout", "set", "up", "--keep-up", f"web={instances}")
+        self.do("del", "--prefix", "+svc/web/spare")
+
     def seen_in_turn(self, machine: int, command: str, *flags: object) -> list[str]:
         line = f"{CONCLAVE} --endpoints {self.endpoints} {command} > seen"
         self.assertEqual(self.turn(machine, line, *flags).wait(120), 0, self.recent())
@@ -148,7 +155,7 @@ class Instances(Cloud):
     def test_an_upgrade_may_replace_a_container(self) -> None:
         old = self.container(1, "172.17.0.2:80", "--id", "old", "--ttl", 2)
         self.until("the instance", self.served)
-        self.do("rollout", "set", "up", "--keep-up", "web=1")
+        self.keep_up(1)
         self.is_refused(1, "only 0 instances would stay up")
         self.register(2, "10.0.2.2:80")
         upgrade = self.turn(1, "touch began; until test -e go; do sleep 0.1; done")
@@ -180,7 +187,7 @@ class Instances(Cloud):
 
     def test_a_machine_that_watches_several_others_drains_none_of_them(self) -> None:
         self.register(1, "10.0.1.2:80", "10.0.1.8:90", "10.0.1.9:90", flags=("--", "sleep", "infinity"))
-        self.do("rollout", "set", "up", "--keep-up", "web=2")
+        self.keep_up(2)
         self.assertEqual(self.seen_in_turn(1, "discover web -w addr"), ["10.0.1.8:90", "10.0.1.9:90"])
         self.assertIn("(and 1 more) is not drained", self.recent())
 
@@ -220,7 +227,7 @@ class Instances(Cloud):
         self.is_refused(2, "the service web cannot spare this host while h1 holds a permit")
 
     def test_keep_up_counts_an_alias_and_a_forwarded_address(self) -> None:
-        self.do("rollout", "set", "up", "--keep-up", "web=1")
+        self.keep_up(1)
         self.listen(1, 1)
         self.listen(2, 2)
         self.register(1, "one.example:1", "203.0.113.1:1")

@@ -129,6 +129,7 @@ class Outcomes(Candidates):
         if socket.gethostname().startswith("localhost"):
             self.skipTest("this machine has no name")
         self.do("put", "+svc/web/own/instance", f"address={socket.gethostname()}:80")
+        self.do("put", "+svc/web/other/instance", "address=127.0.0.1:80\nstatus=down")
         self.order("set", "--keep-up", "web=1")
         self.ends(self.host("a", NOTE, "--drain", "--timeout", 0), 120)
         self.do("put", "+svc/web/other/instance", "address=127.0.0.1:80")
@@ -149,6 +150,8 @@ class Reports(Candidates):
         self.assertEqual((self.hosts(), [each["host"] for each in self.state()["successes"]]), ({}, ["b", "a"]))
 
     def test_wait_names_a_hold_and_a_refusal(self) -> None:
+        for name in "xy":
+            self.do("put", f"+svc/web/{name}/instance", f"address={name}:80")
         self.order("start", "--version", "v1", "--fleet", 2, "--keep-up", "web=1")
         self.order("hold", "a")
         self.ends(self.host("b"), 1)

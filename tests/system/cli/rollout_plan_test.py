@@ -18,27 +18,69 @@ class OnConclaved(Fleet):
     def announce(self, host: str, status: str = "up") -> None:
         self.do("put", f"+svc/web/{host}/instance", f"address={host}:80\nstatus={status}\n")
 
-    def test_a_better_version_keeps_the_safeguards_of_a_stopped_one(self) -> None:
-        terms = "wave 1 of 2 (1,100%); canaries a; soak 1h\n  limit 1"
-        self.order("start", "--version", "v1", "--canary", "a", "--waves", "1,100%", "--soak", "1h", "--deadline", "1h")
-        self.ends(self.host("a", "exit 3"), 3)
+    def test_the_next_version_keeps_the_safeguards(self) -> None:
+        for host in "abc":
+            self.announce(host)
+        self.order("start", "--version", "v1", "--canary", "a", "--waves", "1,100%", "--soak", "1h", "--deadline", "1h",
+                   "--keep-up", "web=2", "--hosts", self.file("a\nb\nc\n"))
+        plan = self.state()["plan"]
         for _ in range(2):
             shown = self.order("start", "--version", "v2")
-            self.assertIn(terms, shown)
-            self.assertNotIn("warning", shown)
-        self.ends(self.host("a", "exit 3"), 3)
-        shown = self.order("start", "--version", "v3", "--reset", "--deadline", "2h")
-        self.assertEqual([flag for flag in ("canary", "waves", "soak", "deadline") if f"had --{flag}," in shown],
-                         ["canary", "waves", "soak"])
-        self.assertIn("warning: the former plan had --deadline", self.order("start", "--version", "v4"))
+            self.assertIn("wave 1 of 2 (1,100%); canaries a; soak 1h\n  limit 1", shown)
+            self.assertNotIn("conclave:", shown)
+            self.assertEqual(self.state()["plan"], plan)
+        self.order("start", "--version", "v3", "--fleet", 5, "--keep-up", "none")
+        self.assertEqual(self.state()["plan"], plan | {"fleet": 5, "listed": 0, "keep_up": []})
+        shown = self.order("start", "--version", "v4", "--reset", "--deadline", "2h")
+        self.assertEqual(shown, "up v4: 0 done\n  limit 1; failures 0 of 1; deadline 2h\n")
+
+    def test_a_retired_canary_is_not_inherited(self) -> None:
+        for version, is_done, reason in ("v1", True, ()), ("v2", False, ("--reason", "its disk")):
+            self.order("start", "--version", version, "--canary", "a")
+            if is_done:
+                self.ends(self.host("a"))
+            self.order("retire", "a", *reason)
+            self.assertIn("the canary a is retired", self.order("start", "--version", "next", status=123))
+            self.assertEqual(self.state()["version"], version)
+        self.order("start", "--version", "v3", "--canary", "b")
+        self.order("skip", "b")
+        self.assertIn("canaries b", self.order("start", "--version", "v4"))
+
+    def test_a_safeguard_that_cannot_work_is_refused_and_changes_nothing(self) -> None:
+        self.announce("a")
+        self.announce("b", "down")
+        self.order("start", "--version", "v1", "--canary", "a1,b1", "--hosts", self.file("a1\nb1\nc\n"))
+        self.ends(self.host("a1"))
+        (self.folder / "others").write_text("a1\nc\n")
+        (self.folder / "racks").write_text("host,rack\na1,x\nb1,x\n")
+        before = self.state()["revision"]
+        for line, cause in {"start --version v2 --canary a": "the canary a is not in the list of hosts; the nearest name is a1",
+                            f"start --version v2 --hosts {self.folder}/others": "the canary b1 is not in the list",
+                            f"set --hosts {self.folder}/others": "the canary b1 is not in the list",
+                            f"set --hosts {self.folder}/racks --zone-limit 1": "rename that column to zone",
+                            "start --version v2 --keep-up wbe=1": "wbe=1 names a service without instances",
+                            "set --keep-up web=2": "web=2 leaves no instance to spare (2 known)",
+                            "start --version v2 --waves 100% --soak 1h": "a single wave",
+                            "set --recheck": "done already", "hold b": "the nearest name is b1", "skip b": "the nearest name is b1"}.items():
+            self.assertIn(cause, self.order(*line.split(), status=123))
+        self.assertEqual(self.state()["revision"], before)
+        self.order("set", "--hosts", self.file("b1\nc\n"), "--keep-up", "web=1")
+
+    def test_a_minimum_is_accepted_while_an_instance_is_missing(self) -> None:
+        for host in "abc":
+            self.announce(host)
+        self.do("del", "+svc/web/c/instance")
+        self.order("start", "--version", "v1", "--keep-up", "web=2")
+        self.do("compaction", self.state()["revision"])
+        self.order("start", "--version", "v2", "--keep-up", "web=2")
+        self.order("set", "--keep-up", "web=3", status=123)
 
     def test_a_list_of_ten_thousand_hosts(self) -> None:
         names = [f"web-{number}.frontend.production.eu-central.datacenter.example" for number in range(10_000)]
         rows = "".join(f"{name};rack-{number % 40}\r\n" for number, name in enumerate(names))
-        shown = self.order("start", "--version", "v1", "--hosts", self.file("\ufeffhost;zone\r\n" + rows),
-                           "--limit", "1%", "--canary", "web-7")
-        self.assertIn(f"web-7 is not in the list of hosts; the nearest name is {names[7]}", shown)
-        self.assertIn(f"the nearest name is {names[7]}", self.order("skip", "web-7"))
+        start = "start", "--version", "v1", "--hosts", self.file("\ufeffhost;zone\r\n" + rows), "--limit", "1%"
+        self.assertIn(f"web-7 is not in the list of hosts; the nearest name is {names[7]}", self.order(*start, "--canary", "web-7", status=123))
+        self.order(*start)
         self.ends(self.host(names[41]))
         self.ends(self.host("stranger"), 1)
         self.assertIn("stranger is not in the list", self.recent())
@@ -51,12 +93,11 @@ class OnConclaved(Fleet):
         self.assertIn("2 of 2 done", self.order("wait"))
         self.assertEqual([host["zone"] for host in self.state()["hosts"] if host["id"] == names[41]], ["rack-1"])
 
-    def test_keep_up_warns_refuses_and_explains(self) -> None:
-        for host in "ab":
-            self.announce(host)
+    def test_keep_up_refuses_and_explains(self) -> None:
+        for host, status in ("a", "up"), ("b", "up"), ("c", "down"):
+            self.announce(host, status)
         self.assertIn("SERVICE=N", self.order("start", "--keep-up", "web", status=123))
-        shown = self.order("start", "--version", "v1", "--keep-up", "web=2", "--keep-up", "wbe=1")
-        self.assertRegex(shown, "web=2 leaves no instance to spare.*\n.*wbe=1.*check the name")
+        shown = self.order("start", "--version", "v1", "--keep-up", "web=2")
         self.assertIn("nobody is admitted: keep-up web=2: only 1 instance would stay up", shown)
         self.ends(self.host("a"), 1)
         self.assertIn("--drain-host", self.recent())

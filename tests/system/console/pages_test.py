@@ -235,7 +235,7 @@ class Pages(Acting):
 
     def test_a_rollout_names_silent_hosts_and_the_service_that_it_keeps_up(self) -> None:
         (self.folder / "hosts").write_text("web-1\nweb-2\n")
-        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80")})
+        self.put_all({"+svc/web/a/instance": fields(address="10.0.0.1:80"), "+svc/web/b/instance": fields(address="10.0.0.2:80", status="down")})
         self.do("rollout", "start", "os", "--version", 1, "--hosts", "hosts", "--keep-up", "web=1")
         self.visit("rollout?name=os")
         self.sees("web-1 and 1 more have never asked")

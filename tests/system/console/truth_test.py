@@ -55,6 +55,7 @@ class Roles(StatusRig):
         self.until("a store", lambda: self.conclave(*self.root, "get", "x").wait() == 0)
         lines = ["user add root:secret", "lock deploy --detach --ttl 600", "semaphore backups --set-limit 1",
                  "semaphore backups --freeze", "once report --every 1h -- true",
+                 *(f"put +svc/web/{name}/instance address={name}:80" for name in "abc"),
                  "rollout start os --version 1 --fleet 3 --keep-up web=2", "rollout start other"]
         for name, grants in ROLES.items():
             lines += [f"user add {name}:secret", f"role add {name}", f"user grant-role {name} {name}"]

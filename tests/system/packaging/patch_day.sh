@@ -59,8 +59,8 @@ has_version conclave 99
 
 echo "$SECONDS s: the standing plan"
 conclave setup client web-1 "$(rights_in reboots.md)"
-# The page's window is closed on most days.
-on 100 ". ~/conclave-ca/admin.env; $(example reboots.md 'rollout start reboots' | sed 's/ --window.*//')"
+# The page's window is closed on most days, and this site has no service to keep up.
+on 100 ". ~/conclave-ca/admin.env; $(example reboots.md 'rollout start reboots' | sed 's/ --keep-up.*//')"
 on 7 'systemctl enable --now conclave-reboot.timer; touch /run/reboot-required; systemctl start --no-block apt-daily-upgrade'
 eventually is_down
 boot 7 web-1

@@ -128,8 +128,8 @@ TEST(KeepUpAdviceTest, KeepsThePlansFlagsAndTakesOtherPlansMinimums) {
   }
   advice.add_other_plan({.keep_up = {{"web", 2}, {"misspelled", 1}}});
   const std::string text = advice.text("r", {.keep_up = {{"own", 2}}});
-  EXPECT_TRUE(text.ends_with("set r --keep-up own=2 --keep-up web=2 --keep-up api=1")) << text;
-  EXPECT_EQ(advice.text("r", {.keep_up = {{"own", 2}, {"web", 2}, {"api", 1}}}), "");
+  EXPECT_TRUE(text.ends_with("set r --keep-up own=2 --keep-up web=2")) << text;
+  EXPECT_EQ(advice.text("r", {.keep_up = {{"own", 2}, {"web", 2}}}), "");
 }
 
 TEST(KeepUpAdviceTest, FitsIntoAPlanWithAThousandServices) {
@@ -137,6 +137,7 @@ TEST(KeepUpAdviceTest, FitsIntoAPlanWithAThousandServices) {
   for (int i = 0; i < 1000; ++i) {
     for (const char* host : {"a", "b"})
       advice.add_registry_key(instance_at(std::to_string(i), host));
+    advice.add_other_plan({.keep_up = {{std::to_string(i), 1}}});
   }
   const std::string text = advice.text("r", {});
   EXPECT_EQ(std::ranges::count(text, '='), 10);

@@ -594,36 +594,58 @@ TEST_F(RolloutTest, AFullStoreTakesADeletion) {
   EXPECT_TRUE(Rollout::names(store).value().empty());
 }
 
-TEST_F(RolloutTest, TheCommandKeepsTheSafeguardsOfAStoppedVersion) {
-  const RolloutPlan bad{.version = "bad",
-                        .fleet = 10,
-                        .limit = {2},
-                        .zone_limit = Share{1},
-                        .waves = {{1}, {50, true}},
-                        .canaries = {"a"},
-                        .soak = 1h,
-                        .deadline = 1h,
-                        .release_overdue = true,
-                        .recheck = true};
-  const auto stop = [&] {
-    start(bad);
-    rollout.finish(ask("a").permit.value(), {RolloutResult::Kind::failure}).value();
+TEST_F(RolloutTest, TheNextPlanKeepsTheSafeguardsUnlessTheyAreDropped) {
+  const RolloutPlan first{.version = "1",
+                          .fleet = 2,
+                          .limit = {2},
+                          .zone_limit = Share{1},
+                          .waves = {{1}, {100, true}},
+                          .canaries = {"a"},
+                          .soak = 1h,
+                          .failure_budget = 2,
+                          .deadline = 1h,
+                          .release_overdue = true,
+                          .keep_up = {{"web", 2}},
+                          .recheck = true,
+                          .hosts = {{"a"}, {"b"}},
+                          .ignore_groups = true};
+  rollout::PlanChange next;
+  const auto started = [&] {
+    next.commit(rollout, Order::start).value();
+    return rollout.terms().value().plan;
   };
-  rollout::PlanChange better;
-  better.set(&RolloutPlan::version, "better");
-  better.set(&RolloutPlan::deadline, 0ms);
-  stop();
-  const auto kept = better.commit(rollout, Order::start).value();
-  EXPECT_EQ(rollout::lost_safeguards(kept.before, kept.after),
-            std::vector<std::string>{"--deadline"});
-  EXPECT_EQ(better.commit(rollout, Order::start).value().after, kept.after);
+  RolloutPlan expected = first;
+  expected.version = "2";
+  expected.limit = {1};
+  expected.failure_budget = 1;
+  expected.ignore_groups = false;
+  next.set(&RolloutPlan::version, "2");
+  start(first);
+  EXPECT_EQ(started(), expected);
+  EXPECT_EQ(started(), expected) << "the same command can be repeated";
+  order(Order::abort);
+  EXPECT_EQ(started(), expected);
 
-  start(bad);
-  EXPECT_EQ(better.commit(rollout, Order::start).value().after, RolloutPlan{.version = "better"});
-  stop();
-  better.reset();
-  const auto dropped = better.commit(rollout, Order::start).value();
-  EXPECT_EQ(rollout::lost_safeguards(dropped.before, dropped.after).size(), 6U);
+  next.set(&RolloutPlan::fleet, 5);
+  next.set(&RolloutPlan::deadline, 0ms);
+  expected.fleet = 5;
+  expected.hosts.clear();
+  expected.deadline = 0ms;
+  expected.release_overdue = false;
+  start(first);
+  EXPECT_EQ(started(), expected);
+  EXPECT_NE(ask("x").refusal.reason, Reason::not_listed);
+
+  next.reset();
+  start(first);
+  EXPECT_EQ(started(), (RolloutPlan{.version = "2", .fleet = 5}));
+
+  next = {};
+  start(first);
+  order(Order::abort);
+  const RolloutPlan standing = started();
+  EXPECT_TRUE(standing.is_standing());
+  EXPECT_EQ(standing.keep_up, first.keep_up);
 }
 
 TEST(RolloutWindows, FollowBothChangesOfTheClocks) {

@@ -58,8 +58,7 @@ inline constexpr Flag kRolloutPlanFlags[] = {
 
 inline constexpr BooleanFlag kResetFlag{"reset"};
 inline constexpr Flag kResetFlags[] = {
-    {kResetFlag,
-     {.help = "do not inherit the safeguards of a version that failures have stopped"}}};
+    {kResetFlag, {.help = "do not inherit the safeguards of the previous plan"}}};
 inline constexpr auto kRolloutStartFlags = concatenated(kRolloutPlanFlags, kResetFlags);
 
 // `set` accepts these two flags so that one list of flags serves both `start` and `set`.

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "conclave/base/text/display.h"
@@ -12,10 +13,12 @@
 #include "conclave/cli/rollout/rollout_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/recipe_rights.h"
+#include "conclave/registry/entries.h"
 #include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/orders/orders.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rollout.h"
+#include "conclave/rollout/status/kept_services.h"
 #include "conclave/rollout/summary.h"
 #include "conclave/session/paged_read.h"
 #include "conclave/session/store_calls.h"
@@ -58,48 +61,81 @@ void warn_operator(const std::string& text) {
   say("warning: " + printable(text));
 }
 
-void warn_unless_listed(const RolloutPlan& plan, const std::string& id) {
-  if (plan.hosts.empty() || std::ranges::count(plan.hosts, id, &RolloutPlan::Host::id) > 0) return;
+// Empty if the plan has no list of hosts, or lists this one.
+std::string why_unlisted(const RolloutPlan& plan, const std::string& id) {
+  if (plan.hosts.empty() || std::ranges::count(plan.hosts, id, &RolloutPlan::Host::id) > 0)
+    return "";
   // A name with its domain is nearer to the one without than any other.
   const auto distance = [&id](const RolloutPlan::Host& host) {
     const bool is_same = host.id.starts_with(id + ".") || id.starts_with(host.id + ".");
     return is_same ? std::size_t{0} : edit_distance(id, host.id);
   };
   const auto nearest = std::ranges::min_element(plan.hosts, {}, distance);
-  warn_operator(id + " is not in the list of hosts; the nearest name is " + nearest->id);
+  return printable(id + " is not in the list of hosts; the nearest name is " + nearest->id);
 }
 
-void warn_of_change(const rollout::PlanChange::Committed& change, const RolloutPlan& named) {
-  const auto& [before, after, inherited] = change;
-  if (before.version != after.version) {
-    if (inherited) {
-      say(printable("failures had stopped " + before.version + ", so " + after.version +
-                    " inherits its safeguards; a start with --reset inherits none"));
-    }
-    for (const std::string& flag : rollout::lost_safeguards(before, after)) {
-      warn_operator("the former plan had " + flag + ", and this one does not");
-    }
+// Every other host would wait for ever for a canary that cannot run.
+Result<void> check_canaries_can_run(const RolloutState& before, const RolloutPlan& plan,
+                                    bool are_named) {
+  const bool is_new = before.plan.version != plan.version;
+  if (!is_new && before.plan.hosts == plan.hosts) return {};
+  for (const std::string& canary : plan.canaries) {
+    const auto found = std::ranges::find(before.hosts, canary, &RolloutHost::id);
+    const RolloutHost host = found == before.hosts.end() ? RolloutHost() : *found;
+    const bool has_passed =
+        host.state == RolloutHost::State::done || host.state == RolloutHost::State::skipped;
+    if (has_passed && !is_new) continue;
+    std::string why = why_unlisted(plan, canary);
+    if (has_passed && !are_named && host.note.starts_with(rollout::kRetiredReason))
+      why = printable(canary) + " is retired";
+    if (why.empty()) continue;
+    return usage_error("the canary " + why +
+                       (is_new ? "; name another with --canary, or give --canary none"
+                               : "; list the canary, or skip it first"));
   }
-  if (before.version == after.version && !before.recheck && after.recheck) {
-    warn_operator("hosts that are done already will not be rechecked");
-  }
-  if (!named.canaries.empty() || !named.hosts.empty()) {
-    for (const std::string& canary : after.canaries) warn_unless_listed(after, canary);
-  }
-  if (named.windows.empty() && named.blackouts.empty()) return;
-  std::ranges::for_each(rollout::Windows::warnings(after.windows, after.blackouts), warn_operator);
+  return {};
 }
 
-void warn_of_few_instances(const RolloutState& state) {
-  for (std::size_t i = 0; i < state.instances_up.size(); ++i) {
-    const auto& [service, instances] = state.plan.keep_up.at(i);
-    const std::int64_t up = state.instances_up[i];
-    if (instances < up) continue;
-    warn_operator("--keep-up " + service + "=" + std::to_string(instances) +
-                  " leaves no instance to spare (" + std::to_string(up) + " up)" +
-                  (up == 0 ? "; check the name of the service"
-                           : ", so the hosts that serve " + service + " must wait"));
+// A minimum for an unknown service protects nothing, and one without a spare instance admits no
+// host of the service. Instances that are down or were lost lately count, because they can return.
+Result<void> check_minimums(Store& store, const RolloutPlan& before, const RolloutPlan& named) {
+  const auto services = rollout::read_kept_services(store, named.keep_up);
+  if (!services) return services.error();
+  const auto is_instance = [](const KeyValue& kv) {
+    const auto name = registry::parse_key(kv.key);
+    return name && name->kind == registry::EntryName::Kind::instance;
+  };
+  for (const auto& [term, keys] : services->readable) {
+    std::int64_t count =
+        std::ranges::count_if(std::get<GetResult>(keys.results.at(0)).kvs, is_instance);
+    count +=
+        std::ssize(rollout::find_lost_instances(store, term.service, term.instances + 1 - count));
+    // A bad version may have removed instances, and the plan that repairs them must still start.
+    const auto old = std::ranges::find(before.keep_up, term.service, &RolloutPlan::KeepUp::service);
+    const bool was_kept = old != before.keep_up.end() && old->instances >= term.instances;
+    if (count > (was_kept ? 0 : term.instances)) continue;
+    return usage_error(printable(
+        "--keep-up " + term.service + "=" + std::to_string(term.instances) +
+        (count == 0 ? " names a service without instances; check the name, or register them first"
+                    : " leaves no instance to spare (" + std::to_string(count) +
+                          " known); lower the number, or register more instances first")));
   }
+  return {};
+}
+
+// Refuses a safeguard that cannot work as it was typed.
+Result<void> check_safeguards(Store& store, const RolloutState& before, const OrderFlags& flags) {
+  const Result<RolloutPlan> plan = flags.settings.plan_after(flags.order.kind, {before.plan});
+  if (!plan) return plan.error();
+  const RolloutPlan named = flags.settings.named();
+  if (plan->zone_limit && !flags.remarks.doubt.empty()) return usage_error(flags.remarks.doubt);
+  if (plan->version == before.plan.version && plan->recheck && !before.plan.recheck &&
+      before.done > 0) {
+    return usage_error(
+        "--recheck cannot cover the hosts that are done already; give it with the next version");
+  }
+  const Result<void> good = check_canaries_can_run(before, *plan, !named.canaries.empty());
+  return good ? check_minimums(store, before.plan, named) : good;
 }
 
 // Rollouts that this user may not list are passed over.
@@ -132,23 +168,30 @@ void advise_keep_up(Client& client, const RolloutState& state) {
   }
 }
 
-// The limit may also come from the stored plan.
-bool will_limit_zones(const Rollout& rollout, const OrderFlags& flags) {
-  const Result<RolloutTerms> stored = rollout.terms();
-  const Result<RolloutPlan> plan =
-      stored ? flags.settings.plan_after(flags.order.kind, *stored) : flags.settings.named();
-  return plan && plan->zone_limit;
-}
-
-Result<void> give_order(const Rollout& rollout, const OrderFlags& flags) {
-  if (!rollout::has_plan(flags.order)) return rollout.order(flags.order);
-  const std::string& doubt = flags.remarks.doubt;
-  if (!doubt.empty() && will_limit_zones(rollout, flags)) return usage_error(doubt);
-  const auto change = flags.settings.commit(rollout, flags.order.kind);
-  if (!change) return change.error();
+Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& flags) {
+  const RolloutOrder& order = flags.order;
+  const bool spares_host = order.kind == OrderKind::hold || order.kind == OrderKind::skip;
+  if (!spares_host && !rollout::has_plan(order)) return rollout.order(order);
+  Result<RolloutState> before = rollout.status();
+  if (!before && order.kind == OrderKind::start && before.error().code == Errc::not_found)
+    before = RolloutState{};
+  if (!before) return before.error();
+  if (spares_host) {
+    // With a mistyped name, the host that was meant would upgrade.
+    const bool is_known = std::ranges::count(before->hosts, order.host, &RolloutHost::id) > 0 ||
+                          std::ranges::count(before->plan.canaries, order.host) > 0;
+    const std::string why = is_known ? "" : why_unlisted(before->plan, order.host);
+    return why.empty() ? rollout.order(order) : usage_error(why);
+  }
+  Result<void> done = check_safeguards(store, *before, flags);
+  if (done) done = flags.settings.commit(rollout, order.kind);
+  if (!done) return done;
   std::ranges::for_each(flags.remarks.warnings, warn_operator);
-  if (!doubt.empty()) warn_operator(doubt);
-  warn_of_change(*change, flags.settings.named());
+  if (!flags.remarks.doubt.empty()) warn_operator(flags.remarks.doubt);
+  const RolloutPlan named = flags.settings.named();
+  if (named.windows.empty() && named.blackouts.empty()) return {};
+  const RolloutPlan after = flags.settings.plan_after(order.kind, {before->plan}).value();
+  std::ranges::for_each(rollout::Windows::warnings(after.windows, after.blackouts), warn_operator);
   return {};
 }
 
@@ -159,20 +202,20 @@ int run_order(const Arguments& arguments, OrderKind kind) {
   auto client = connect(arguments);
   if (!client) return fail(client.error());
   const Rollout rollout(*client, arguments.operands.front());
-  if (const Result<void> done = give_order(rollout, *flags); !done) {
+  if (const Result<void> done = give_order(*client, rollout, *flags); !done) {
     return fail(with_needed_rights(arguments, done.error()));
   }
   if (order.kind == OrderKind::erase) return 0;
   // Stops are independent, so the operator is shown those that remain. The order stands anyway.
   Result<RolloutState> state = rollout.status();
   if (!state) return 0;
-  if (rollout::has_plan(order)) warn_of_few_instances(*state);
   if (order.kind == OrderKind::start ||
       (order.kind == OrderKind::set && arguments.has(kKeepUpFlag) && !state->plan.keep_up.empty()))
     advise_keep_up(*client, *state);
-  if (order.kind == OrderKind::hold || order.kind == OrderKind::skip ||
-      order.kind == OrderKind::retire)
-    warn_unless_listed(state->plan, order.host);
+  if (order.kind == OrderKind::retire) {
+    if (const std::string why = why_unlisted(state->plan, order.host); !why.empty())
+      warn_operator(why);
+  }
   if (flags->json) return print(rollout_json(*state).line());
   std::erase_if(state->hosts, [&](const RolloutHost& host) { return host.id != order.host; });
   state->successes.clear();
@@ -223,7 +266,7 @@ constexpr Flag kRolloutReasonFlags[] = {
 constexpr Flag kRolloutDeleteFlags[] = {
     {kOrderForceFlag,
      {.help = "delete the rollout even if it is damaged or hosts hold permits; the upgrades that "
-              "are running on those hosts are killed"}},
+              "are running on those hosts are terminated"}},
 };
 
 constexpr std::string_view kRolloutStartDetails =
@@ -232,13 +275,12 @@ constexpr std::string_view kRolloutStartDetails =
     "admits a host each time that the host asks.\n"
     "\n"
     "A new --version starts with no host done and no failure counted. Permits, holds, "
-    "windows, blackouts and a pause carry over from the previous version. Every other setting "
-    "that you do not give returns to its default. You get a warning if this drops a "
-    "safeguard, such as a canary.\n"
+    "windows, blackouts and a pause carry over from the previous version.\n"
     "\n"
-    "If failures stopped the previous version, the new version also inherits --canary, "
-    "--waves, --soak, --recheck, --zone-limit, --deadline, --keep-up, --hosts and --fleet. "
-    "Give one of these flags to change its value, or add --reset to inherit none of them.\n"
+    "The new plan also inherits --canary, --waves, --soak, --recheck, --zone-limit, --deadline, "
+    "--on-overdue, --keep-up, --hosts and --fleet. Give a flag to change its value, the value "
+    "none to drop it (0 for a time), or --reset to inherit none of them. A new --fleet replaces "
+    "the list of --hosts. --limit, --failure-budget and --ignore-groups return to their defaults.\n"
     "\n"
     "It is safe to repeat the same start command. If the rollout was aborted, the repeated "
     "command lets it continue. To switch from a plan with a version to a standing plan, run "
@@ -248,13 +290,14 @@ constexpr std::string_view kRolloutStartDetails =
     "the first wave stops the rollout. With --recheck, each host of a wave must pass its "
     "--until check again after the soak. Otherwise that host has failed.\n"
     "\n"
-    "With --keep-up, every host must run with --drain or --drain-host. A host is admitted only if "
+    "With --keep-up, a host is admitted only if "
     "enough instances are up on other hosts that hold no permit of any plan. The rule does not "
     "apply to a host whose own instances of SERVICE are all down, so an upgrade can repair that "
     "host.\n"
     "\n"
     "The file of --hosts has one host on each line, with an optional zone after it. It may "
-    "also be a CSV file whose header has the columns host and zone. If you give zones, and the "
+    "also be an Ansible inventory without groups, or a CSV file whose header has the columns host "
+    "and zone. If you give zones, and the "
     "file has an IP address or only one host, it must begin with the header host,zone. A # begins "
     "a comment. A zone in the file replaces the host's own --zone.\n"
     "\n"
@@ -276,8 +319,9 @@ constexpr std::string_view kRolloutResumeDetails =
     "backup may be older than a failure. Check that the version is good before you resume.";
 
 constexpr std::string_view kRolloutSkipDetails =
-    "If the host holds a permit, it loses the permit, and its upgrade is terminated. If the "
-    "host is already done, the next wave no longer waits for its recheck.";
+    "If the host holds a permit, it loses the permit. Its COMMAND gets SIGTERM, and SIGKILL after "
+    "30 minutes or after its --kill-after. If the host is already done, the next wave no longer "
+    "waits for its recheck.";
 
 template <OrderKind kKind>
 constexpr Verb order_row(std::string_view name, std::string_view operands, std::string_view summary,
