@@ -68,10 +68,11 @@ Command rollout_command(const std::string& verb) {
   return conclave_command("rollout " + verb + " " + kRollout);
 }
 
+// All hosts share this machine, so only an instance's address may say whose it is.
 Command register_server(const Host& host, const std::string& address) {
   return conclave_command(std::string("register ") + api_gateway::kService + " " + address +
                           " --id " + host.name + " --ttl 3s --check tcp://" + address +
-                          " --check-interval 250ms");
+                          " --check-interval 250ms --meta external=true");
 }
 
 Command wait_for_first_server() {
@@ -79,13 +80,14 @@ Command wait_for_first_server() {
           api_gateway::kService};
 }
 
+// The check asks the server itself, and ten more seconds for each host would triple the demo.
 Command take_part(const Host& host, const std::string& address, const std::filesystem::path& disk,
                   bool drains) {
-  Command command =
-      conclave_command(std::string("rollout run ") + kRollout + " --id " + host.name + " --zone " +
-                       host.rack + (drains ? " --drain-time 2s --drain-host " + host.ip : ""));
-  command.insert(command.end(),
-                 {"--state-dir", disk.string(), "--until", "os_upgrade check " + address, "--"});
+  Command command = conclave_command(
+      std::string("rollout run ") + kRollout + " --id " + host.name + " --zone " + host.rack +
+      (drains ? " --drain-time 2s --drain-host " + host.ip : " --drain=false"));
+  command.insert(command.end(), {"--state-dir", disk.string(), "--settle", "0", "--until",
+                                 "os_upgrade check " + address, "--"});
   return with_upgrade_script(command, host, disk);
 }
 

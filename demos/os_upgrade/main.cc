@@ -24,7 +24,7 @@ constexpr char kUsage[] =
     "                 program)\n"
     "  --nginx PATH   the gateway (default: the nginx that `make demo` has unpacked,\n"
     "                 or an installed one; without either, no requests are sent)\n"
-    "  --no-drain     leave out --drain-host and --keep-up, to see requests fail\n"
+    "  --no-drain     use --drain=false and no --keep-up, to see requests fail\n"
     "  --rogue        one host ignores the limits, to see that this does not pass\n"
     "\n"
     "Exit status: 0 all went well; 1 a step did not come about, or a promise was\n"

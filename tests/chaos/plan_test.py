@@ -142,6 +142,6 @@ class PackagedUnits(unittest.TestCase):
     def test_the_packaged_services_drain_without_an_address_and_need_no_control_groups(self):
         units = packaged_units(Release(TREE, TREE), "--ttl 8", 12)
         for unit in units.values():
-            self.assertRegex(unit.line, "exec conclave rollout run (upgrades|reboots) .*--drain ")
-            self.assertNotRegex(unit.line, r"--drain-host|\*/cgroup")
+            self.assertRegex(unit.line, "exec conclave rollout run (upgrades|reboots) ")
+            self.assertNotRegex(unit.line, r"--drain-host|--drain=false|\*/cgroup")
         self.assertIn("systemctl start --no-block conclave-reboot-done", units["conclave-reboot"].line)

@@ -7,6 +7,7 @@ from .manual import Manual, Release
 from .packaged_units import unit_of, variables_in
 
 UPGRADES, REBOOTS = "upgrades", "reboots"
+STAY_S = 10  # for which a host waits after its instances are back
 MARK = "/var/lib/out-of-service/upgrading"
 # While the first of these files exists, an upgrade fails and leaves the second. A good upgrade removes that.
 BREAKS, BROKEN = "/var/lib/upgrade-breaks", "/var/lib/out-of-service/broken"
@@ -100,13 +101,13 @@ class Rollout:
         limits = "--limit 50% --zone-limit none" if self.has_no_zones() else "--limit 4 --zone-limit 1"
         limits += f" --canary {self.canary.name if self.canary else 'none'}"
         self.site.operator.do(f"rollout start upgrades --version {self.version} --hosts hosts.csv {limits} --keep-up web=2 "
-                              f"--deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
+                              f"--deadline {5 * self.site.ttl_s + STAY_S}s --on-overdue {self.site.settings['overdue']}")
 
     def store_standing_plan(self) -> None:
         """The manual's plan, with a short deadline and without its window."""
         page = "reboots.md" if "reboots.md" in self.manual.pages else "rollout.md"
         line = self.manual.command(page, f"conclave rollout start {REBOOTS}").removeprefix("conclave ").partition(" --deadline")[0]
-        self.site.operator.do(f"{line} --deadline {5 * self.site.ttl_s}s --on-overdue {self.site.settings['overdue']}")
+        self.site.operator.do(f"{line} --deadline {5 * self.site.ttl_s + STAY_S}s --on-overdue {self.site.settings['overdue']}")
 
     def require_reboot(self, hosts: list[Host]) -> None:
         """An unattended upgrade asks for a reboot, and starts conclave-reboot.service when it ends."""

@@ -102,14 +102,14 @@ use_rollout() {
 use_permit_of_machine() {
   local run=(rollout run plain --state-dir plain.state)
   "$old" rollout start plain --version "v$round" --fleet 2
-  "$new" "${run[@]}" --id h1 --timeout 60 -- sh -c \
+  "$new" "${run[@]}" --id h1 --drain=false --settle 0 --timeout 60 -- sh -c \
     "'$old' rollout status plain > seen; '$old' ${run[*]} --id h2 --timeout 0 -- true; test \$? = 120"
   grep -E 'running +h1' seen
 }
 
 # Two plans hold one instance drained. The earlier release must keep it out of service until both have let go.
 use_two_plans() {
-  local host=(--id h2 --state-dir two.state --drain-host 127.0.1.2 --drain-time 10ms --until true --timeout 60)
+  local host=(--id h2 --state-dir two.state --drain-host 127.0.1.2 --drain-time 10ms --settle 0 --until true --timeout 60)
   local plan
   # In the other order, the second plan would replace the first one, and end its drain.
   for plan in second first; do "$new" rollout start "$plan" --version "v$round" --fleet 1; done

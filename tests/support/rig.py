@@ -18,7 +18,7 @@ Process = subprocess.Popen[bytes]
 # Flags with one value, for which some rig has a default.
 RIG_FLAGS = ("--endpoints", "--command-timeout", "--dial-timeout", "--ttl", "--timeout", "--id", "--state-dir", "--listen", "--register",
              "--check-interval", "--check-timeout", "--on-leader", "--on-follower", "--on-demote", "--priority-from", "--max-lag",
-             "--drain-time", "--until", "--retries", "--retry-pause")
+             "--drain-time", "--settle", "--until", "--retries", "--retry-pause")
 
 
 def get(port: int, path: str, method: str = "GET", body: bytes | None = None) -> tuple[int, str, str]:

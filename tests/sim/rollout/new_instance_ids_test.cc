@@ -52,8 +52,14 @@ class NewInstanceIds : public testing::Test {
 
   // Each of these three returns whether the operation has ended.
   bool begin(Goal goal, bool has_begun = false) {
-    return begin(DrainMachine(
-        {.rollout = "r", .holder = holder_, .host = "here", .goal = goal, .has_begun = has_begun}));
+    return begin(DrainMachine({.rollout = "r",
+                               .holder = holder_,
+                               .host = "here",
+                               .goal = goal,
+                               .has_begun = has_begun,
+                               .scope = scope_,
+                               .awaited = awaited_,
+                               .stay_time = stay_time_}));
   }
   bool begin(const DrainMachine& machine) {
     machine_ = std::make_unique<DrainMachine>(machine);
@@ -79,7 +85,7 @@ class NewInstanceIds : public testing::Test {
       if (start->watch.key == registry::registry_prefix()) registry_watch_ = *start;
     } else if (const auto* end =
                    std::get_if<machine::Ended<void>>(&std::get<DrainMachine::Fact>(action))) {
-      EXPECT_TRUE(end->result);
+      EXPECT_EQ(end->result.has_value(), !expects_failure_);
       has_ended_ = true;
     }
   }
@@ -92,6 +98,10 @@ class NewInstanceIds : public testing::Test {
   }
 
   const rollout::Holder holder_{.id = "a", .token = "token"};
+  DrainScope scope_;
+  Names awaited_;
+  Duration stay_time_{};
+  bool expects_failure_ = false;
   sim::ModelStore store_;
   std::unique_ptr<DrainMachine> machine_;
   std::optional<machine::StartWatch> registry_watch_;
@@ -171,6 +181,79 @@ TEST_F(NewInstanceIds, ARetryWaitsForAnInstanceThatItsFirstAttemptHasBroken) {
   announce("web/1", "down");
   ASSERT_TRUE(begin(Goal::drain));
   EXPECT_FALSE(begin(Goal::put_back));
+}
+
+// Each call of begin() or serve() lets up to 10 s pass.
+class SparedInstances : public NewInstanceIds {
+ protected:
+  void drain() {
+    ASSERT_TRUE(begin(Goal::drain));
+    awaited_ = machine_->instances_to_await();
+  }
+};
+
+TEST_F(SparedInstances, TheDefaultDrainsOnlyWhatAnotherMachineServesOrStandsByFor) {
+  scope_.spares_last = true;
+  for (const char* name : {"web/1", "only/1", "only/2", "sick/1", "out/1", "pair/1"})
+    announce(name);
+  announce("web/2", "up", "elsewhere");
+  announce("sick/2", "down", "elsewhere");
+  announce("out/2", "up", "elsewhere");
+  put("+svc/out/2/override", "status=draining\n");
+  announce("pair/2", "starting\nmetadata.standby=true", "elsewhere");
+  drain();
+  EXPECT_EQ(overrides(), (Names{"out/2", "pair/1", "web/1"}));
+  EXPECT_EQ(awaited_.size(), 4U);
+}
+
+TEST_F(SparedInstances, AnInstanceMustStayUpWithoutABreak) {
+  scope_.is_off = true;
+  stay_time_ = std::chrono::seconds(15);
+  announce("web/1");
+  drain();
+  ASSERT_FALSE(begin(Goal::put_back));
+  announce("web/1", "down");
+  ASSERT_FALSE(serve());
+  announce("web/1");
+  EXPECT_FALSE(serve());
+  EXPECT_TRUE(serve());
+  EXPECT_EQ(overrides(), Names{});
+}
+
+TEST_F(SparedInstances, AHostWithoutAnInstanceThatWasUpDoesNotWait) {
+  stay_time_ = std::chrono::hours(1);
+  announce("web/1", "down");
+  drain();
+  EXPECT_TRUE(begin(Goal::put_back));
+}
+
+TEST_F(SparedInstances, WithoutADeadlineTheWaitEndsAfterTenMinutes) {
+  scope_.services = {"api"};
+  announce("web/1");
+  announce("web/2");
+  drain();
+  withdraw("web/1");
+  const Instant began = now_;
+  expects_failure_ = true;
+  ASSERT_FALSE(begin(Goal::put_back));
+  while (now_ < began + std::chrono::hours(1) && !serve()) continue;
+  EXPECT_EQ(std::chrono::floor<std::chrono::minutes>(now_ - began).count(), 10);
+}
+
+TEST_F(SparedInstances, TheNextVersionMustBringBackWhatTheLastOneHasBroken) {
+  scope_.spares_last = true;
+  announce("web/1");
+  drain();
+  withdraw("web/1");
+  drain();
+  EXPECT_FALSE(begin(Goal::put_back));
+  announce("web/2");
+  drain();
+  EXPECT_EQ(awaited_, Names{"+svc/web/2/override"});
+  withdraw("web/2");
+  ASSERT_FALSE(begin(Goal::put_back));
+  put("+svc/web/2/override", "status=down\n");
+  EXPECT_TRUE(serve()) << "an operator has given the instance up";
 }
 
 // The machine has failed in another rollout, and this one reboots it.

@@ -417,6 +417,41 @@ void RolloutProcess::restart_instance() {
   world_.after(world_.between(1s, 20s), [this, up] { simulation_.apply(up); });
 }
 
+// The instance's check notices the crash only after a while.
+void RolloutProcess::crash_spared_instance() {
+  const KeyValue* instance =
+      simulation_.server.store().find(registry::instance_key(kSparedService, id()));
+  if (instance == nullptr || setting_.calm || !world_.chance(1, 4)) return;
+  const Put up{.key = instance->key,
+               .value = "address=" + computer_.options.request.drain_host + ":85\n"};
+  ++computer_.unnoticed_crashes;
+  world_.after(world_.between(0ms, computer_.options.stay_time - 1ms), [this, up] {
+    --computer_.unnoticed_crashes;
+    simulation_.apply(Put{.key = up.key, .value = up.value + "status=down\n"});
+    world_.after(world_.between(1s, 10s), [this, up] { simulation_.apply(up); });
+  });
+}
+
+void RolloutProcess::check_spared_instance(bool is_done) {
+  const ModelStore& store = simulation_.server.store();
+  const KeyValue* instance = store.find(registry::instance_key(kSparedService, id()));
+  if (instance == nullptr) return;
+  if (store.find(registry::override_key(kSparedService, id())) != nullptr) {
+    simulation_.fail(id() + " has drained a service that it should leave alone");
+  }
+  const bool is_down = instance->value.ends_with("status=down\n");
+  if (host().run().awaited.empty()) {
+    if (!is_done && !is_down && host().run().starts == 1 && instance->version == 1) {
+      simulation_.fail(id() + " will not wait for an instance that it has not drained");
+    }
+  } else if (is_done) {
+    simulation_.count("awaited without a drain");
+    if (is_down || computer_.unnoticed_crashes > 0) {
+      simulation_.fail(id() + " is done although its instance has crashed");
+    }
+  }
+}
+
 void RolloutProcess::change_drain(DrainGoal goal) {
   using runner::DrainMachine;
   const auto go_on = [this, goal](const Result<void>& ended, bool lost) {
@@ -442,6 +477,7 @@ void RolloutProcess::change_drain(DrainGoal goal) {
       client_, drainer,
       [this, goal, drainer, go_on, check_other_drain, was_up](const Result<void>& ended) {
         if (ended) check_other_drain();
+        if (ended && goal == DrainGoal::put_back) check_spared_instance(/*is_done=*/true);
         if (ended && goal == DrainGoal::put_back && checker_.other_rollout() != nullptr &&
             checker_.other_rollout()->drain_of(id())) {
           simulation_.count("stays drained for the other rollout");
@@ -477,6 +513,7 @@ void RolloutProcess::recheck() {
 
 void RolloutProcess::run_command() {
   check_start_of_command();
+  check_spared_instance(/*is_done=*/false);
   restart_instance();
   computer_.disk.is_full = !setting_.calm && world_.chance(1, 10);
   if (host().run().starts > 1) simulation_.count("command resumed");
@@ -497,6 +534,7 @@ void RolloutProcess::run_command() {
       checker_.set_unproven(id(), was_unproven);
     }
     if (end.wait_status == 0 && !reboots) checker_.worked(holder());
+    if (end.wait_status == 0) crash_spared_instance();
     take(host().on_command_end(end, {}, lost));
     if (host().run().phase != RolloutRun::Phase::rebooting) return;
     world_.after(world_.between(0ms, setting_.calm ? 1s : 12s), [this] { setting_.reboot(*this); });

@@ -19,6 +19,9 @@ namespace conclave::sim {
 
 class RolloutProcess;
 
+// On some days each machine has an instance of this service, which --drain-service leaves out.
+inline constexpr const char* kSparedService = "spared";
+
 struct RolloutSetting {
   Simulation& simulation;
   RolloutChecker& checker;
@@ -48,6 +51,7 @@ struct RolloutComputer {
   bool was_up = false;           // and that instance was unchanged when the command started
   // RolloutChecker::idle_since() of the other rollout, if the machine's worker was in service.
   std::int64_t served_since = 0;
+  int unnoticed_crashes = 0;  // of its instance of kSparedService, which still says that it is up
 };
 
 // One boot of a host, whose timer starts `rollout run` again and again. The shipped machine decides
@@ -75,6 +79,8 @@ class RolloutProcess final : public RecipeProcess {
   void run_command();
   void check_start_of_command();
   void restart_instance();
+  void crash_spared_instance();
+  void check_spared_instance(bool is_done);
   void register_late_instance();
   std::function<void()> add_other_drain();
   std::string present_stop();

@@ -71,6 +71,7 @@ class RolloutSimulation final : public Simulation {
       computers_.back().options.request.machine = "clone";
     }
     for (std::int64_t i = 0; i < fleet_; ++i) announce(i, "up");
+    if (day == RolloutDay::faults && !forgets_ && !computers_.front().shares_id) limit_drains();
     // This instance is a standby, whose check never passes. No upgrade may wait for it.
     apply(Put{.key = registry::instance_key("standby", "only"),
               .value = "address=" + address(0) + ":82\nstatus=down\n"});
@@ -126,6 +127,22 @@ class RolloutSimulation final : public Simulation {
   static std::string address(std::int64_t number) { return "10.0.0." + std::to_string(number); }
   std::int64_t draw(std::int64_t end) {
     return static_cast<std::int64_t>(below(static_cast<std::uint64_t>(end)));
+  }
+
+  void limit_drains() {
+    // A name that the registry lacks would be refused.
+    apply(
+        Put{.key = registry::instance_key("late", "elsewhere"), .value = "address=10.1.0.1:81\n"});
+    apply(Put{.key = registry::instance_key(kRolloutService, "idle"),
+              .value = "address=10.1.0.1:80\nstatus=down\n"});
+    for (RolloutComputer& computer : computers_) {
+      runner::RolloutHostOptions& options = computer.options;
+      if (options.reboots || options.reboots_if_needed) continue;
+      options.drain_scope.services = {kRolloutService, "late", "standby"};
+      options.stay_time = 1s;
+      apply(Put{.key = registry::instance_key(kSparedService, options.request.id),
+                .value = "address=" + options.request.drain_host + ":85\n"});
+    }
   }
 
   void add_reboot_plan() {
@@ -475,6 +492,10 @@ class RolloutSimulation final : public Simulation {
     if (ending && !plan.keep_up.empty() && !known.held.empty())
       order({.kind = Order::unhold, .host = *known.held.begin()});
     for (std::int64_t i = 0; ending && i < fleet_; ++i) announce(i, "up");
+    for (std::int64_t i = 0; ending && i < fleet_; ++i) {
+      const std::string key = registry::instance_key(kSparedService, host(i));
+      if (server.store().find(key) != nullptr) apply(Put{key, "address=" + address(i) + ":85\n"});
+    }
     // A plan that a host has put back into a wiped store lacks its list.
     if (known.plan.value().has_list && known.listed.empty()) return start_version(false);
     if (known.plan.value().paused || !look().restored.empty()) order({.kind = Order::resume});

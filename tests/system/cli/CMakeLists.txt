@@ -42,6 +42,7 @@ conclave_python_test(rollout_units processes rollout_test.Units)
 conclave_python_test(rollout_host processes rollout_host_test.OnConclaved)
 conclave_python_test(rollout_host_etcd long rollout_host_test.OnEtcd)
 conclave_python_test(rollout_drains processes rollout_drains_test.Drains rollout_drains_test.RebootTimer)
+conclave_python_test(rollout_defaults processes rollout_drains_test.Defaults)
 conclave_python_test(rollout_election processes rollout_election_test.OnConclaved)
 conclave_python_test(rollout_election_etcd long rollout_election_test.OnEtcd)
 conclave_python_test(rollout_groups processes rollout_groups_test.Elections rollout_groups_test.Members

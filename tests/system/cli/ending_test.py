@@ -148,7 +148,7 @@ class Ending(Rig):
 
     def test_a_signal_during_the_tail_ends_the_run_but_repeats_no_upgrade(self) -> None:
         tail = "while kill -0 $1; do sleep 0.1; done; sleep 2; touch lingers; until [ -e go ]; do sleep 0.1; done"
-        for plan, flags, status in (("checked", ("--until", "test -e healthy"), -15), ("plain", (), 0),
+        for plan, flags, status in (("checked", ("--until", "test -e healthy"), -15), ("plain", ("--drain=false",), 0),
                                     ("drained", ("--drain-host", "127.0.0.1", "--drain-time", "0"), -15)):
             self.do("rollout", "start", plan, "--version", "v1")
             words = ("rollout", "run", plan, "--state-dir", "state", *flags, "--", "sh", "-c", f"echo ran >> {plan}; sh -c '{tail}' tail $$ &")

@@ -3,6 +3,7 @@ import os
 import re
 import shlex
 import shutil
+import socket
 import time
 from unittest import mock
 
@@ -10,7 +11,7 @@ from rig import Process
 from rollout_election_test import Candidates
 from rollout_test import BLOCK, CONCLAVE, NOTE, UNITS
 
-DRAIN = ("--drain-host", "127.0.0.7", "--drain-time", "0")
+DRAIN = ("--drain-host", "127.0.0.7", "--drain-time", "0", "--settle", "0")
 # Lines of `needrestart -b` without their common prefix, and whether they call for a reboot.
 NEEDRESTART_VERDICTS = {
     "KSTA: 1,UCSTA: 1": False, "KSTA: 2": True, "KSTA: 3": True, "KSTA: 1,UCSTA: 2": True,
@@ -239,18 +240,81 @@ class Drains(Machine):
         self.ends(self.host("last", NOTE, "--timeout", 0), 120)
         self.assertEqual(self.obstacles(), ["stopped"])
 
-    def test_a_host_that_finds_only_the_instances_of_others_says_so(self) -> None:
-        self.do("del", "+svc/web/a/instance")
-        self.order("start")
-        self.ends(self.host("a", "true", "--drain"))
-        self.assertNotIn("nothing is drained", self.recent())
-        self.do("put", "+svc/web/b/instance", "address=elsewhere.invalid:80")
-        host = self.host("a", BLOCK, "--drain")
-        self.until("its start", self.lines)
-        for text in self.recent(), " ".join(self.order("status").split()):
-            self.assertIn("nothing is drained, because no instance in the registry is this machine's", text)
-        (self.folder / "go").touch()
-        self.ends(host)
+
+class Defaults(Machine):
+    """This machine has registered web/own and db/own. Other machines serve both, until a test ends that."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.announce("db/a")
+        for service in "web", "db":
+            self.conclave("register", service, "127.0.0.1:81", "--id", "own", "--meta", "external=false", "--check",
+                          f"test ! -e {service}.dead", "--check-interval", "200ms", "--drain", 0)
+            self.until("the instance", lambda service=service: "127.0.0.1:81" in self.serving(service))
+        self.order("start", "--version", "v1")
+
+    def run_line(self, line: str, *flags: object) -> Process:
+        return self.conclave("rollout", "run", "up", "--id", "own", "--state-dir", "own", "--boot-id-file", "a.boot", *flags,
+                             "--", "sh", "-c", line)
+
+    def in_service(self, *flags: object) -> list[str]:
+        """The services in which the machine gets requests while its command runs."""
+        self.order("start", "--version", f"v{len(self.lines('log'))}+")
+        line = f"for one in web db; do {CONCLAVE} discover $one -w addr | grep -q :81 && echo $one; done > seen; true"
+        self.ends(self.run_line(line, "--settle", 0, *flags))
+        self.assertEqual(self.drains(), [])
+        return self.lines("seen")
+
+    def test_what_is_drained(self) -> None:
+        quick = "--drain-time", 0
+        self.assertEqual(self.in_service(*quick), [])
+        self.assertEqual(self.in_service("--drain=false"), ["web", "db"])
+        self.assertEqual(self.in_service("--drain-service", "web", *quick), ["db"])
+        self.announce("db/a", "down")
+        self.assertEqual(self.in_service(*quick), ["db"])
+        self.assertEqual(self.in_service("--drain", *quick), [])
+
+    def test_a_limited_drain_moves_only_the_leader_that_it_names(self) -> None:
+        for number in 1, 2:
+            self.conclave("elect", "pg", f"127.0.0.{number}:5432", "--register", "sql", "--stay", "--on-leader", "true")
+            self.until("a candidate", lambda number=number: self.serving("sql" if number == 1 else "sql-replica"))
+        for service, leader in ("web", "127.0.0.1:5432"), ("sql", "127.0.0.2:5432"):
+            self.in_service("--drain-host", "127.0.0.1", "--drain-service", service, "--drain-time", 0)
+            self.assertEqual(self.output("elect", "pg", "--leader").strip(), leader)
+
+    def test_a_host_is_done_ten_seconds_after_its_command(self) -> None:
+        self.ends(self.run_line("touch ran", "--drain-time", 0))
+        self.assertGreaterEqual(time.time() - (self.folder / "ran").stat().st_mtime, 10)
+        self.assertEqual((self.hosts(), self.drains()), ({"own": "done"}, []))
+
+    def test_a_dead_instance_fails_the_host_without_a_drain_and_across_a_reboot(self) -> None:
+        self.order("set", "--deadline", "2s")
+        self.ends(self.run_line("touch db.dead", "--drain=false", "--reboot"))
+        self.boot("a")
+        self.ends(self.run_line("true", "--drain=false", "--reboot"), 1)
+        self.assertIn("own has failed: its instance db/own was not up", self.recent())
+        self.order("start", "--version", "v2", "--deadline", "2s")
+        self.ends(self.run_line("true", "--drain=false"), 1)
+        self.order("start", "--version", "v3", "--deadline", "1h")
+        self.ends(self.run_line("rm db.dead", "--drain=false", "--settle", 0))
+
+    def test_a_safeguard_that_cannot_work_is_refused(self) -> None:
+        self.do("put", "+svc/api/own/instance", f"address={socket.gethostname()}:80")
+        cases = [("--drain-service web --reboot", 123, "a reboot stops every service"),
+                 ("--drain-service web --reboot-if-needed", 123, "a reboot stops every service"),
+                 ("--drain=false --drain-service web", 123, "no effect"), ("--drain=false --drain-host a", 123, "no effect"),
+                 ("--settle 1s --until true", 123, "exclude each other"),
+                 ("--drain-service web --drain-service wbe", 1, "there is no service or election wbe"),
+                 ("--drain-host 192.0.2.99", 1, "it is not this machine's")]
+        if not socket.gethostname().startswith("localhost"):
+            cases.append(("--drain-host 127.0.0.9", 1, "but one is at"))
+        for flags, status, cause in cases:
+            self.ends(self.run_line(NOTE, *flags.split()), status)
+            self.assertIn(cause, self.lines("log")[-1])
+        self.order("start", "--version", "v2", "--fleet", 2, "--waves", "1,2", "--soak", "1s", "--recheck")
+        self.ends(self.run_line(NOTE), 1)
+        self.assertIn("needs --until", self.lines("log")[-1])
+        self.assertEqual((self.lines(), self.drains(), self.state()["failures"]), ([], [], 0))
 
 
 class RebootTimer(Machine):

@@ -114,9 +114,9 @@ class OnConclaved(Candidates):
             self.until("a candidate", lambda: f"127.0.0.{number}:" in self.ask("--user", "root:secret", "elect", "db",
                                                                               "--list").stdout)
         # Once the host can see its instance or its candidate, it is not upgraded without a drain.
-        for right, prefix, status in (("write", "+svc/db-replica/127.0.0.1:5432/", 1), ("read", "+elect/db/", 0), ("read", "db/", 1),
-                                      ("write", "+elect/db/s/drain/", 1)):
-            self.ends(self.upgrade(1, NOTE, "--user", "host:secret"), status)
+        for right, prefix in (("read", "+elect/db/"), ("write", "+svc/db-replica/127.0.0.1:5432/"), ("read", "db/"),
+                              ("write", "+elect/db/s/drain/")):
+            self.ends(self.upgrade(1, NOTE, "--user", "host:secret"), 1)
             self.assertRegex(self.recent(), f"ROLE {right} '?{prefix.replace('+', '[+]')}'? --prefix")
             as_root("role", "grant-permission", "host", right, prefix, "--prefix")
         self.ends(self.upgrade(1, NOTE, "--user", "host:secret"))

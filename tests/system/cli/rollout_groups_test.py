@@ -93,7 +93,7 @@ class Services(Groups):
 
     def in_other_plan(self, number: int, line: str) -> Process:
         return self.conclave("rollout", "run", "other", "--id", f"h{number}", "--state-dir", f"h{number}", "--drain-host",
-                             f"127.0.0.{number}", "--drain-time", 0, "--", "sh", "-c", line)
+                             f"127.0.0.{number}", "--drain-time", 0, "--settle", 0, "--", "sh", "-c", line)
 
     def test_the_last_instance_waits_for_a_permit_of_any_plan(self) -> None:
         self.do("rollout", "start", "other")

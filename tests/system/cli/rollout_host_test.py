@@ -1,5 +1,4 @@
 """What a host of a rollout does about old state files, its instances and its recheck."""
-import json
 import re
 import shutil
 import signal
@@ -10,7 +9,7 @@ from rig import PEERS, Process
 from rollout_test import BLOCK, CONCLAVE, NOTE, Fleet
 
 SNAPSHOT = f"{NOTE}; cp -r a snapshot"
-DRAIN = ("--drain-host", "10.0.0.7", "--drain-time", "100ms")
+DRAIN = ("--drain-host", "10.0.0.7", "--drain-time", "100ms", "--settle", "0")
 
 
 class OnConclaved(Fleet):
@@ -158,10 +157,6 @@ class OnConclaved(Fleet):
         self.ends(self.host("a", NOTE, *DRAIN))
         self.assertEqual((self.hosts(), self.overrides()), ({"a": "done"}, {}))
 
-    def problems(self) -> str:
-        done = subprocess.run([CONCLAVE, "--endpoints", self.endpoints, "status", "-w", "json"], capture_output=True)
-        return json.dumps([each for each in json.loads(done.stdout)["attention"] if each["problem"]])
-
     def test_a_host_does_not_begin_after_a_stop_during_its_drain_time(self) -> None:
         self.announce("web/a")
         for number, (stop, status) in enumerate(((("abort",), 1), (("pause",), 120), (("hold", "a"), 120))):
@@ -176,6 +171,7 @@ class OnConclaved(Fleet):
             self.order("delete")
 
     def test_an_instance_that_registers_during_the_upgrade_is_drained(self) -> None:
+        self.announce("web/a", "down")
         self.order("start", "--version", "v1")
         host = self.host("a", BLOCK, *DRAIN)
         self.until("its start", self.lines)
@@ -208,15 +204,6 @@ class OnConclaved(Fleet):
         (self.folder / "go").touch()
         self.ends(running)
         self.assertEqual(self.overrides(), {})
-
-    def test_a_foreign_address_is_a_problem_after_a_success(self) -> None:
-        self.order("start", "--version", "v1", "--fleet", 1)
-        self.ends(self.host("a", "true", "--drain-host", "192.0.2.99"))
-        self.assertIn("--drain-host 192.0.2.99 is not an address of this machine", self.recent())
-        for text in (self.problems(), self.order("wait")):
-            self.assertRegex(text, "192.0.2.99 is not its address")
-        self.order("forgive")
-        self.assertEqual(self.problems(), "[]")
 
     def test_a_run_goes_on_although_the_host_name_changes_at_boot(self) -> None:
         def run_as(name: str, *flags: str) -> Process:

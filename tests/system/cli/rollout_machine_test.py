@@ -63,7 +63,7 @@ class Cloud(Rig):
 
     def turn(self, machine: int, line: str, *flags: object) -> Process:
         return self.conclave_on(machine, "rollout", "run", "up", "--id", f"h{machine}", "--state-dir", f"h{machine}", "--drain",
-                                "--drain-time", 0, "--until", "true", *flags, "--", "sh", "-c", line)
+                                "--drain-time", 0, "--settle", 0, "--until", "true", *flags, "--", "sh", "-c", line)
 
     def is_refused(self, machine: int, why: str) -> None:
         log = self.folder / "log"
@@ -221,7 +221,8 @@ class Instances(Cloud):
     def test_a_reboot_without_a_drain_keeps_the_last_instance_in_service(self) -> None:
         self.do("put", "+svc/web/gone/instance", "address=10.0.1.2:80")
         self.register(2, "10.0.2.2:80")
-        self.conclave_on(1, "rollout", "run", "up", "--id", "h1", "--state-dir", "h1", "--", "sh", "-c", "touch began; exec sleep infinity")
+        self.conclave_on(1, "rollout", "run", "up", "--id", "h1", "--state-dir", "h1", "--drain=false",
+                         "--", "sh", "-c", "touch began; exec sleep infinity")
         self.until("its start", (self.folder / "began").exists)
         self.do("del", "+svc/web/gone/instance")
         self.is_refused(2, "the service web cannot spare this host while h1 holds a permit")

@@ -114,7 +114,7 @@ class OnConclaved(Fleet):
         self.assertIn("apart from a, nobody is admitted: canaries have to succeed first: a\n",
                       self.order("start", "--version", "v1", "--keep-up", "web=1", "--canary", "a"))
         self.assertNotIn("exempt", overview())
-        host = self.host("a", BLOCK, "--drain-host", "typo", "--drain-time", "0s")
+        host = self.host("a", BLOCK, "--drain-host", "127.0.0.9", "--drain-time", "0s")
         self.until("its start", self.lines)
         self.assertIn("a is exempt from --keep-up, because --drain-host matches no instance", overview())
         self.assertIn("\n  nobody is admitted: canaries have to succeed first: a\n"

@@ -89,7 +89,7 @@ class OtherPlans(Candidates):
         return [(each["problem"], each["name"], each["kind"]) for each in json.loads(self.ask("status", "-w", "json").stdout)["attention"]]
 
     def run_in(self, plan: str, host: str, *flags: object) -> None:
-        self.do("rollout", "run", plan, "--id", host, "--state-dir", host, *flags, "--", "true")
+        self.do("rollout", "run", plan, "--id", host, "--state-dir", host, "--drain=false", "--settle", 0, *flags, "--", "true")
 
     def reboot_by_other_plan(self) -> None:
         self.do("rollout", "start", "kernels")

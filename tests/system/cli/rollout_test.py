@@ -48,10 +48,13 @@ class Fleet(Rig):
             file.write("x")
 
     def host(self, host: str, line: str = NOTE, *flags: object) -> Process:
+        """All hosts share this machine, so a host drains only if its flags say what. It does not wait for a stale `up`."""
+        if not any(str(flag).startswith("--drain") for flag in flags):
+            flags = ("--drain=false", *flags)
         if not (self.folder / f"{host}.boot").exists():
             self.boot(host)
         return self.conclave("rollout", "run", "up", "--id", host, "--state-dir", host, "--boot-id-file",
-                             f"{host}.boot", *flags, "--", "sh", "-c", line)
+                             f"{host}.boot", "--settle", 0, *flags, "--", "sh", "-c", line)
 
     def ends(self, process: Process, status: int = 0) -> None:
         self.assertEqual(process.wait(120), status, self.recent())

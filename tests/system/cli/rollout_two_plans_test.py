@@ -21,6 +21,7 @@ class OnConclaved(Groups):
         self.order("start", "--version", "v1", "--fleet", 4, "--limit", 2)
 
     def reboot_words(self, number: int, *flags: str) -> list[str]:
+        flags = ("--settle", "0", *(flags if "--drain-host" in flags else ("--drain=false", *flags)))
         return ["rollout", "run", "reboots", "--id", f"h{number}", "--state-dir", f"h{number}", "--boot-id-file", f"h{number}.boot",
                 "--reboot", "--until", "test ! -e sick", *flags, "--", "sh", "-c", f"echo h{number} reboots >> ran"]
 

@@ -196,10 +196,11 @@ class Rollouts(StatusRig):
         self.do("rollout", "start", "os", "--version", 1)
         self.start(BIN / "conclave", "--endpoints", self.endpoints, "rollout", "watch", "os", output="events")
         self.until("the watch", lambda: "watching os" in self.recent())
-        self.do("rollout", "run", "os", "--id", "a", "--state-dir", "a", "--drain-host", "192.0.2.99", "--", "true")
+        self.do("rollout", "run", "os", "--id", "a", "--state-dir", "a", "--", "sh", "-c",
+                "(sleep 3; exec sh -c 'kill $$') &")
         events = self.folder / "events"
         self.until("its success", lambda: "success" in events.read_text())
-        self.assertRegex(events.read_text(), "^os 1: start a\nos 1: success a: it warns that .* is not its address\n$")
+        self.assertRegex(events.read_text(), "^os 1: start a\nos 1: success a: it warns that .* were terminated: .*\n$")
 
     def test_the_reason_for_a_failing_check_is_shown(self) -> None:
         (self.folder / "code").write_text("0")

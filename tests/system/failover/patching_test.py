@@ -12,7 +12,8 @@ class Patching(Cluster):
         return self.start(
             *server.enter, BIN / "conclave", "--endpoints", self.endpoints, "rollout", "run", "up", "--id", server.name,
             "--state-dir", f"{server.name}.state", "--boot-id-file", f"{server.name}.boot", "--reboot", "--until", "true",
-            "--drain-host", server.value.rpartition(":")[0], "--drain-time", "1s", "--", "touch", f"{server.name}.down")
+            "--drain-host", server.value.rpartition(":")[0], "--drain-time", "1s", "--settle", "0",
+            "--", "touch", f"{server.name}.down")
 
     def patch_all(self, name: str) -> None:
         self.assertEqual(self.conclave("rollout", "start", "up", "--version", "1", "--fleet", 3).wait(), 0)

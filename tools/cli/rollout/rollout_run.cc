@@ -1,3 +1,4 @@
+#include <chrono>
 #include <memory>
 #include <span>
 #include <string>
@@ -21,6 +22,7 @@ constexpr TextFlag kHostZoneFlag{"zone", ValueKind::key_part};
 constexpr TextFlag kOnlyIfFlag{"only-if", ValueKind::line};
 constexpr BooleanFlag kDrainFlag{"drain"};
 constexpr TextFlag kDrainHostFlag{"drain-host", ValueKind::word};
+constexpr ListFlag kDrainServiceFlag{"drain-service", ValueKind::key_part};
 constexpr DurationFlag kDrainTimeFlag{"drain-time"};
 constexpr BooleanFlag kRebootIfNeededFlag{"reboot-if-needed"};
 constexpr BooleanFlag kRebootFlag{"reboot"};
@@ -28,6 +30,28 @@ constexpr BooleanFlag kHostResumeFlag{"resume"};
 constexpr DurationFlag kHostEveryFlag{"every"};
 constexpr BooleanFlag kCheckInFlag{"check-in"};
 constexpr TextFlag kBootIdFileFlag{"boot-id-file", ValueKind::path};
+
+// With the defaults of `register`, a dead instance can report itself up for 9 s.
+constexpr std::chrono::seconds kStayTime(10);
+
+Result<void> check_drain_flags(const Arguments& arguments) {
+  const bool is_off = arguments.has(kDrainFlag) && !arguments.get(kDrainFlag);
+  for (const FlagId flag :
+       {FlagId(kDrainHostFlag), FlagId(kDrainServiceFlag), FlagId(kDrainTimeFlag)}) {
+    if (is_off && arguments.has(flag)) {
+      return usage_error("--" + std::string(flag.name) + " has no effect with --drain=false");
+    }
+  }
+  const bool is_limited = arguments.has(kDrainServiceFlag);
+  if (is_limited && arguments.list(kDrainServiceFlag).empty())
+    return usage_error("--drain-service is empty");
+  if (is_limited && (arguments.get(kRebootFlag) || arguments.get(kRebootIfNeededFlag))) {
+    return usage_error("a reboot stops every service of the machine, so leave out --drain-service");
+  }
+  const Result<std::string> host = registry::checked_host(arguments.get(kDrainHostFlag));
+  if (host || !arguments.has(kDrainHostFlag)) return {};
+  return usage_error("--drain-host: " + host.error().message);
+}
 
 Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments) {
   if (arguments.get(kCheckInFlag)) {
@@ -48,15 +72,8 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
   if (good) good = session::check_part("--id", request.id);
   if (good && arguments.has(kHostZoneFlag)) good = session::check_part("--zone", request.zone);
   if (!good) return good.error();
-  if (arguments.has(kDrainHostFlag)) {
-    if (const Result<std::string> host = registry::checked_host(request.drain_host); !host) {
-      return usage_error("--drain-host: " + host.error().message);
-    }
-  }
-  if (arguments.has(kDrainTimeFlag) && !arguments.has(kDrainHostFlag) &&
-      !arguments.get(kDrainFlag)) {
-    return usage_error("--drain-time needs --drain-host or --drain");
-  }
+  if (good = check_drain_flags(arguments); !good) return good.error();
+  const bool is_default = !arguments.has(kDrainFlag) && !arguments.has(kDrainHostFlag);
   options.host = {.rollout = name,
                   .request = request,
                   .reboots = arguments.get(kRebootFlag),
@@ -64,8 +81,15 @@ Result<runner::RolloutRunOptions> rollout_run_options(const Arguments& arguments
                   .timeout_status = options.supervisor.timeout_status,
                   .drain_time = arguments.get(kDrainTimeFlag),
                   .is_id_host_name = !arguments.has(kIdFlag),
-                  .drains_own_hosts = arguments.get(kDrainFlag),
-                  .reboots_if_needed = arguments.get(kRebootIfNeededFlag)};
+                  .drains_own_hosts = is_default || arguments.get(kDrainFlag),
+                  .reboots_if_needed = arguments.get(kRebootIfNeededFlag),
+                  .drain_scope = {arguments.list(kDrainServiceFlag),
+                                  is_default && !arguments.has(kDrainServiceFlag)}};
+  const bool settles = options.settle.count() != 0;
+  if (settles && !options.until.empty()) {
+    return usage_error("--settle and --until exclude each other, except for --settle 0");
+  }
+  if (settles || !arguments.has(kSettleFlag)) options.host.stay_time = kStayTime;
   options.only_if = arguments.get(kOnlyIfFlag);
   if (arguments.has(kOnlyIfFlag) && options.only_if.empty())
     return usage_error("--only-if is empty");
@@ -101,12 +125,16 @@ constexpr Flag kRolloutRunFlags[] = {
      {.help = "health check: the host is done when this shell command succeeds; it is tried every "
               "2 s"}},
     {kSettleFlag,
-     {.help = "instead of --until: the host is done this long after COMMAND has succeeded",
-      .excludes = "until"}},
+     {.help = "instead of --until: wait this long after COMMAND; 0 gives up the 10 s for which "
+              "instances must stay up"}},
     {kOnlyIfFlag,
      {.help = "leave this turn out unless this shell command succeeds within a minute"}},
-    {kDrainFlag, {.help = "take this machine's instances out of service during the upgrade"}},
-    {kDrainHostFlag, {.help = "like --drain, for the instances at this address or name"}},
+    {kDrainFlag,
+     {.help = "drain even the last instance of a service; --drain=false upgrades the host while it "
+              "gets requests"}},
+    {kDrainServiceFlag, {.help = "drain only this service or election; may be repeated"}},
+    {kDrainHostFlag,
+     {.help = "drain the instances at this address or name; with --drain, this machine's too"}},
     {kDrainTimeFlag,
      {.fallback = "3",
       .help = "time between the drain and COMMAND, in which open requests can finish"}},
@@ -139,9 +167,9 @@ constexpr Flag kRolloutRunFlags[] = {
 };
 
 constexpr std::string_view kRolloutRunDetails =
-    "Run the same command on every host, from a timer and at boot. conclave waits until the "
-    "plan admits this host, which then holds a permit. It runs COMMAND, waits until the check "
-    "of --until succeeds, records the result, and releases the permit.\n"
+    "Run the same command on every host, from a timer and at boot. When the plan gives this host "
+    "a permit, conclave drains the host and runs COMMAND. It waits for the check of --until and "
+    "for the host's instances, records the result, and releases the permit.\n"
     "\n"
     "In these cases conclave exits without running COMMAND:\n"
     "  status 0    this host is already done, or was skipped\n"
@@ -175,11 +203,10 @@ constexpr std::string_view kRolloutRunDetails =
     "the boot, COMMAND runs again only if it had saved a checkpoint. Status 75 still releases "
     "the permit at once.\n"
     "\n"
-    "--drain finds the machine's instances by itself, also under a DNS alias or behind NAT, and "
-    "warns if it is not sure. If it misses one, give --drain-host its host, such as 10.0.0.7. The "
-    "instances are drained before COMMAND starts, and later ones when they register. They return "
-    "to service when --until has succeeded and those that were up before are up again, and only "
-    "then is the permit released. If they are not up by the plan's deadline, the host has failed. "
+    "Before COMMAND starts, conclave drains the machine's instances, and later ones when they "
+    "register. By default it spares a service that has no instance or standby on another machine. "
+    "The host is done when the instances that were up before, drained or not, have been up again "
+    "for 10 s. Otherwise it fails at the plan's deadline, or after ten minutes if there is none. "
     "An instance that is registered with --meta standby=true may come back with any status. "
     "A failed host stays drained until a later run of the same rollout succeeds, or until you run "
     "conclave override --host HOST --clear. A success with --until also ends the drain of an "
@@ -209,8 +236,8 @@ constexpr Verb kRolloutRunVerbs[] = {
      .holds_turn = true,
      .summary = "upgrade this host when the plan admits it",
      .details = kRolloutRunDetails,
-     .example = "  conclave rollout run upgrades --until ./healthy.sh -- ./upgrade.sh\n"
-                "  conclave rollout run upgrades --drain --reboot-if-needed \\\n"
+     .example = "  conclave rollout run upgrades -- ./upgrade.sh\n"
+                "  conclave rollout run upgrades --reboot-if-needed \\\n"
                 "    --until ./healthy.sh -- ./upgrade.sh",
      .flags = kRolloutRunFlags,
      .recipe = &kRolloutRecipe,

@@ -21,6 +21,7 @@ constexpr Duration kLongestHandOver = std::chrono::minutes(5);
 // A host that passes its check only after its deadline gives its instances this long to come up, or
 // the length of the deadline if that is shorter.
 constexpr Duration kOverdueGrace = std::chrono::minutes(1);
+constexpr Duration kWaitWithoutDeadline = std::chrono::minutes(10);
 
 // A key that is absent has no value, and its revisions are 0.
 KeyValue key_in(const TxnResult& answer, const std::string& key) {
@@ -42,11 +43,6 @@ std::string right_to_drain(const DrainTarget& target, bool is_read) {
     return needed_right("write", registry::instance_prefix(name.service, name.id));
   const election::Keys keys(target.election);
   return is_read ? needed_right("read", keys.queue) : needed_right("write", keys.drains);
-}
-
-bool may_stand_by(const Instance& instance) {
-  const auto standby = instance.metadata.find("standby");
-  return standby != instance.metadata.end() && standby->second == "true";
 }
 
 // A follower that has become the leader during the upgrade is up under another name.
@@ -77,9 +73,9 @@ std::optional<rollout::Drain> drain_in(const KeyValue& override_kv, const rollou
 
 rollout::KnownMachine drained_machine(const DrainMachine::Config& config) {
   const rollout::Holder& permit = config.holder;
-  auto machine = rollout::KnownMachine::of(config.host, permit.drain_aliases,
-                                           permit.fingerprint.empty() ? "" : config.fingerprint,
-                                           permit.drain_names);
+  auto machine = rollout::KnownMachine::of(
+      config.host, config.host.empty() ? config.own_hosts : permit.drain_aliases,
+      permit.fingerprint.empty() ? "" : config.fingerprint, permit.drain_names);
   machine.host_name = config.host_name;
   return machine;
 }
@@ -105,7 +101,8 @@ DrainMachine::DrainMachine(Config config)
              .script = rollout::digests_of(config_.script, config_.holder.version),
              .check = rollout::digests_of(config_.check, config_.holder.version)},
       receipt_key_(rollout::Keys(config_.rollout).receipt(config_.holder.id, config_.holder.token)),
-      survey_(drain_, drained_machine(config_), wanted_for(config_.goal)),
+      survey_(drain_, drained_machine(config_), wanted_for(config_.goal), config_.scope,
+              config_.awaited),
       sources_{{registry::registry_prefix(), registry::registry_prefix()},
                {std::string(roots::kElections), std::string(roots::kElections)}} {}
 
@@ -155,6 +152,9 @@ void DrainMachine::proceed(Instant now) {
   }
   if (!std::exchange(is_surveyed_, true) && drains()) {
     survey_.end_first_pass(config_.has_begun);
+    if (std::string why = mistake_in_flags(); !why.empty()) {
+      return end(Error{Errc::refused, std::move(why)});
+    }
     if (!survey_.has_own_drain()) actions_.emplace_back(Fact(FoundInService{}));
   }
   if (drains()) watch_sources();
@@ -164,9 +164,11 @@ void DrainMachine::proceed(Instant now) {
     if (!survey_.drains_to_inherit(target).empty()) return read_other_drains(now, target);
   }
   if (awaits_instances(config_.goal) && awaited_ < targets.size()) {
+    if (awaited_ == 0) pass_began_ = now;
     return read_target(now, Request::await, targets[awaited_]);
   }
-  while (edited_ < targets.size() && targets[edited_].is_undrained) ++edited_;
+  while (edited_ < targets.size() && (targets[edited_].is_undrained || targets[edited_].is_spared))
+    ++edited_;
   if (edited_ < targets.size()) return read_target(now, Request::target, targets[edited_]);
   if (config_.goal == Goal::drain) return finish_drain(now);
   if (config_.goal != Goal::keep) return end({});
@@ -174,9 +176,30 @@ void DrainMachine::proceed(Instant now) {
        {.success = {Get{.key = receipt_key_}, Get{.key = drain_.permit_key()}}});
 }
 
+// Empty if there is none. A machine may well have no instance, so that alone is no mistake.
+std::string DrainMachine::mistake_in_flags() const {
+  if (!precedes_command()) return "";
+  for (const std::string& name : config_.scope.services) {
+    if (survey_.knows_name(name)) continue;
+    return "there is no service or election " + name + "; correct --drain-service, or leave it out";
+  }
+  const auto is_known = [this](const std::string& host) { return survey_.knows_host(host); };
+  if (config_.host.empty() || is_known(config_.host)) return "";
+  const auto own = std::ranges::find_if(config_.own_hosts, is_known);
+  if (own == config_.own_hosts.end() && !config_.is_host_foreign) return "";
+  return "no instance is at that address, " +
+         (config_.is_host_foreign ? "and it is not this machine's" : "but one is at " + *own) +
+         "; correct --drain-host, or leave it out";
+}
+
+bool DrainMachine::has_found_anything() const {
+  return survey_.has_own_drain() ||
+         !std::ranges::all_of(survey_.targets(), &DrainTarget::is_spared);
+}
+
 void DrainMachine::finish_drain(Instant now) {
   const std::vector<DrainTarget>& targets = survey_.targets();
-  if (targets.empty()) return end({});
+  if (std::ranges::all_of(targets, &DrainTarget::is_spared)) return end({});
   // A failover may make the machine a leader during the drain time.
   if (drained_at_ && now >= *drained_at_ && settled_by_) {
     settled_ = 0;
@@ -280,7 +303,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
   if (!answer) {
     const Error& error = answer.error();
     if (error.code == Errc::permission_denied) {
-      if (bears_refusal(request)) return proceed(clocks.now);
+      if (bears_refusal(request)) return has_ended_ ? void() : proceed(clocks.now);
       if (drains() && (request == Request::target || request == Request::write)) {
         const DrainTarget& target = survey_.targets().at(edited_);
         return end(Error{error.code, target.text() + " is not drained; " +
@@ -291,6 +314,7 @@ void DrainMachine::on_txn(machine::Clocks clocks, std::uint64_t /*request*/,
       return end(error);
     }
     if (!std::exchange(in_outage_, true)) actions_.emplace_back(Fact(machine::Outage{error}));
+    up_since_.reset();
     proceed_at_ = clocks.now + backoff_.next();
     return;
   }
@@ -332,10 +356,11 @@ void DrainMachine::drop_source() {
       sources_.push_back({root, root});
     }
   } else if (drains() && prefix == registry::registry_prefix()) {
-    note("no instance is drained; " + needed_right("read", prefix), true);
+    note("no instance is drained or checked; " + needed_right("read", prefix), true);
   } else if (drains() && names.empty()) {
+    const std::string text = "an election would not learn of it; " + needed_right("read", prefix);
+    if (precedes_command()) return end(Error{Errc::permission_denied, text});
     lacks_right_ = true;
-    note("an election may not learn of this drain; " + needed_right("read", prefix), true);
   }
 }
 
@@ -475,22 +500,28 @@ void DrainMachine::inherit(Instant now, const TxnResult& answer) {
 void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Holder& permit) {
   const Duration grace =
       std::min<Duration>(kOverdueGrace, std::chrono::milliseconds(permit.timer_ms));
-  const Instant awaits_until = awaits_until_.value_or(permit.overdue ? now + grace : now);
+  const bool has_deadline = permit.deadline_ms != 0 || permit.overdue;
+  const Duration patience = permit.overdue ? grace : Duration();
+  const Instant awaits_until =
+      awaits_until_.value_or(now + (has_deadline ? patience : kWaitWithoutDeadline));
   awaits_until_ = awaits_until;
-  const bool is_overdue = permit.overdue && now >= awaits_until;
+  const bool is_overdue = (permit.overdue || !has_deadline) && now >= awaits_until;
   const DrainTarget& target = survey_.targets().at(awaited_);
   const std::optional<rollout::Drain> own = drain_in(key_in(answer, target.key), drain_);
   if (target.election.empty()) {
     const KeyValue instance = instance_in(answer, target.instance);
     const bool is_up = has_come_back(answer, target.instance);
-    const bool is_missed = !is_up && own && !own->is_late;
+    // An instance that an operator has taken out of service replaces nothing, however old it is.
+    const bool is_out = is_out_by_operator(key_in(answer, target.key));
+    const bool was_up =
+        (own && !own->is_late) || (!is_out && std::ranges::count(config_.awaited, target.key) > 0);
+    const bool is_missed = was_up && !is_up;
+    needs_instance_ = needs_instance_ || was_up;
     if (is_missed && !instance.value.empty()) return wait_for(now, target.text(), is_overdue);
     Turnover& turnover = turnover_[target.instance.service];
     // If an instance is gone for good, an operator ends the wait by lifting its drain.
     if (is_missed) turnover.gone.push_back(target.text());
-    // An instance that an operator has taken out of service replaces nothing, however old it is.
-    const bool is_new = (!own || own->is_late) && !is_out_by_operator(key_in(answer, target.key));
-    if (is_up && is_new && survey_.is_own_instance(target.instance, instance)) {
+    if (is_up && !was_up && !is_out && survey_.is_own_instance(target.instance, instance)) {
       ++turnover.new_and_up;
     }
   }
@@ -500,7 +531,11 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
     watch_sources();
     return wait_for(now, joined(turnover.gone, " or "), is_overdue);
   }
-  proceed(now);
+  const Instant up_since = up_since_.value_or(pass_began_);
+  up_since_ = up_since;
+  if (!needs_instance_ || pass_began_ >= up_since + config_.stay_time) return proceed(now);
+  note("waiting until the instances have stayed up for " + go_duration(config_.stay_time));
+  await_again(now);
 }
 
 void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_overdue) {
@@ -511,7 +546,13 @@ void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_ov
     return end(Error{Errc::timed_out, "its instance " + instance + " was not up at the deadline"});
   }
   note("waiting until the instance " + instance + " reports itself up");
+  up_since_.reset();
+  await_again(now);
+}
+
+void DrainMachine::await_again(Instant now) {
   awaited_ = 0;
+  needs_instance_ = false;
   turnover_.clear();
   proceed_at_ = now + kDrainPollInterval;
 }

@@ -31,16 +31,17 @@ namespace conclave::runner {
 // A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain
 // time begins when it has, or when it is clear that it will not.
 //
-// Only the instances that were up before the drain have to be up afterwards. One with the metadata
+// Only the instances that were up before the drain have to be up afterwards, drained or not. They
+// have to stay up for a while, because their checks need time to fail. One with the metadata
 // standby=true only has to be registered, because another machine may have taken its work over.
 //
 // A drain covers the machine, whose instances may get new ids at each start. So an instance that
 // has gone counts as up if a new instance of its service is up on the machine, one for one. For the
 // same reason, a new instance inherits the drain that another rollout has on its predecessor.
 //
-// Errors: timed_out: the permit became overdue before all instances were up, or an election has not
-// come to rest; refused: a hand-over has failed; cancelled after give_up(); a refusal by the store.
-// Outages only delay it.
+// Errors: timed_out: an instance was not up in time, or an election has not come to rest; refused:
+// a hand-over has failed, or the flags name nothing that exists; cancelled after give_up(); a
+// refusal by the store. Outages only delay it.
 class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
@@ -68,6 +69,11 @@ class DrainMachine {
     std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
     std::string script{};                                    // COMMAND
     std::string check{};                                     // --until
+    DrainScope scope{};
+    std::vector<std::string> awaited{};    // see RolloutRun::awaited
+    Duration stay_time{};                  // for which `put_back` must see the instances up
+    std::vector<std::string> own_hosts{};  // the machine's, unless its permit has them
+    bool is_host_foreign = false;
   };
 
   // A line for people. No line is reported twice.
@@ -101,8 +107,8 @@ class DrainMachine {
   // The instances that it has drained, or that are in service again: "web/web-3, api/api-3".
   std::string instances() const;
   // Whether the machine has anything to drain, or to move to another machine.
-  bool has_found_anything() const { return !survey_.targets().empty(); }
-  bool finds_only_others() const { return survey_.finds_only_others(); }
+  bool has_found_anything() const;
+  std::vector<std::string> instances_to_await() const { return survey_.instances_to_await(); }
   // Whether something stays in service because the user lacks a right.
   bool lacks_right() const { return lacks_right_; }
 
@@ -135,6 +141,7 @@ class DrainMachine {
   };
 
   void proceed(Instant now);
+  std::string mistake_in_flags() const;
   void finish_drain(Instant now);
   void send(Instant now, Request request, Txn txn);
   void read_target(Instant now, Request request, const DrainTarget& target);
@@ -150,6 +157,7 @@ class DrainMachine {
   void inherit(Instant now, const TxnResult& answer);
   void await(Instant now, const TxnResult& answer, const rollout::Holder& permit);
   void wait_for(Instant now, const std::string& instance, bool is_overdue);
+  void await_again(Instant now);
   void edit(Instant now, const TxnResult& answer);
   std::string drained_value(const DrainTarget& target, const KeyValue& stored) const;
   std::string restored_value(const DrainTarget& target, const TxnResult& answer,
@@ -158,6 +166,9 @@ class DrainMachine {
   void note(std::string text, bool is_warning = false);
   void end(Result<void> result);
   bool drains() const { return config_.goal == Goal::drain || config_.goal == Goal::keep; }
+  bool precedes_command() const {
+    return config_.goal == Goal::drain && config_.awaits_hand_over && !config_.has_begun;
+  }
   bool needs_permit() const {
     return config_.goal != Goal::undo && config_.goal != Goal::put_back_now;
   }
@@ -180,6 +191,9 @@ class DrainMachine {
   std::optional<Instant> drained_at_{};         // the end of the drain time
   std::optional<Instant> awaits_until_{};       // the wait for instances does not end earlier
   std::map<std::string, Turnover> turnover_{};  // by service, among the first `awaited_` targets
+  bool needs_instance_ = false;                 // one of those has to be up
+  Instant pass_began_{};                        // when the first of those was asked for
+  std::optional<Instant> up_since_{};           // all instances, at each pass
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read

@@ -1,6 +1,7 @@
 #include "conclave/runner/rollout/drain_survey.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -26,7 +27,38 @@ std::string elected_service_of(const registry::EntryName& instance) {
   return service.substr(0, service.size() - kReplicaSuffix.size());
 }
 
+std::ptrdiff_t count_in_service(const auto& keys, const std::string& service) {
+  const std::string prefix = registry::service_prefix(service);
+  return std::ranges::count_if(keys, [&](const auto& key) { return key.starts_with(prefix); });
+}
+
 }  // namespace
+
+bool may_stand_by(const Instance& instance) {
+  const auto standby = instance.metadata.find("standby");
+  return standby != instance.metadata.end() && standby->second == "true";
+}
+
+bool DrainScope::covers(const std::string& service) const {
+  const auto names_it = [&](const std::string& name) {
+    return service == name || service == name + std::string(kReplicaSuffix);
+  };
+  return !is_off && (services.empty() || std::ranges::any_of(services, names_it));
+}
+
+DrainSurvey::DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
+                         DrainScope scope, std::vector<std::string> awaited)
+    : drain_(std::move(drain)),
+      machine_(std::move(machine)),
+      wanted_(wanted),
+      scope_(std::move(scope)),
+      awaited_(std::move(awaited)) {
+  for (const std::string& key : awaited_) {
+    const std::optional<registry::EntryName> name = registry::parse_key(key);
+    if (name && wanted_ == Wanted::all_drains)
+      add({.key = key, .instance = *name, .is_undrained = true});
+  }
+}
 
 std::string DrainTarget::text() const {
   return election.empty() ? instance.service + "/" + instance.id : "the candidate of " + election;
@@ -52,12 +84,17 @@ void DrainSurvey::take(const KeyValue& kv) {
   if (kv.key.starts_with(roots::kElections)) return take_of_election(kv);
   const std::optional<registry::EntryName> name = registry::parse_key(kv.key);
   if (!name) return;
-  if (name->kind == registry::EntryName::Kind::instance) has_instances_ = true;
-  if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
-  if (const std::string service = elected_service_of(*name); !service.empty()) {
-    const bool is_here =
-        is_own_instance(*name, kv) || registry::host_mark_of(kv).host == drain_.host;
-    if (is_here) elected_services_.insert(service);
+  names_.insert(name->service);
+  hosts_.insert({rollout::Location::of_instance(*name, kv).host, registry::host_mark_of(kv).host});
+  if (scope_.spares_last) note_substitute(*name, kv);
+  // A candidate's entries name no announcer.
+  if (scope_.covers(name->service) && registry::announcer_of(kv) == registry::Announcer{}) {
+    if (is_own_leader(*name, kv)) elected_services_.insert(name->service);
+    const std::string service = elected_service_of(*name);
+    if (!service.empty() &&
+        (is_own_instance(*name, kv) || registry::host_mark_of(kv).host == drain_.host)) {
+      elected_services_.insert(service);
+    }
   }
   if (name->kind == registry::EntryName::Kind::override_) {
     take_drains(target_of(name->service, name->id), kv);
@@ -70,6 +107,54 @@ void DrainSurvey::take(const KeyValue& kv) {
   }
 }
 
+// An override is read after its instance.
+void DrainSurvey::note_substitute(const registry::EntryName& name, const KeyValue& kv) {
+  const std::string key = registry::override_key(name.service, name.id);
+  if (name.kind == registry::EntryName::Kind::override_) {
+    const Result<InstanceOverride> decided = registry::decode_override(kv);
+    if (decided && !registry::gets_requests({}, *decided)) substitutes_.erase(key);
+    return;
+  }
+  const Result<Instance> instance = registry::decode_instance(name, kv);
+  if (!instance || is_own_instance(name, kv)) return;
+  if (registry::gets_requests(*instance, {}) || may_stand_by(*instance)) substitutes_.insert(key);
+}
+
+// A service that a rollout has drained here already has nothing to lose.
+bool DrainSurvey::spares(const DrainTarget& target) const {
+  const std::string& service = target.instance.service;
+  if (!target.election.empty() || own_drains_.contains(target.key)) return false;
+  if (!scope_.covers(service)) return true;
+  const auto is_of_service = [&](const auto& one) {
+    return one.second.instance.service == service;
+  };
+  return scope_.spares_last && count_in_service(substitutes_, service) == 0 &&
+         std::ranges::none_of(own_drains_, is_of_service) &&
+         std::ranges::count(other_drains_, service, &OtherDrain::service) == 0;
+}
+
+// What a failed run has awaited still counts, until its service has as many instances up again.
+// Otherwise a second bad version would pass on the host that the first one has broken.
+std::vector<std::string> DrainSurvey::instances_to_await() const {
+  std::vector<std::string> up;
+  for (const DrainTarget& target : targets_) {
+    if (!target.is_late) up.push_back(target.key);
+  }
+  std::vector<std::string> keys = awaited_;
+  std::erase_if(keys, [&](const std::string& key) {
+    const std::string service = registry::parse_key(key).value_or(registry::EntryName{}).service;
+    return count_in_service(up, service) >= count_in_service(awaited_, service);
+  });
+  const std::vector<std::string> missed = keys;
+  for (const DrainTarget& target : targets_) {
+    if (target.is_spared && !target.is_late &&
+        count_in_service(missed, target.instance.service) == 0) {
+      keys.push_back(target.key);
+    }
+  }
+  return keys;
+}
+
 void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue& kv) {
   if (is_own_instance(name, kv)) {
     DrainTarget target = target_of(name.service, name.id);
@@ -79,7 +164,9 @@ void DrainSurvey::take_instance(const registry::EntryName& name, const KeyValue&
     add(std::move(target));
   }
   if (!is_own_leader(name, kv)) return;
-  if (std::ranges::count(led_services_, name.service) == 0) led_services_.push_back(name.service);
+  if (scope_.covers(name.service) && std::ranges::count(led_services_, name.service) == 0) {
+    led_services_.push_back(name.service);
+  }
   // The override is there before the leader becomes a follower, so that it gets no request as one.
   add(target_of(name.service + std::string(kReplicaSuffix),
                 registry::decode_instance(name, kv).value().address));
@@ -95,6 +182,13 @@ void DrainSurvey::take_of_election(const KeyValue& kv) {
   if (!kv.key.starts_with(keys.entries) && !kv.key.starts_with(keys.records)) return;
   const std::optional<election::Entry> entry = election::Entry::decode(kv.value);
   if (!entry) return;
+  names_.insert(name);
+  // An election may register a service of another name, in which the VALUE is the follower's id.
+  const auto is_its_entry = [&](const DrainTarget& one) {
+    return one.instance.id == entry->process.label && !elected_service_of(one.instance).empty() &&
+           scope_.covers(one.instance.service);
+  };
+  if (!scope_.covers(name) && std::ranges::none_of(targets_, is_its_entry)) return;
   DrainTarget target{.key = keys.drain(*entry), .election = name};
   target.is_optional = kv.key.starts_with(keys.records);
   rollout::Location location = location_of(*entry, /*is_shared=*/false);
@@ -148,6 +242,10 @@ void DrainSurvey::mark_newcomers(bool has_begun) {
 void DrainSurvey::end_first_pass(bool has_begun) {
   add_namesakes();
   mark_newcomers(has_begun && has_own_drain());
+  for (DrainTarget& target : targets_) {
+    target.is_spared = spares(target);
+    if (!target.election.empty()) hosts_.insert(drain_.host);
+  }
   is_late_ = true;
 }
 
@@ -205,10 +303,11 @@ bool DrainSurvey::is_outdated(const OtherDrain& other) const {
 
 std::vector<OtherDrain> DrainSurvey::drains_to_inherit(const DrainTarget& target) const {
   if (!target.is_late && !target.is_undrained && !target.may_be_successor) return {};
+  const std::string& service = target.instance.service;
+  if (!scope_.covers(service) || count_in_service(awaited_, service) > 0) return {};
   std::vector<OtherDrain> drains = other_drains_;
   std::erase_if(drains, [&](const OtherDrain& other) {
-    return other.service != target.instance.service || other.key == target.key ||
-           is_outdated(other);
+    return other.service != service || other.key == target.key || is_outdated(other);
   });
   return drains;
 }
@@ -226,6 +325,7 @@ void DrainSurvey::add(DrainTarget target) {
   }
   target.is_late = target.is_late || is_late_;
   target.is_optional = target.is_optional || is_late_;
+  target.is_spared = is_late_ && spares(target);
   targets_.push_back(std::move(target));
 }
 

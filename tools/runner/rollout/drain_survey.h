@@ -28,8 +28,20 @@ struct DrainTarget {
   bool is_undrained = false;
   // It has no drain of this run yet, while a drained instance of its service is not up any more.
   bool may_be_successor = false;
+  bool is_spared = false;  // it stays in service; see DrainScope
 
   std::string text() const;  // "web/web-3", "the candidate of db"
+};
+
+// Which of a machine's instances and candidates a drain takes out of service.
+struct DrainScope {
+  std::vector<std::string> services{};  // --drain-service; empty: all
+  // A service stays up if no other machine serves it or stands by. A drain would only prolong its
+  // outage.
+  bool spares_last = false;
+  bool is_off = false;
+
+  bool covers(const std::string& service) const;
 };
 
 // Another rollout's drain of an instance on this machine.
@@ -48,8 +60,8 @@ class DrainSurvey {
     all_drains,  // and what other runs have drained on the machine, and its other instances
   };
 
-  DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted)
-      : drain_(std::move(drain)), machine_(std::move(machine)), wanted_(wanted) {}
+  DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
+              DrainScope scope = {}, std::vector<std::string> awaited = {});
 
   // The entry of an election's leader moves with the leadership, so it counts as no instance.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
@@ -67,8 +79,11 @@ class DrainSurvey {
   const std::vector<DrainTarget>& targets() const { return targets_; }
   // Whether this run, or an earlier one with its rollout and id, has drained something already.
   bool has_own_drain() const { return !own_drains_.empty(); }
-  // Whether the registry has instances, although nothing in the store belongs to this machine.
-  bool finds_only_others() const { return has_instances_ && targets_.empty() && !has_own_drain(); }
+  // Whether the store has a trace of this service or election, or of something at this host.
+  bool knows_name(const std::string& name) const { return names_.contains(name); }
+  bool knows_host(const std::string& host) const { return hosts_.contains(host); }
+  // Returns the new value of RolloutRun::awaited. Call it after the first pass.
+  std::vector<std::string> instances_to_await() const;
   // The drains that `target` may have to take over, because it is new and may replace an instance
   // that another rollout has drained. There is one for each run of another rollout.
   std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
@@ -81,6 +96,8 @@ class DrainSurvey {
  private:
   void take_instance(const registry::EntryName& name, const KeyValue& kv);
   void take_of_election(const KeyValue& kv);
+  void note_substitute(const registry::EntryName& name, const KeyValue& kv);
+  bool spares(const DrainTarget& target) const;
   void add_namesakes();
   void mark_newcomers(bool has_begun);
   bool is_drain_of_machine(const rollout::Drain& drain, const DrainTarget& target) const;
@@ -91,8 +108,13 @@ class DrainSurvey {
   rollout::Drain drain_;
   rollout::KnownMachine machine_;
   Wanted wanted_;
+  DrainScope scope_;
+  std::vector<std::string> awaited_;  // see RolloutRun::awaited
   bool is_late_ = false;
-  bool has_instances_ = false;
+  std::set<std::string> names_{};
+  std::set<std::string> hosts_{};
+  // The override keys of the instances on other machines that serve or stand by.
+  std::set<std::string> substitutes_{};
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
   std::vector<OtherDrain> other_drains_{};
@@ -106,6 +128,8 @@ class DrainSurvey {
   std::vector<DrainTarget> namesakes_{};
   std::set<std::string> elections_by_address_{};
 };
+
+bool may_stand_by(const Instance& instance);
 
 // A candidate of `conclave elect --register SERVICE` is the instance "leader" of SERVICE while it
 // leads, and an instance of SERVICE-replica while it follows. For an instance that may be such a

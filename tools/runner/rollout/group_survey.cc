@@ -67,7 +67,8 @@ class GroupSurveyor {
         survey_.reboots() || !survey_.groups.empty() || !survey_.own_drains.empty() ||
         !std::ranges::all_of(survey_.services, &rollout::ServiceGroup::is_ample);
     for (rollout::ServiceGroup& service : survey_.services) {
-      if (service.serving.empty()) warn_of_outage("the service " + service.name);
+      const bool is_last = service.serving.empty() && host_.drain_scope.covers(service.name);
+      if (is_last) warn_of_outage("the service " + service.name);
       std::erase_if(service.drains, is_unread);
       if (read = drop_abandoned(service.drains); !read) return read.error();
     }

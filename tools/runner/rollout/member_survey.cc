@@ -12,6 +12,7 @@
 #include "conclave/base/text/display.h"
 #include "conclave/client/api_call.h"
 #include "conclave/inspect/cluster_reading.h"
+#include "conclave/machine/actions.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/location/name_finder.h"
 #include "conclave/runner/rollout/own_address.h"

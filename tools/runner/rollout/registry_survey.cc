@@ -158,11 +158,11 @@ Result<void> RegistrySurveyor::survey(Store& store, const RolloutHostOptions& ho
     if (!registry::is_election_entry(name, kv)) services.insert(name.service);
   }
   survey.own_services.assign(services.begin(), services.end());
+  survey.shared_names = scanned.names.machine.shared_names;
   if (!drains) return {};
   survey.machine = scanned.names.machine;
   survey.own_drains = scanned.own_drains;
   survey.aliases = scanned.names.aliases;
-  survey.shared_names = survey.machine.shared_names;
   std::ranges::copy(scanned.names.warnings, std::back_inserter(survey.warnings));
   if (scanned.whole && !keeps_scan) {
     survey.services = rollout::service_groups(*scanned.whole, survey.machine);

@@ -18,6 +18,7 @@ using HostStep = RolloutHostMachine::Step;
 using RunPhase = RolloutRun::Phase;
 
 constexpr const char* kRevokedReason = "the permit was taken away";
+constexpr const char* kRecheckNeedsUntil = "the plan has --recheck, so this host needs --until";
 
 bool is_unfinished_here(const RolloutRun& run, const std::string& machine) {
   return run.phase != RunPhase::ended && is_same_but_for_host_name(run.machine_id, machine);
@@ -84,7 +85,8 @@ void RolloutHostMachine::check_invariants(Step next) const {
   if (is_checking || next == Step::drain || next == Step::run_command || next == Step::reboot) {
     CONCLAVE_CHECK(is_permit_confirmed_, "a host works under a permit that is not confirmed");
   }
-  if (next == Step::drain) CONCLAVE_CHECK(run_.is_drained, "a run does not know of its drain");
+  const bool drains = !options_.request.drain_host.empty() && next == Step::drain;
+  if (drains) CONCLAVE_CHECK(run_.is_drained, "a run does not know of its drain");
   if (next == Step::run_command) {
     CONCLAVE_CHECK(run_.phase == RunPhase::working, "a command that is over starts again");
     CONCLAVE_CHECK(has_drained_ || drain_host().empty(), "a command starts without its drain");
@@ -230,6 +232,7 @@ HostStep RolloutHostMachine::on_admission(const Result<RolloutAdmission>& answer
   if (!answer) return exit(answer.error());
   if (options_.resume_only) return exit(Outcome{});
   if (answer->recheck != 0) {
+    if (!options_.has_check) return exit(Error{Errc::refused, kRecheckNeedsUntil});
     recheck_ticket_ = answer->recheck;
     return Step::recheck;
   }
@@ -270,7 +273,7 @@ HostStep RolloutHostMachine::keep_left_drain(const std::string& why) {
 
 HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   const bool keeps_checkpoint = run_.leaves_checkpoint_for(given.version);
-  const Result<void> ready = keeps_checkpoint ? Result<void>() : files_.remove_checkpoint();
+  Result<void> ready = keeps_checkpoint ? Result<void>() : files_.remove_checkpoint();
   const Result<bool> checkpoint = has_checkpoint();
   run_ = run_.successor(given, options_.request.machine, options_.reboots,
                         keeps_checkpoint && checkpoint && *checkpoint);
@@ -282,6 +285,7 @@ HostStep RolloutHostMachine::begin(const RolloutPermit& given, int signal) {
   options_.request.rechecked.reset();
   if (signal != 0) outcome_.emplace(Outcome{.signal = signal});
   if (run_.phase == RunPhase::ending) return record();
+  if (plan_.terms.recheck && !options_.has_check) ready = Error{Errc::refused, kRecheckNeedsUntil};
   if (!ready) {
     outcome_.emplace(ready.error());
     return postpone(ready.error().message);
@@ -315,11 +319,12 @@ HostStep RolloutHostMachine::work() {
     if (!checkpoint) return exit(checkpoint.error());
     if (const std::string why = why_not_to_begin(*checkpoint); !why.empty()) return give_back(why);
   }
+  const bool surveys = is_new && !has_drained_ && !options_.own_hosts.empty();
   const bool drains = run_.phase != RunPhase::rebooting && !has_drained_ && !drain_host().empty();
   was_in_service_ = run_.may_undo_drain;
   const bool asks = is_new && options_.has_condition &&
                     std::exchange(condition_, Condition::before_work) != Condition::before_work;
-  if (runs_command && !drains && !asks) run_.begin_command(boot());
+  if (runs_command && !drains && !surveys && !asks) run_.begin_command(boot());
   if (drains && !asks) run_.is_drained = true;
   if (const Result<void> saved = files_.save(run_.encode()); !saved) {
     outcome_.emplace(saved.error());
@@ -327,10 +332,7 @@ HostStep RolloutHostMachine::work() {
     return is_new ? postpone(saved.error().message) : Step::exit;
   }
   if (asks) return Step::ask_condition;
-  if (drains && runs_command && options_.is_drain_host_foreign) {
-    ports_.warn("--drain-host " + drain_host() + " is not an address of this machine");
-  }
-  if (drains) return Step::drain;
+  if (drains || surveys) return Step::drain;
   if (runs_command) return Step::run_command;
   outcome_.emplace(Outcome{});
   if (run_.phase == RunPhase::rebooting && run_.reboots_if_needed) return Step::reboot;
@@ -351,9 +353,8 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
   const bool is_new = run_.phase == RunPhase::working && run_.starts == 0;
   has_drained_ = true;
   if (drained && signal == 0 && !lost) {
-    if (drainer_->finds_only_others()) {
-      drain_warning_ = "nothing is drained, because no instance in the registry is this machine's";
-    }
+    has_spared_all_ = !drainer_->has_found_anything();
+    if (is_new) run_.awaited = drainer_->instances_to_await();
     if (run_.phase != RunPhase::working) return work();
     tell_of_drain();
     // The drain has taken time, in which the version may have been withdrawn or stopped.
@@ -379,16 +380,6 @@ void RolloutHostMachine::tell_of_drain() {
         "it was not fully drained and protected, because its user lacks a right that its log "
         "names");
   }
-  if (options_.drains_own_hosts && !drain_warning_.empty()) {
-    ports_.warn(drain_warning_ + "; if one is, name its address with --drain-host");
-  }
-  if (drainer_->has_found_anything() || options_.drains_own_hosts) return;
-  ports_.warn("nothing is drained: no instance has an address at " + drain_host());
-  // Behind NAT a host lacks its own address, too, but then it has instances there.
-  if (options_.is_drain_host_foreign) {
-    run_.warn("it was upgraded without a drain and without --keep-up, because --drain-host " +
-              drain_host() + " is not its address");
-  }
 }
 
 HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome& outcome,
@@ -405,11 +396,11 @@ HostStep RolloutHostMachine::on_command_end(const CommandEnd& end, const Outcome
   run_.may_undo_drain = was_in_service_ && run_.result.kind == RolloutResult::Kind::postponed;
   if (run_.result.kind == RolloutResult::Kind::postponed) {
     declined_ = run_.result.reason;
-    if (has_drained_) run_.not_now_ms = ports_.executor.wall_clock_ms();
+    if (has_drained_ && !has_spared_all_) run_.not_now_ms = ports_.executor.wall_clock_ms();
   }
   save_or_warn();
   if (run_.phase == RunPhase::checking) {
-    const bool would_wait = !drain_host().empty() || options_.has_check || options_.has_settle_time;
+    const bool would_wait = has_to_put_back() || options_.has_check || options_.has_settle_time;
     if (late_signal_ == 0 || !would_wait) return Step::settle;
     return on_settled(Settled::interrupted, late_signal_, lost);
   }
@@ -447,7 +438,7 @@ HostStep RolloutHostMachine::on_reboot(Reboot reboot, int signal, bool lost) {
 }
 
 HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) {
-  if (settled == Settled::yes && !drain_host().empty()) return Step::put_back;
+  if (settled == Settled::yes && has_to_put_back()) return Step::put_back;
   run_.end_check(settled);
   outcome_.emplace(Outcome{.signal = signal});
   if (settled == Settled::check_cannot_run) {
@@ -461,13 +452,15 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
   outcome_.emplace(Outcome{.signal = signal});
   if (done) {
     has_put_back_ = true;
-    run_.is_drained = false;
+    run_.is_drained = run_.is_drained && drain_host().empty();
+    run_.awaited.clear();
     const std::string instances = drainer_->instances();
     if (!instances.empty()) ports_.tell("back in service: " + instances);
     run_.end_check(Settled::yes);
   } else if (signal == 0 && !lost) {
-    outcome_.emplace(Error{Errc::refused, options_.request.id + " has failed, and stays drained: " +
-                                              done.error().message});
+    const std::string how = has_spared_all_ || !run_.is_drained ? ": " : ", and stays drained: ";
+    outcome_.emplace(
+        Error{Errc::refused, options_.request.id + " has failed" + how + done.error().message});
     run_.break_off(done.error().message);
   }
   return end_work(lost);
@@ -482,7 +475,8 @@ HostStep RolloutHostMachine::on_drain_undone(const Result<void>& done, int signa
     run_.may_undo_drain = true;
   }
   if (done && std::exchange(run_.may_undo_drain, false)) {
-    run_.is_drained = false;
+    run_.is_drained = run_.is_drained && drain_host().empty();
+    run_.awaited.clear();
     save_or_warn();
   }
   if (!done && done.error().code != Errc::permission_denied) {
@@ -575,7 +569,7 @@ void RolloutHostMachine::note_recorded(bool is_held) {
   const bool has_failed = run_.result.kind == RolloutResult::Kind::failure ||
                           run_.result.kind == RolloutResult::Kind::broken;
   // An error has said so already.
-  if (has_failed && run_.is_drained && (!outcome_ || *outcome_)) {
+  if (has_failed && run_.is_drained && !has_spared_all_ && (!outcome_ || *outcome_)) {
     ports_.warn(options_.request.id +
                 " has failed, and stays drained until it succeeds after a retry" +
                 (run_.version.empty() ? "" : " or with a better version"));
@@ -605,26 +599,36 @@ std::shared_ptr<rollout::RolloutKeeper> RolloutHostMachine::keeper(
 // After a reboot no request is under way that the instances would have to finish.
 std::shared_ptr<DrainMachine> RolloutHostMachine::drainer(DrainMachine::Goal goal) {
   const bool waits = goal == DrainMachine::Goal::drain && run_.phase == RunPhase::working;
+  DrainScope scope = options_.drain_scope;
+  scope.is_off = drain_host().empty();
+  // Only a drain that was asked for by a flag needs the right to read the registry.
+  const bool is_optional =
+      scope.is_off || scope.spares_last || (options_.drains_own_hosts && run_.starts > 0);
   drainer_ = std::make_shared<DrainMachine>(
       DrainMachine::Config{.rollout = options_.rollout,
                            .holder = permit().holder,
                            .host = drain_host(),
                            .goal = ends_left_drain_ ? DrainMachine::Goal::put_back_now : goal,
                            .drain_time = waits ? Duration(options_.drain_time) : Duration(),
-                           .is_proven = options_.has_check,
+                           .is_proven = options_.has_check && !scope.is_off,
                            .awaits_hand_over = waits,
                            .host_name = options_.host_name,
                            .has_begun = run_.starts > 0,
-                           .is_optional = options_.drains_own_hosts,
+                           .is_optional = is_optional,
                            .fingerprint = options_.request.fingerprint,
                            .containers = options_.containers,
                            .script = options_.script,
-                           .check = options_.check});
+                           .check = options_.check,
+                           .scope = scope,
+                           .awaited = run_.awaited,
+                           .stay_time = options_.stay_time,
+                           .own_hosts = options_.own_hosts,
+                           .is_host_foreign = options_.is_drain_host_foreign});
   return drainer_;
 }
 
 std::shared_ptr<DrainMachine> RolloutHostMachine::drain_keeper() {
-  if (!has_drained_) return nullptr;
+  if (!has_drained_ || drain_host().empty()) return nullptr;
   drainer_ = std::make_shared<DrainMachine>(drainer_->keeper());
   return drainer_;
 }

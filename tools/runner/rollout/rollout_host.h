@@ -30,12 +30,15 @@ struct RolloutHostOptions {
   bool is_id_host_name = false;        // there is no --id
   bool is_drain_host_foreign = false;  // this machine has no such address
   std::string host_name{};
-  bool drains_own_hosts = false;  // --drain
+  bool drains_own_hosts = false;  // neither --drain=false nor --drain-host alone
   bool has_condition = false;     // --only-if
   bool reboots_if_needed = false;
   std::function<std::vector<std::string>()> containers{};  // see own_containers()
   std::string script{};                                    // COMMAND, as one text
   std::string check{};                                     // the text of --until
+  DrainScope drain_scope{};
+  std::chrono::milliseconds stay_time{0};  // see DrainMachine::Config
+  std::vector<std::string> own_hosts{};    // own_hosts(), unless the request has them
 };
 
 // Decides what one process of `rollout run` does, from its start to its exit status. Pure. Each
@@ -56,10 +59,10 @@ struct RolloutHostOptions {
 //   unfinished run ► confirm ─┘                         └─► exit, if it reboots or is interrupted
 //   finished run ──► record ──► acquire ──► recheck ──► acquire
 //
-// `drain`, the `confirm` after it, and `put_back` are only for a host with --drain-host. Under a
-// plan with --recheck, a process that has recorded a success goes on as for a finished run, but
-// takes no other permit. With --only-if, `ask_condition` comes before `acquire`, and again before
-// the work. With --reboot-if-needed, `reboot` follows the command's success.
+// With --drain=false, `drain` only notes the instances that are up. Under a plan with --recheck, a
+// process that has recorded a success goes on as for a finished run, but takes no other permit.
+// With --only-if, `ask_condition` comes before `acquire`, and again before the work. With
+// --reboot-if-needed, `reboot` follows the command's success.
 //
 // A standing plan may have no more work for a host that has failed and stays drained. So once an
 // operator has used `retry`, `record` leads to `recheck`, and from there to `undo_drain`.
@@ -141,8 +144,6 @@ class RolloutHostMachine {
   std::string drain_host() const;
   // Why the host has declined its turn in this process. Empty: it has not.
   const std::string& declined() const { return declined_; }
-  // A warning about the drain, which belongs into each report of the host's phase. Empty: none.
-  const std::string& drain_warning() const { return drain_warning_; }
   // Whether the step `recheck` would end a drain that an earlier run has left.
   bool rechecks_left_drain() const { return recheck_ticket_ == 0; }
   bool has_asked() const { return has_asked_; }
@@ -159,6 +160,7 @@ class RolloutHostMachine {
   std::string why_not_to_begin(bool has_checkpoint) const;
   bool may_owe_recheck() const;
   bool has_left_drain() const;
+  bool has_to_put_back() const { return !drain_host().empty() || !run_.awaited.empty(); }
   Result<bool> has_checkpoint() const;
   void save_or_warn();
   void tell_of_drain();
@@ -188,12 +190,12 @@ class RolloutHostMachine {
   enum class Condition : std::uint8_t { unasked, before_queue, before_work };
   Condition condition_ = Condition::unasked;  // when it was last asked
   std::string declined_{};
-  std::string drain_warning_{};
   int late_signal_ = 0;          // has come after the command's exit
   bool has_asked_ = false;       // for a permit
   bool was_reinstated_ = false;  // the store had lost the permit when this process started
   bool is_permit_confirmed_ = false;
   bool has_drained_ = false;
+  bool has_spared_all_ = false;  // that step has taken nothing out of service
   bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;

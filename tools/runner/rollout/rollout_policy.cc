@@ -184,7 +184,7 @@ class RolloutPolicy {
       case Step::confirm:
         return reach(Goal::confirm);
       case Step::drain:
-        report("draining", "it is being drained");
+        if (!decider_.drain_host().empty()) report("draining", "it is being drained");
         return change_drain(DrainGoal::drain);
       case Step::run_command: {
         report(rollout::kWorkingActivity, "its command runs");
@@ -273,9 +273,7 @@ class RolloutPolicy {
 
   void report(const char* phase, const std::string& text) const {
     const auto permit = rollout::SavedPermit::decode(decider_.run().permit);
-    const std::string& warning = decider_.drain_warning();
-    reporter_.report(
-        {phase, text + (warning.empty() ? "" : "; " + warning), permit.value().holder.token});
+    reporter_.report({phase, text, permit.value().holder.token});
   }
 
   // A host in a queue is known by its key there. Only this process can tell whether a group still
@@ -465,7 +463,6 @@ class RolloutPolicy {
 
   // The state file may be missing or old, so the version comes from the store.
   Step recheck() {
-    if (options_.until.empty()) remark("there is no --until, so the recheck checks nothing");
     const Result<RolloutTerms> terms = rollout_.terms();
     const RolloutPlan plan = terms ? terms->plan : RolloutPlan{.version = decider_.run().version};
     std::string failure;
@@ -482,7 +479,7 @@ class RolloutPolicy {
         failure = settling_.check_once(environment(plan.version), stop, deadline);
       } while (takes_turn && !failure.empty() && is_rebooting(stop));
       if (!failure.empty() || !decider_.rechecks_left_drain()) return;
-      // A repair without --drain may rely on this drain.
+      // A repair with --drain=false may rely on this drain.
       const auto found = survey_machine(options_.host, /*is_poll=*/true, stop);
       if (!found) failure = found.error().message;
       if (found && !found->own_runs.empty()) failure = "another rollout is at work on it";
@@ -624,11 +621,10 @@ Result<Outcome> run_rollout_host(RolloutRunOptions options) {
   // --drain-host alone stands for what is at that address, and for nothing else on this machine.
   if (host.drains_own_hosts || !drain_host) host.request.fingerprint = own_fingerprint();
   if (!host.request.fingerprint.empty()) host.containers = own_containers;
+  host.own_hosts = own_hosts();
+  if (host.own_hosts.empty()) host.own_hosts = {"localhost"};
   if (host.drains_own_hosts) {
-    host.request.drain_aliases = own_hosts();
-    if (host.request.drain_aliases.empty()) {
-      return Error{Errc::unavailable, "--drain: this machine has neither an address nor a name"};
-    }
+    host.request.drain_aliases = std::exchange(host.own_hosts, {});
     // KnownMachine::of() tells by this that a person has named the address.
     if (drain_host) std::erase(host.request.drain_aliases, *drain_host);
     if (!drain_host) host.request.drain_host = host.request.drain_aliases.front();

@@ -126,7 +126,8 @@ RolloutRun RolloutRun::successor(const RolloutPermit& given, const std::string& 
           .needs_reboot = reboots && !booted,
           .has_booted = booted,
           .phase = is_done ? Phase::ending : Phase::working,
-          .is_drained = is_drained};
+          .is_drained = is_drained,
+          .awaited = awaited};
 }
 
 std::string RolloutRun::encode() const {
@@ -148,6 +149,7 @@ std::string RolloutRun::encode() const {
   if (reboots_if_needed) fields.set("reboots_if_needed", 1);
   if (not_now_ms != 0) fields.set("not_now_ms", not_now_ms);
   fields.set_lines("warnings", warnings);
+  if (!awaited.empty()) fields.set_lines("awaited", awaited);
   return with_checksum(fields);
 }
 
@@ -172,7 +174,8 @@ std::optional<RolloutRun> RolloutRun::decode(std::string_view text) {
       .warnings = fields->lines("warnings"),
       .reboots_if_needed = fields->has("reboots_if_needed"),
       .not_now_ms = fields->bounded_number("not_now_ms"),
-      .is_drained = fields->has("is_drained")};
+      .is_drained = fields->has("is_drained"),
+      .awaited = fields->lines("awaited")};
 }
 
 }  // namespace conclave::runner

@@ -56,6 +56,9 @@ struct RolloutRun {
   std::int64_t not_now_ms = 0;          // see rollout::GroupSurvey
   // This run or an earlier one has drained the host, and none has ended that drain since.
   bool is_drained = false;
+  // The override keys of the instances that were up before the command, and were not drained. A
+  // drain itself records that for the others. Only a success or an untouched host clears the list.
+  std::vector<std::string> awaited{};
 
   // Whether the command has ended so recently that the host may go down at any moment.
   bool expects_shutdown(const Boot& now) const {
