@@ -146,7 +146,7 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
     return RolloutRefusal{
         Reason::no_drain_host,
         keys.name + " keeps " + snapshot.plan->terms.keep_up.front().service +
-            " up, so it admits only hosts that name their machine with --drain-host"};
+            " up, so it admits only hosts that drain, and none with --drain=false"};
   }
   return std::nullopt;
 }

@@ -100,7 +100,7 @@ class OnConclaved(Fleet):
         shown = self.order("start", "--version", "v1", "--keep-up", "web=2")
         self.assertIn("nobody is admitted: keep-up web=2: only 1 instance would stay up", shown)
         self.ends(self.host("a"), 1)
-        self.assertIn("--drain-host", self.recent())
+        self.assertIn("none with --drain=false", self.recent())
         self.order("set", "--keep-up", "none")
         self.ends(self.host("a"))
 
