@@ -13,7 +13,7 @@ from .host import Host, Unit
 from .rollout import BREAKS, BROKEN, DEGRADED, REBOOTS, UPGRADES
 
 # Each host of a kind waits for the one before it, in two plans.
-WHOLE_SITE_TTLS = 40
+WHOLE_SITE_TTLS = 55
 MEMBERS_APART = {"members": "apart"}
 
 
@@ -27,7 +27,7 @@ def pick_current(site, act: Act) -> Host:
 
 def await_plan(site, step: str, has_ended: Callable[[], bool]) -> None:
     with site.demanding(Promise.ENDS_BY_ITSELF, step):
-        site.wait_until(has_ended, ttls=9)
+        site.wait_until(has_ended, ttls=11)
 
 
 def await_service(site, step: str, hosts: list[Host], ttls: float = 2) -> None:
@@ -113,7 +113,7 @@ def retry_released_reboot(site, act):
     time.sleep(site.ttl_s / 2)
     host.file(DEGRADED).unlink()
     rollout.retry_and_forgive(REBOOTS, host, act.expect)
-    await_service(site, "the time after retry and forgive", [host], ttls=7)
+    await_service(site, "the time after retry and forgive", [host], ttls=9)
     await_plan(site, "the reboot of a repaired host", lambda: rollout.have_rebooted([host]))
 
 

@@ -7,7 +7,7 @@ from .manual import Manual, Release
 from .packaged_units import unit_of, variables_in
 
 UPGRADES, REBOOTS = "upgrades", "reboots"
-STAY_S = 10  # for which a host waits after its instances are back
+STAY_S = 20  # for which a host waits after its instances are back
 MARK = "/var/lib/out-of-service/upgrading"
 # While the first of these files exists, an upgrade fails and leaves the second. A good upgrade removes that.
 BREAKS, BROKEN = "/var/lib/upgrade-breaks", "/var/lib/out-of-service/broken"

@@ -62,7 +62,7 @@ def main(build: pathlib.Path, commit: str, tree: pathlib.Path) -> int:
                               env=os.environ | {"CONCLAVE_BIN": f"{build}/bin"}).returncode == 0
 
     take_steps(steps, tree)
-    results = [passes("run_examples.py", tree, programs),
+    results = [passes(ROOT / CHECKS / "run_examples.py", tree, programs),
                passes("compile_cpp.py", tree, os.environ.get("CXX", "c++"), "-std=c++20", f"-I{build}/include"),
                passes("-m", "unittest", "quick_start_test"),
                passes("production_test.py", tree, build / "bin")]

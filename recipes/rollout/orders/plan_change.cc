@@ -50,10 +50,12 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {
     return Error{Errc::invalid_argument, "--soak lies between waves: it needs --waves or --canary"};
   }
-  const bool is_one_wave = plan.waves.size() == 1 && plan.waves.front() == Share{100, true};
+  const bool is_one_wave = plan.waves.size() == 1 &&
+                           (plan.waves.front() == Share{100, true} ||
+                            (plan.fleet > 0 && plan.waves.front() == Share{plan.fleet, false}));
   if (is_one_wave && (own.soak.count() != 0 || own.recheck)) {
     return Error{Errc::invalid_argument,
-                 "--soak and --recheck lie between waves, but --waves 100% is a single wave: "
+                 "--soak and --recheck lie between waves, but --waves names a single wave: "
                  "begin with a smaller one, as in --waves 1,100%"};
   }
   return plan;

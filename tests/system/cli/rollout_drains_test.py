@@ -282,10 +282,18 @@ class Defaults(Machine):
             self.in_service("--drain-host", "127.0.0.1", "--drain-service", service, "--drain-time", 0)
             self.assertEqual(self.output("elect", "pg", "--leader").strip(), leader)
 
-    def test_a_host_is_done_ten_seconds_after_its_command(self) -> None:
+    def test_a_host_is_done_after_ten_seconds_drained_and_ten_in_service(self) -> None:
         self.ends(self.run_line("touch ran", "--drain-time", 0))
-        self.assertGreaterEqual(time.time() - (self.folder / "ran").stat().st_mtime, 10)
+        self.assertGreaterEqual(time.time() - (self.folder / "ran").stat().st_mtime, 20)
         self.assertEqual((self.hosts(), self.drains()), ({"own": "done"}, []))
+
+    def test_a_version_that_dies_in_service_fails_the_host(self) -> None:
+        self.order("set", "--deadline", "25s")
+        host = self.run_line("true", "--drain-time", 0)
+        self.until("the end of the drain", lambda: "back in service" in self.recent())
+        (self.folder / "web.dead").touch()
+        self.ends(host, 1)
+        self.assertIn("own has failed: its instance web/own was not up", self.recent())
 
     def test_a_dead_instance_fails_the_host_without_a_drain_and_across_a_reboot(self) -> None:
         self.order("set", "--deadline", "2s")

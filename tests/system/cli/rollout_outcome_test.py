@@ -155,7 +155,7 @@ class Reports(Candidates):
         self.order("start", "--version", "v1", "--fleet", 2, "--keep-up", "web=1")
         self.order("hold", "a")
         self.ends(self.host("b"), 1)
-        self.assertRegex(self.order("wait", "--timeout", 2, status=120), "rollout unhold up a\n  b: .*--drain-host")
+        self.assertRegex(self.order("wait", "--timeout", 2, status=120), "rollout unhold up a\n  b: .*--drain=false")
 
     def test_one_command_retires_a_dead_host_in_any_plan(self) -> None:
         self.candidates(2)

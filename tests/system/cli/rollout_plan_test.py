@@ -61,6 +61,7 @@ class OnConclaved(Fleet):
                             "start --version v2 --keep-up wbe=1": "wbe=1 names a service without instances",
                             "set --keep-up web=2": "web=2 leaves no instance to spare (2 known)",
                             "start --version v2 --waves 100% --soak 1h": "a single wave",
+                            "start --version v2 --fleet 3 --waves 3 --soak 1h": "a single wave",
                             "set --recheck": "done already", "hold b": "the nearest name is b1", "skip b": "the nearest name is b1"}.items():
             self.assertIn(cause, self.order(*line.split(), status=123))
         self.assertEqual(self.state()["revision"], before)

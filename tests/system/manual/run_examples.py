@@ -19,7 +19,7 @@ from pages import Page, pages_of, report
 from sandbox import Job, Sandbox
 
 PAGES_AT_ONCE = 4
-PATIENCE_S = 60.0
+PATIENCE_S = 120.0
 # Nothing shows that a command in the background will go on running; a wrong flag ends it in this time.
 LAST_START_S = 1.0
 SERVER = [Step(0, "conclaved --data-dir /var/lib/server", in_background=True), Step(0, "conclave endpoint health")]

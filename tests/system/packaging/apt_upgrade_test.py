@@ -149,6 +149,14 @@ class AptUpgrade(Rig):
         self.succeed(UPGRADE, "--autoremove", "--purge")
         self.assertEqual(self.installed(), ["app 3"])
 
+    def test_autoremove_may_be_given_as_an_option(self) -> None:
+        self.publish("library", 1)
+        self.publish("app", 2, "Depends: library\n")
+        self.succeed(UPGRADE)
+        self.publish("app", 3)
+        self.succeed(UPGRADE, "-o", "APT::Get::AutomaticRemove=true", "--purge")
+        self.assertEqual(self.installed(), ["app 3"])
+
     def test_it_installs_a_phased_update_that_is_not_offered_to_this_machine(self) -> None:
         with open(self.folder / "apt.conf", "a") as settings:
             settings.write(f'Dir::Bin::ischroot "/bin/false"; APT::Machine-ID "{"1" * 32}";\n')

@@ -125,7 +125,7 @@ constexpr Flag kRolloutRunFlags[] = {
      {.help = "health check: the host is done when this shell command succeeds; it is tried every "
               "2 s"}},
     {kSettleFlag,
-     {.help = "instead of --until: wait this long after COMMAND; 0 gives up the 10 s for which "
+     {.help = "instead of --until: wait this long after COMMAND; 0 gives up the time for which "
               "instances must stay up"}},
     {kOnlyIfFlag,
      {.help = "leave this turn out unless this shell command succeeds within a minute"}},
@@ -206,7 +206,8 @@ constexpr std::string_view kRolloutRunDetails =
     "Before COMMAND starts, conclave drains the machine's instances, and later ones when they "
     "register. By default it spares a service that has no instance or standby on another machine. "
     "The host is done when the instances that were up before, drained or not, have been up again "
-    "for 10 s. Otherwise it fails at the plan's deadline, or after ten minutes if there is none. "
+    "for 10 s, and the drained ones for 10 s more in service. Otherwise it fails at the plan's "
+    "deadline, or after ten minutes if there is none. "
     "An instance that is registered with --meta standby=true may come back with any status. "
     "A failed host stays drained until a later run of the same rollout succeeds, or until you run "
     "conclave override --host HOST --clear. A success with --until also ends the drain of an "

@@ -13,14 +13,21 @@ namespace {
 
 constexpr int kTimeoutsUntilUnchecked = 3;
 
-// The state 07 is that of a server's socket, which has no peer.
-bool is_bound_for_udp(std::uint16_t port) {
+// The state 07 is that of a server's socket, which has no peer. A socket on loopback, such as that
+// of a local resolver, can serve only an instance on loopback.
+bool is_bound_for_udp(const HostPort& at) {
+  const bool is_loopback =
+      at.host.starts_with("127.") || at.host == "::1" || at.host == "localhost";
   for (const char* path : {"/proc/self/net/udp", "/proc/self/net/udp6"}) {
     std::ifstream file(path);
     for (std::string slot, local, remote, state, rest;
          std::getline(file >> slot >> local >> remote >> state, rest);) {
-      if (state == "07" && std::stoul(local.substr(local.find(':') + 1), {}, 16) == port)
-        return true;
+      if (state != "07" || std::stoul(local.substr(local.find(':') + 1), {}, 16) != at.port)
+        continue;
+      // The file has each four bytes of an address in reverse order.
+      const bool is_on_loopback =
+          local.find("7F:") == 6 || local.starts_with("00000000000000000000000001000000");
+      if (is_loopback || !is_on_loopback) return true;
     }
   }
   return false;
@@ -36,7 +43,7 @@ Result<CheckRun> prepare_address_check(const std::string& address, Duration time
                                                           HookReport&) mutable -> Result<void> {
     const Result<void> connected = probe->run(timeout, stop);
     if (connected) is_reachable = true;
-    if (connected || stop.stop_requested() || is_bound_for_udp(at.port)) return {};
+    if (connected || stop.stop_requested() || is_bound_for_udp(at)) return {};
     const std::string& why = connected.error().message;
     const bool is_silent = why == kNoConnectionInTime && !is_reachable;
     if (timeouts < kTimeoutsUntilUnchecked) {

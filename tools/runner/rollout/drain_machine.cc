@@ -517,6 +517,7 @@ void DrainMachine::await(Instant now, const TxnResult& answer, const rollout::Ho
         (own && !own->is_late) || (!is_out && std::ranges::count(config_.awaited, target.key) > 0);
     const bool is_missed = was_up && !is_up;
     needs_instance_ = needs_instance_ || was_up;
+    if (own && is_up && !is_out) returned_.push_back(target.key);
     if (is_missed && !instance.value.empty()) return wait_for(now, target.text(), is_overdue);
     Turnover& turnover = turnover_[target.instance.service];
     // If an instance is gone for good, an operator ends the wait by lifting its drain.
@@ -553,6 +554,7 @@ void DrainMachine::wait_for(Instant now, const std::string& instance, bool is_ov
 void DrainMachine::await_again(Instant now) {
   awaited_ = 0;
   needs_instance_ = false;
+  returned_.clear();
   turnover_.clear();
   proceed_at_ = now + kDrainPollInterval;
 }

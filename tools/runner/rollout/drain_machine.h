@@ -109,6 +109,8 @@ class DrainMachine {
   // Whether the machine has anything to drain, or to move to another machine.
   bool has_found_anything() const;
   std::vector<std::string> instances_to_await() const { return survey_.instances_to_await(); }
+  // For `put_back`: the override keys of the instances that were drained, and have come up.
+  const std::vector<std::string>& returned_instances() const { return returned_; }
   // Whether something stays in service because the user lacks a right.
   bool lacks_right() const { return lacks_right_; }
 
@@ -192,6 +194,7 @@ class DrainMachine {
   std::optional<Instant> awaits_until_{};       // the wait for instances does not end earlier
   std::map<std::string, Turnover> turnover_{};  // by service, among the first `awaited_` targets
   bool needs_instance_ = false;                 // one of those has to be up
+  std::vector<std::string> returned_{};         // those of them that are drained and up
   Instant pass_began_{};                        // when the first of those was asked for
   std::optional<Instant> up_since_{};           // all instances, at each pass
 

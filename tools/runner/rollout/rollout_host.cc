@@ -451,11 +451,19 @@ HostStep RolloutHostMachine::on_settled(Settled settled, int signal, bool lost) 
 HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, bool lost) {
   outcome_.emplace(Outcome{.signal = signal});
   if (done) {
-    has_put_back_ = true;
+    const bool is_first = !std::exchange(has_put_back_, true);
     run_.is_drained = run_.is_drained && drain_host().empty();
     run_.awaited.clear();
     const std::string instances = drainer_->instances();
     if (!instances.empty()) ports_.tell("back in service: " + instances);
+    // A version can die of its first requests, so the permit is kept while it gets some.
+    if (is_first && signal == 0 && !lost && options_.stay_time.count() != 0) {
+      run_.awaited = drainer_->returned_instances();
+    }
+    if (!run_.awaited.empty()) {
+      save_or_warn();
+      return Step::put_back;
+    }
     run_.end_check(Settled::yes);
   } else if (signal == 0 && !lost) {
     const std::string how = has_spared_all_ || !run_.is_drained ? ": " : ", and stays drained: ";

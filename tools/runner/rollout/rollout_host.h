@@ -59,6 +59,7 @@ struct RolloutHostOptions {
 //   unfinished run ► confirm ─┘                         └─► exit, if it reboots or is interrupted
 //   finished run ──► record ──► acquire ──► recheck ──► acquire
 //
+// `put_back` comes twice: the second time, it awaits the instances that the first has put back.
 // With --drain=false, `drain` only notes the instances that are up. Under a plan with --recheck, a
 // process that has recorded a success goes on as for a finished run, but takes no other permit.
 // With --only-if, `ask_condition` comes before `acquire`, and again before the work. With
