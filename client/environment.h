@@ -45,6 +45,8 @@ namespace conclave {
 // - io: a file is missing or cannot be read, or the settings file has no CONCLAVE_ENDPOINTS or has
 //   a line that is not understood.
 //
+// For example:
+//
 //   Result<ClientOptions> options = client_options_from_environment();
 //   if (!options) return options.error();
 //   Result<Client> client = Client::connect(*options);

@@ -337,7 +337,7 @@ TEST_P(SamplesSince02, HostsGoOnFromTheirStateFiles) {
   expect_end(host + "rebooting --zone rack-1 --reboot -- echo has-run", 0, runs_nothing);
   expect_end(host + "interrupted -- conclave checkpoint get", 0, HasSubstr("half-way"));
   expect_end(host + "new -- echo has-run", 0, HasSubstr("has-run"));
-  expect_end(host + "held --timeout 0 -- echo has-run", 120, runs_nothing);
+  expect_end(rollout_run("upgrades") + "--id held --timeout 0 -- echo has-run", 120, runs_nothing);
   EXPECT_THAT(run("rollout status upgrades -w json").output, HasSubstr(R"("done":4,"running":0)"));
 }
 
@@ -590,7 +590,7 @@ TEST_P(SamplesSince08, StatusReportsAStuckRendererAndAJobsTerminatedProcess) {
 }
 
 TEST_P(SamplesSince09, TasksGoOnInTheirOrderFromTheirCheckpoints) {
-  EXPECT_EQ(run("tasks add videos finished.mov broken.mov --skip-done").status, 0);
+  EXPECT_EQ(run("tasks add videos finished.mov broken.mov --payload 720p --skip-done").status, 0);
   revoke_leases_below("+tasks/videos/claim/");
   ASSERT_EQ(run("tasks resume videos").status, 0);
   const auto work = [this](int status) {

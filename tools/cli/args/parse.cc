@@ -379,6 +379,8 @@ class Parser {
         continue;
       }
       const Flag* const flag = flag_given_by(word, flags_);
+      // The word after a mistyped flag may be its value, so that flag is the error to report.
+      if (flag == nullptr && !program_at_) return;
       if (flag == nullptr) continue;
       if (program_at_) flags_after_program_.push_back(*flag);
       if (word.starts_with("-h") && plain_words > 0) short_help_follows_operand_ = true;
