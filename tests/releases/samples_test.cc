@@ -129,7 +129,8 @@ class Samples : public ::testing::TestWithParam<std::tuple<std::string, std::str
   std::string rollout_run(const std::string& plan) {
     const bool has_own_folder = std::filesystem::exists(sample("host/" + plan));
     const std::string folder = has_own_folder ? "host/" + plan : "host";
-    return "conclave rollout run " + plan + " --state-dir " + folder + " --boot-id-file boot-id ";
+    return "conclave rollout run " + plan + " --state-dir " + folder +
+           " --boot-id-file boot-id --settle 0 ";
   }
 
   void expect_recorded_answers() {
@@ -543,7 +544,8 @@ TEST_P(SamplesSince06, PermitsOfOneBatchCountEachByItself) {
 TEST_P(SamplesSince07, ThePartnerOfAHostThatIsAwayWaitsUntilThatHostIsRepaired) {
   if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
   const std::string partner =
-      "rollout run libraries --id a2 --drain-host 127.0.8.2 --drain-time 10ms --state-dir " +
+      "rollout run libraries --id a2 --drain-host 127.0.8.2 --drain-time 10ms --settle 0 "
+      "--state-dir " +
       sample("a2") + " --timeout ";
   const Ended refused = run(partner + "0", "true");
   EXPECT_EQ(refused.status, 120);
