@@ -317,11 +317,13 @@ class Defaults(Machine):
         if not socket.gethostname().startswith("localhost"):
             cases.append(("--drain-host 127.0.0.9", 1, "but one is at"))
         for flags, status, cause in cases:
+            # `register` writes to the same log.
+            known = len(self.lines("log"))
             self.ends(self.run_line(NOTE, *flags.split()), status)
-            self.assertIn(cause, self.lines("log")[-1])
+            self.assertIn(cause, "\n".join(self.lines("log")[known:]))
         self.order("start", "--version", "v2", "--fleet", 2, "--waves", "1,2", "--soak", "1s", "--recheck")
         self.ends(self.run_line(NOTE), 1)
-        self.assertIn("needs --until", self.lines("log")[-1])
+        self.assertIn("needs --until", self.recent())
         self.assertEqual((self.lines(), self.drains(), self.state()["failures"]), ([], [], 0))
 
 
