@@ -15,8 +15,7 @@ bool MemberAnswer::is_behind(const tls::RevocationList& revocations) const {
 
 std::string MemberAnswer::fault(const tls::RevocationList& revocations) const {
   if (!has_answered) return member + " does not answer";
-  if (!report)
-    return member + " runs etcd, which needs a revocation list in a file";
+  if (!report) return member + " runs etcd, which needs a revocation list in a file";
   if (report->is_proxy)
     return member + " is reached through a proxy, which needs its own --revocation-file";
   return is_behind(revocations) ? member + " lacks a revocation" : "";

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 #include <variant>
 
 #include "conclave/machine/actions.h"
@@ -43,13 +44,17 @@ Result<bool> advance_break(Store& store, const std::string& name, Fence fence) {
     if (holder == queue->contenders.end() || !holder->holds) return true;
     const Instant deadline = store.executor().now() + std::chrono::seconds(10);
     const LeaseId id = session_lease_of(*holder);
-    const auto ask = [=, &store](auto done) { store.lease_info(id, false, deadline, done); };
+    const auto ask = [=, &store](auto done) {
+      store.lease_info(id, false, deadline, std::move(done));
+    };
     const auto lease = await<Result<LeaseInfo>>(store.executor(), ask, {.deadline = deadline});
     if (!lease) return lease.error();
     std::optional<BreakWrite> write = next_break_write(*holder, lease->remaining);
     if (!write) return false;
     if (const std::optional<Duration> ttl = write->ttl) {
-      const auto grant = [=, &store](auto done) { store.grant(*ttl, 0, deadline, done); };
+      const auto grant = [=, &store](auto done) {
+        store.grant(*ttl, 0, deadline, std::move(done));
+      };
       const auto granted = await<Result<Grant>>(store.executor(), grant, {.deadline = deadline});
       if (!granted && machine::is_store_full(granted.error()))
         return Error{Errc::refused, "the store is full, so only --force can break this lock"};

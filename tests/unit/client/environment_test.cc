@@ -133,7 +133,7 @@ TEST_F(OptionsFromEnvironmentTest, OtherVariablesInTheFileAreLegal) {
 TEST_F(OptionsFromEnvironmentTest, NoMistypedLetterDropsTheNamespaceInSilence) {
   const std::string name = "CONCLAVE_NAMESPACE=";
   const std::string letters = "AEx_-: \t\n\"'$`\\;";
-  std::mt19937 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): the same cases in every run
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): repeatable cases
   for (int round = 0; round < 1000; ++round) {
     std::string line = name + "/a/";
     const std::size_t at = random() % name.size();
