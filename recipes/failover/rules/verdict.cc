@@ -373,7 +373,11 @@ std::optional<Verdict> wait_for_candidate(const Situation& at, const Entry& othe
   if (owes_position(at, other)) {
     return wait_for(Reason::position_awaited, &other, end_of_wait_for_position(at, other));
   }
-  if (at.snapshot->place_of(other.key) == nullptr && is_about_to_enter(at, other)) {
+  // A candidate writes its queue key and its entry separately. The turn can be passed to it only
+  // when both have arrived.
+  const bool has_entered =
+      at.snapshot->place_of(other.key) != nullptr && can_lead(*at.snapshot, other, When::now);
+  if (!has_entered && is_about_to_enter(at, other)) {
     return wait_for(Reason::better_entering, &other, end_of_comparison(at));
   }
   // The end of a demotion lets all candidates into the queue at once, in any order.

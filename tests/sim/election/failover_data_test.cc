@@ -357,6 +357,30 @@ TEST(FailoverSimulation, AStaleLeaderOfAWipedStoreStepsDownAndAnOperatorChooses)
   expect_rule_holds(run, {{PLANTED_BUG(failover, stale_leader_stays), "somebody leads"}});
 }
 
+TEST(FailoverSimulation, AStaleReplicaThatStartsFirstOnAWipedStoreLetsABetterOneLead) {
+  const SeedRun run = [](std::uint64_t seed) {
+    FailoverSimulation simulation(seed, false, 2);
+    simulation.start_calm(15);
+    simulation.stop_checking();
+    Replica& stale = simulation.replica_at(1);
+    stale.source = nullptr;
+    simulation.advance(10s);
+    for (Replica& replica : simulation.replicas()) FailoverSimulation::power_off(replica);
+    simulation.wipe();
+    FailoverSimulation::power_on(stale);
+    simulation.advance(1s);
+    for (Replica& replica : simulation.replicas()) FailoverSimulation::power_on(replica);
+    simulation.await_leader(20s);
+    if (simulation.leader() == nullptr) simulation.fail("nobody leads");
+    if (simulation.leader() == &stale) simulation.fail("the stale replica leads");
+    return simulation.report;
+  };
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    for (const auto& violation : run(seed).violations) ADD_FAILURE() << seed << ": " << violation;
+  }
+  expect_bugs_found(100, run, {{PLANTED_BUG(failover, key_counts_as_entered), "stale replica"}});
+}
+
 TEST(FailoverSimulation, AnUpToDateLeaderOfAWipedStoreStays) {
   FailoverSimulation simulation(1, false);
   const Replica& chosen = elect_in_wiped_store(simulation, false);
