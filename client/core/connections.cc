@@ -56,11 +56,14 @@ void Connections::note_answer(ConnectionId connection) {
   State& state = states_[connection.endpoint];
   state.answered_at = executor_->now();
   state.silent_since = Instant::max();
+  // A member without a leader answers the dial, and some requests between its refusals.
+  if (state.is_up && !state.refusals.is_under_way(state.answered_at)) state.give_ups.end();
   if (std::exchange(state.is_up, true)) return;
   state.has_reported_failed_dial = false;
   const bool is_reconnection = std::exchange(state.was_ever_up, true);
-  if (monitor_ != nullptr)
-    monitor_->connected(endpoints_->name(connection.endpoint), is_reconnection);
+  if (monitor_ == nullptr) return;
+  if (std::exchange(state.is_end_untold, false)) return monitor_->count_reconnection();
+  monitor_->connected(endpoints_->name(connection.endpoint), is_reconnection);
 }
 
 void Connections::note_failure(ConnectionId connection, const CallStatus& status) {
@@ -106,6 +109,7 @@ void Connections::note_failed_dial(Endpoints::Index endpoint, const std::string&
   State& state = states_[endpoint];
   // A spare attempt may fail after another attempt has succeeded.
   if (state.is_up || std::exchange(state.has_reported_failed_dial, true)) return;
+  state.is_end_untold = false;
   if (monitor_ != nullptr) monitor_->could_not_connect(endpoints_->name(endpoint), message);
 }
 
@@ -118,13 +122,17 @@ bool Connections::give_up(Endpoints::Index endpoint, std::string_view why) {
   state.given_up_at = now;
   state.keep_until = now + std::max(kLeastConnectionLife * static_cast<int>(endpoints_->size()),
                                     bad_members_.pause(now, *random_));
+  if (state.is_up) {
+    state.is_end_untold = state.give_ups.is_under_way(now);
+    state.give_ups.note_failure(now);
+  }
   note_end(endpoint, why);
   endpoints_->channel(endpoint).abandon_connection();
   return true;
 }
 
 void Connections::note_end(Endpoints::Index endpoint, std::string_view why) {
-  if (forget(endpoint) && monitor_ != nullptr) {
+  if (forget(endpoint) && !states_[endpoint].is_end_untold && monitor_ != nullptr) {
     monitor_->disconnected(endpoints_->name(endpoint), why);
   }
 }

@@ -24,8 +24,9 @@ struct ConnectionId {
 // as with a load balancer, so a new connection may reach a healthy member when the present one has
 // no leader or is silent. Calls that are open on the old connection run to their end.
 //
-// This class also tells the monitor about each connection that is made or lost. So whoever
-// gives up a connection must do that here, or its end would later be taken for a fault.
+// This class also tells the monitor about connections that are made or lost, but of those that it
+// gives up, only about the first in each member's outage. So whoever gives up a connection must do
+// that here, or its end would later be taken for a fault.
 //
 // Threads: the executor's tasks.
 class Connections {
@@ -75,6 +76,8 @@ class Connections {
     Instant given_up_at = Instant::min();  // of the previous connection
     Instant keep_until = Instant::min();
     Outage refusals{std::chrono::seconds(3)};  // by a member that cannot serve requests
+    Outage give_ups{std::chrono::minutes(1)};  // ends when the member serves again
+    bool is_end_untold = false;                // of the previous connection
   };
 
   bool give_up(Endpoints::Index endpoint, std::string_view why);

@@ -65,6 +65,27 @@ TEST_F(ClientMonitorTest, TellsWhyAConnectionWasGivenUp) {
   EXPECT_EQ(counters.reconnections, 1);
 }
 
+TEST_F(ClientMonitorTest, TellsOnceOfEachOutageOfAMember) {
+  open({"a:1"});
+  get();
+  answer({});
+  const auto answer_for_a_minute = [this](const CallStatus& status) {
+    for (int second = 0; second < 60; ++second) {
+      get(kSecond);
+      for (int step = 0; step < 10; ++step) {
+        while (network_.has_call()) network_.take_call().answer(status);
+        executor_.advance(std::chrono::milliseconds(100));
+      }
+    }
+  };
+  for (const std::size_t outages : {1U, 2U}) {
+    for (int minute = 0; minute < 3; ++minute) answer_for_a_minute(no_leader());
+    answer_for_a_minute({});
+    EXPECT_EQ(messages(EventKind::disconnected).size(), outages);
+    EXPECT_EQ(messages(EventKind::connected).size(), outages + 1);
+  }
+}
+
 TEST_F(ClientMonitorTest, TellsOnceOfABrokenConnectionAndOnceOfFailedAttempts) {
   open({"a:1"});
   get();
