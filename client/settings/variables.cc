@@ -57,6 +57,49 @@ std::string flaw_of_line(const Assignment& one, std::string_view text) {
          (meant ? "; did you mean " + std::string(*meant) + "?" : "");
 }
 
+// Returns what the file assigns to the variable, or nothing if the file cannot be read.
+std::optional<std::string> setting_in(const std::string& path, const std::string& name) {
+  const Result<std::string> bytes = read_file(path, kParsedBytesMax);
+  const auto lines = bytes ? assignments_in(saved_text(*bytes), {}) : bytes.error();
+  if (!lines) return std::nullopt;
+  const auto last = std::ranges::find(lines->rbegin(), lines->rend(), name, &Assignment::name);
+  return last != lines->rend() ? last->value : "";
+}
+
+bool share_a_member(std::string_view some, std::string_view others) {
+  const auto address = [](std::string_view url) {
+    url = url.substr(0, url.find_last_not_of("/ ") + 1);
+    const std::string text = lower_cased(url.substr(url.find_last_of("/ ") + 1));
+    return text.starts_with("localhost:") ? "127.0.0.1" + text.substr(text.find(':')) : text;
+  };
+  const auto all = split_at(some, ',');
+  return std::ranges::find_first_of(all, split_at(others, ','), {}, address, address) != all.end();
+}
+
+// Our systemd units get their variables from the file that CONCLAVE_UNIT_SETTINGS names. Neither it
+// nor the settings file may win in silence: the units would move, or take other locks than a shell.
+Result<void> check_units(const Variables::Reader& variable, const std::string& file, bool closed) {
+  const std::string shared = variable("CONCLAVE_UNIT_SETTINGS").value_or("");
+  if (shared.empty() || setting_in(file, "CONCLAVE_ENDPOINTS") == "") return {};
+  for (const std::string name : {"CONCLAVE_ENDPOINTS", "CONCLAVE_NAMESPACE"}) {
+    const std::string ours = variable(name).value_or("");
+    // A flag or a file of this unit alone has made another choice.
+    if (setting_in(shared, name).value_or(ours) != ours) return {};
+    const std::string theirs = setting_in(file, name).value_or("");
+    bool agrees = name == "CONCLAVE_NAMESPACE" ? ours == theirs : share_a_member(ours, theirs);
+    // The package's own line alone does not show that anybody has connected the units.
+    if (closed) agrees = ours != "127.0.0.1:2379" || variable("CONCLAVE_USER");
+    if (ours.empty() || agrees) continue;
+    std::string text = shared;
+    text += " has " + name + "=" + shell_word(ours) + ", but " + file;
+    text += closed ? " is private; copy its settings to the first file"
+                   : " has " + shell_word(theirs) + "; delete that setting from the first file";
+    text += ", or add CONCLAVE_SETTINGS_FILE=/dev/null there to keep the units where they are";
+    return Error{Errc::invalid_argument, printable(text)};
+  }
+  return {};
+}
+
 }  // namespace
 
 std::optional<bool> parse_boolean(std::string_view text) {
@@ -91,8 +134,6 @@ std::optional<std::string> process_variable(const std::string& name) {
 
 Result<void> Variables::add_settings_file() {
   const bool has_endpoints = !value("CONCLAVE_ENDPOINTS").empty();
-  if (has_endpoints && (environment_("CONCLAVE_NAMESPACE") || is_overridden("CONCLAVE_NAMESPACE")))
-    return {};
   const std::optional<std::string> named = environment_(kSettingsFileVariable);
   const std::string path = named.value_or(kClientSettingsPath);
   std::error_code failure;
@@ -100,11 +141,12 @@ Result<void> Variables::add_settings_file() {
   const bool is_absent = named ? counts_as_unset(path) || path == "/dev/null"
                                : type == std::filesystem::file_type::not_found;
   if (is_absent) return has_endpoints ? Result<void>() : check_default_address_is_meant();
-  // A service's own user is given endpoints because the machine's file may be private.
-  if (has_endpoints && !named && ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 &&
-      errno == EACCES) {
+  const bool closed = ::faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
+  if (Result<void> agreed = check_units(environment_, path, closed); !agreed) return agreed;
+  if (has_endpoints && (environment_("CONCLAVE_NAMESPACE") || is_overridden("CONCLAVE_NAMESPACE")))
     return {};
-  }
+  // A service's own user is given endpoints because the machine's file may be private.
+  if (has_endpoints && !named && closed) return {};
   if (!std::filesystem::is_regular_file(path, failure)) {
     const std::string reason =
         failure ? read_failure_text(path, failure.value()) : "it is not a regular file";

@@ -42,6 +42,8 @@ void export_inherited_flags(const conclave::cli::Arguments& arguments) {
        {FlagId(kNamespaceFlag), FlagId(kBareNamespaceFlag), FlagId(kAutoSyncIntervalFlag)}) {
     if (arguments.has(flag)) set(variable_of(flag), arguments.raw_text(flag));
   }
+  // A hook must still work if somebody edits the settings file while the unit runs.
+  ::unsetenv("CONCLAVE_UNIT_SETTINGS");  // NOLINT(concurrency-mt-unsafe): one thread yet
   using conclave::client::kSettingsFileVariable;
   std::string file =
       process_variable(kSettingsFileVariable).value_or(conclave::client::kClientSettingsPath);
