@@ -8,6 +8,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/os/file_access.h"
 #include "conclave/base/text/key_namespace.h"
 
 namespace conclave::registry {
@@ -145,9 +146,11 @@ Result<void> write_copy(const std::filesystem::path& path, const DirectoryCopy& 
   const Result<FilePlace> place = find_place(path);
   if (!place) return place.error();
   const std::filesystem::path part = successor_path(place->path);
-  Result<void> written = write_successor(part, place->path, encode(copy));
-  if (written) written = rename_over(part, place->path);
   std::error_code ignored;
+  Result<void> written = std::filesystem::exists(place->path, ignored)
+                             ? write_successor(part, place->path, encode(copy))
+                             : create_file(part, encode(copy), FileAccess().or_private());
+  if (written) written = rename_over(part, place->path);
   std::filesystem::remove(written ? journal_of(place->path) : part, ignored);
   return written;
 }

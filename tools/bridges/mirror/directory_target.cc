@@ -13,6 +13,7 @@
 
 #include <dirent.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
@@ -130,8 +131,8 @@ auto catching(const fs::path& root, const Work& work) -> decltype(work()) {
 
 class DirectoryTarget final : public MirrorTarget {
  public:
-  DirectoryTarget(Process& process, fs::path root, bool replaces)
-      : process_(process), root_(std::move(root)), replaces_(replaces) {}
+  DirectoryTarget(Process& process, fs::path root, bool replaces, FileAccess access)
+      : process_(process), root_(std::move(root)), replaces_(replaces), access_(access) {}
 
   std::size_t changes_max() const override { return 1000; }
 
@@ -192,8 +193,25 @@ class DirectoryTarget final : public MirrorTarget {
     return type_of(place) == fs::file_type::directory ? place / kValue : place;
   }
 
+  // Admits those who may read the files. The folder does not go to --owner, because that user could
+  // then make this process follow links. If the group cannot be set, the first file reports that.
+  void make_folder(const fs::path& path) const {
+    if (fs::exists(path)) return;
+    fs::create_directories(path);
+    const bool is_given_away = access_.user.value_or(::geteuid()) != ::geteuid();
+    const mode_t readers = is_given_away ? 044 : access_.mode.value_or(0) & 044;
+    if (::chown(path.c_str(), ::geteuid(), access_.group.value_or(static_cast<gid_t>(-1))) == 0)
+      ::chmod(path.c_str(), 0700 | readers | readers >> 2);
+  }
+
   Result<MirrorState> take_over(const MirrorOrigin& origin) {
-    fs::create_directories(root_);
+    const bool is_chosen = access_.user || access_.group || access_.mode;
+    if (struct stat there{}; !is_chosen && ::stat((root_ / kState).c_str(), &there) == 0) {
+      if (::geteuid() == 0) access_ = {.user = there.st_uid, .group = there.st_gid};
+      access_.mode = there.st_mode & 0777;
+    }
+    access_ = access_.or_private();
+    make_folder(root_);
     // The directory may be a new one by now.
     lock_.reset();
     lock_.reset(::opendir(root_.c_str()));
@@ -362,8 +380,12 @@ class DirectoryTarget final : public MirrorTarget {
   }
 
   Result<void> replace_file(const fs::path& file, const std::string& text) const {
-    if (Result<void> good = write_successor(root_ / kNew, file, text); !good) return good;
-    return rename_over(root_ / kNew, file);
+    FileAccess access = access_;
+    if (file == root_ / kNames) access.mode = access.mode.value_or(0) | 0600;  // it is appended to
+    fs::remove(root_ / kNew);
+    const Result<void> good = fs::exists(file) ? write_successor(root_ / kNew, file, text)
+                                               : create_file(root_ / kNew, text, access);
+    return good ? rename_over(root_ / kNew, file) : good;
   }
 
   Result<void> write_file(const std::string& name, const std::string& value) {
@@ -374,7 +396,7 @@ class DirectoryTarget final : public MirrorTarget {
       // The file of another key moves into the new directory.
       const bool in_the_way = type_of(folder) == fs::file_type::regular;
       if (in_the_way) fs::rename(folder, root_ / kMoved);
-      fs::create_directory(folder);
+      make_folder(folder);
       if (in_the_way) fs::rename(root_ / kMoved, folder / kValue);
     }
     if (place.parent_path() == root_ / kLong && !fs::exists(place)) {
@@ -408,6 +430,7 @@ class DirectoryTarget final : public MirrorTarget {
   Process& process_;
   const fs::path root_;
   const bool replaces_;
+  FileAccess access_;  // of new files
   // Holds the lock on the directory, until this object is destroyed.
   std::unique_ptr<DIR, int (*)(DIR*)> lock_{nullptr, ::closedir};
   bool was_open_ = false;
@@ -421,9 +444,9 @@ class DirectoryTarget final : public MirrorTarget {
 
 }  // namespace
 
-std::unique_ptr<MirrorTarget> make_directory_target(Process& process, fs::path root,
-                                                    bool replaces) {
-  return std::make_unique<DirectoryTarget>(process, std::move(root), replaces);
+std::unique_ptr<MirrorTarget> make_directory_target(Process& process, fs::path root, bool replaces,
+                                                    FileAccess access) {
+  return std::make_unique<DirectoryTarget>(process, std::move(root), replaces, access);
 }
 
 }  // namespace conclave::mirror

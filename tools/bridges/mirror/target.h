@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 
+#include "conclave/base/os/file_access.h"
 #include "conclave/base/result.h"
 #include "conclave/mirror/cluster.h"
 #include "conclave/mirror/keys.h"
@@ -87,8 +88,9 @@ std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Cluster& source,
 //
 // Its open() also refuses a directory to which another mirror is writing. Files that others have
 // added to a copy, such as an editor's, stay. `replaces`: also replace the copy of another origin.
+// `access` is for new files; if it is empty, they take after %state, or are private in a new copy.
 // `process` must outlive the target.
 std::unique_ptr<MirrorTarget> make_directory_target(Process& process, std::filesystem::path root,
-                                                    bool replaces);
+                                                    bool replaces, FileAccess access = {});
 
 }  // namespace conclave::mirror

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/cli/verbs/directory_flags.h"
 #include "conclave/cli/verbs/until_signal.h"
 #include "conclave/mirror/driver/mirror_job.h"
 
@@ -50,19 +51,26 @@ Result<mirror::JobOptions> mirror_flags(const Arguments& arguments) {
     if (arguments.has(flag) && names_directory(to))
       return usage_error(dashed(flag) + " has no effect, because --to names a directory");
   }
+  const auto given = [&arguments](TextFlag flag) {
+    return arguments.has(flag) ? std::optional(arguments.get(flag)) : std::nullopt;
+  };
+  const auto access = FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
+  if (!access) return access.error();
+  if ((given(kOwnerFlag) || given(kModeFlag)) && !names_directory(to))
+    return usage_error("--owner and --mode have no effect, because --to names a cluster");
   const std::string& prefix = arguments.operands.at(0);
-  return mirror::JobOptions{
-      .copy = {.prefix = prefix,
-               .dest_prefix =
-                   arguments.has(kDestPrefixFlag) ? arguments.get(kDestPrefixFlag) : prefix,
-               .timeout = arguments.get(kCommandTimeoutFlag),
-               .once = arguments.get(kMirrorOnceFlag),
-               .replaces = arguments.get(kReplaceFlag),
-               .key_namespace = arguments.get(kNamespaceFlag)},
-      .to = to,
-      .destination =
-          names_directory(to) ? std::nullopt : std::optional(destination_flags(arguments)),
-      .quiet = arguments.get(kQuietFlag)};
+  return mirror::JobOptions{.copy = {.prefix = prefix,
+                                     .dest_prefix = given(kDestPrefixFlag).value_or(prefix),
+                                     .timeout = arguments.get(kCommandTimeoutFlag),
+                                     .once = arguments.get(kMirrorOnceFlag),
+                                     .replaces = arguments.get(kReplaceFlag),
+                                     .key_namespace = arguments.get(kNamespaceFlag)},
+                            .to = to,
+                            .destination = names_directory(to)
+                                               ? std::nullopt
+                                               : std::optional(destination_flags(arguments)),
+                            .access = *access,
+                            .quiet = arguments.get(kQuietFlag)};
 }
 
 int run_mirror(const Arguments& arguments) {
@@ -82,6 +90,8 @@ constexpr Flag kMirrorFlags[] = {
      {.help = "PEM file: the authority that signed the other cluster's certificate"}},
     {kDestCertFlag, {.help = "PEM file: the client's certificate for the other cluster"}},
     {kDestKeyFlag, {.help = "PEM file: the key of --dest-cert"}},
+    {kOwnerFlag, {.help = "USER, USER:GROUP or :GROUP for new files"}},
+    {kModeFlag, {.help = "permissions for new files (default: 600, or 640 with a GROUP)"}},
     {kReplaceFlag,
      {.help = "make the copy equal to the source, even if that deletes or overwrites data"}},
     {kMirrorOnceFlag, {.help = "copy what has changed, and exit"}},

@@ -18,8 +18,6 @@ namespace {
 constexpr ListFlag kServiceFlag{"service", ValueKind::name};
 constexpr NumberFlag kMinFlag{"min"};
 constexpr BooleanFlag kAllowMissingFlag{"allow-missing"};
-constexpr TextFlag kOwnerFlag{"owner", ValueKind::word};
-constexpr TextFlag kModeFlag{"mode", ValueKind::word};
 constexpr RepeatedFlag kRenderCheckFlag{"check", ValueKind::line};
 constexpr RepeatedFlag kCheckInstalledFlag{"check-installed", ValueKind::line};
 constexpr TextFlag kRenderExecFlag{"exec", ValueKind::line};
@@ -39,8 +37,9 @@ Result<render::JobOptions> render_flags(const Arguments& arguments) {
   if (arguments.get(kMinFlag) < 0) return usage_error("--min must not be below 0");
   auto values = arguments.pairs(kSetFlag);
   if (!values) return values.error();
-  const auto access = render::FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
+  auto access = FileAccess::parse(given(kOwnerFlag), given(kModeFlag));
   if (!access) return access.error();
+  if (arguments.has(kRenderPrefixFlag)) access = access->or_private();
   const auto selector = selector_of(arguments);
   if (!selector) return selector.error();
   DirectoryOptions directory = directory_options(arguments);
@@ -94,7 +93,7 @@ constexpr Flag kRenderFlags[] = {
       .help = "keep the previous instances or keys in FILE if fewer than N are left"}},
     {kAllowMissingFlag, {.help = "write FILE even if a service or key that it uses is missing"}},
     {kOwnerFlag, {.help = "USER, USER:GROUP or :GROUP for a new FILE"}},
-    {kModeFlag, {.help = "permissions for a new FILE, as 640"}},
+    {kModeFlag, {.help = "permissions for a new FILE (default with --prefix: 600)"}},
     {kRenderCheckFlag,
      {.help = "shell command that tests the new file, whose path is in $CONCLAVE_FILE; if "
               "repeated, all must pass"}},

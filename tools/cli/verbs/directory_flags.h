@@ -20,6 +20,10 @@ inline constexpr Flag kKeepMissingRow{
      .help = "if many instances vanish at once without draining, keep listing them for this long; "
              "0 drops them at once"}};
 
+// Of the verbs that write keys into files.
+inline constexpr TextFlag kOwnerFlag{"owner", ValueKind::word};
+inline constexpr TextFlag kModeFlag{"mode", ValueKind::word};
+
 // The directory options for which all these verbs have flags.
 inline DirectoryOptions directory_options(const Arguments& arguments) {
   DirectoryOptions options;

@@ -86,7 +86,8 @@ Result<void> run_job(const JobOptions& options, Client& source,
   ClientLink source_link(source, stop);
   Cluster from(source_link, process, "the source", copy.prefix, copy);
   if (!options.destination) {
-    return Copier(from, *make_directory_target(process, options.to, copy.replaces), copy).run();
+    const auto target = make_directory_target(process, options.to, copy.replaces, options.access);
+    return Copier(from, *target, copy).run();
   }
   Result<Client> destination = Client::connect(*options.destination);
   if (!destination && options.to.find(':') != std::string::npos) return destination.error();

@@ -5,6 +5,7 @@
 #include <stop_token>
 #include <string>
 
+#include "conclave/base/os/file_access.h"
 #include "conclave/base/result.h"
 #include "conclave/client/client.h"
 #include "conclave/mirror/cluster.h"
@@ -15,6 +16,7 @@ struct JobOptions {
   Options copy{};
   std::string to{};                            // a directory, or the text of the endpoints
   std::optional<ClientOptions> destination{};  // nullopt: `to` is a directory
+  FileAccess access{};                         // of the directory's new files
   bool quiet = false;
 };
 

@@ -2,29 +2,16 @@
 
 #include <chrono>
 #include <memory>
-#include <optional>
 #include <span>
 #include <stop_token>
 #include <string>
 #include <vector>
 
-#include <sys/types.h>
-
+#include "conclave/base/os/file_access.h"
 #include "conclave/base/result.h"
 #include "conclave/render/renderer.h"
 
 namespace conclave::render {
-
-// --owner and --mode: who may read a file that replaces none.
-struct FileAccess {
-  std::optional<uid_t> user{};
-  std::optional<gid_t> group{};
-  std::optional<mode_t> mode{};
-
-  // `owner` is USER, USER:GROUP or :GROUP. Errors: invalid_argument, naming the flag.
-  static Result<FileAccess> parse(const std::optional<std::string>& owner,
-                                  const std::optional<std::string>& mode);
-};
 
 struct FileOptions {
   std::string path{};
