@@ -1,9 +1,11 @@
 #include "conclave/shards/shard_member.h"
 
+#include <mutex>
 #include <utility>
 
 #include "conclave/base/check.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/session_source.h"
@@ -32,29 +34,49 @@ Result<void> check(const std::string& group, const ShardOptions& options) {
 
 }  // namespace
 
+struct ShardMember::State {
+  std::shared_ptr<session::SessionSource> source;
+  std::stop_source left;
+  std::mutex mutex;  // guards the fields below
+  ShardsConfig config;
+  std::shared_ptr<ShardsCore> core;
+};
+
 Result<ShardMember> ShardMember::join(Session& session, std::string group, ShardOptions options) {
   if (Result<void> good = check(group, options); !good) return good.error();
-  if (session.source()->is_lasting()) {
-    return Error{Errc::invalid_argument, "session must not be a lasting one"};
+  if (!session.valid() && !session.source()->is_lasting()) {
+    return Error{Errc::session_lost, "the session is lost"};
   }
-  if (!session.valid()) return Error{Errc::session_lost, "the session is lost"};
-  const auto core = std::make_shared<ShardsCore>(
-      session.core(), ShardsConfig{.group = std::move(group),
-                                   .name = std::move(options.name),
-                                   .shards = options.shards,
-                                   .join_delay = Timeout(options.join_delay).length(),
-                                   .lease = session.lease(),
-                                   .nonce = random_seed()});
-  core->executor().post([core] { core->start(); });
-  return ShardMember(core);
+  auto state = std::make_unique<State>();
+  state->source = session.source();
+  state->config = {.group = std::move(group),
+                   .name = std::move(options.name),
+                   .shards = options.shards,
+                   .join_delay = Timeout(options.join_delay).length()};
+  return ShardMember(std::move(state));
 }
 
-ShardMember::ShardMember(std::shared_ptr<ShardsCore> core) : core_(std::move(core)) {}
+std::shared_ptr<ShardsCore> ShardMember::core() const {
+  const std::lock_guard lock(state_->mutex);
+  const auto session = state_->source->latest();
+  const bool is_new = session->valid() && session->lease() != state_->config.lease;
+  if (!state_->core || (is_new && !state_->left.stop_requested())) {
+    state_->config.lease = session->lease();
+    state_->config.nonce = random_seed();
+    state_->core = std::make_shared<ShardsCore>(session, state_->config);
+    session->executor().post([started = state_->core] { started->start(); });
+  }
+  return state_->core;
+}
+
+ShardMember::ShardMember(std::unique_ptr<State> state) : state_(std::move(state)) {
+  core();
+}
 ShardMember::ShardMember(ShardMember&&) noexcept = default;
 ShardMember& ShardMember::operator=(ShardMember&& other) noexcept {
   if (this != &other) {
     leave_quietly();
-    core_ = std::move(other.core_);
+    state_ = std::move(other.state_);
   }
   return *this;
 }
@@ -63,37 +85,57 @@ ShardMember::~ShardMember() {
 }
 
 std::vector<OwnedShard> ShardMember::shards() const {
-  return core_->shards();
+  return core()->shards();
 }
+bool ShardMember::owns(const OwnedShard& shard) const {
+  return core()->owns(shard);
+}
+
 Result<std::vector<OwnedShard>> ShardMember::next(const std::vector<OwnedShard>& seen,
                                                   std::stop_token stop,
                                                   std::optional<Instant> deadline) const {
-  return machine::explain_early_timeout(core_->executor(), deadline,
-                                        core_->next(seen, stop, deadline));
+  const auto source = state_->source;
+  const std::stop_token left = state_->left.get_token();
+  for (;;) {
+    auto got = core()->next(seen, stop, deadline);
+    if (got || got.error().code != Errc::session_lost || !source->is_lasting()) {
+      return machine::explain_early_timeout(source->executor(), deadline, std::move(got));
+    }
+    if (!seen.empty()) return std::vector<OwnedShard>();
+    const EitherStop ended(stop, left);
+    const Result<void> opened = source->acquire({ended.token(), deadline, session::InPause::ignore},
+                                                [](const auto&) { return Result<void>(); });
+    if (left.stop_requested()) return Error{Errc::not_held, "this member has left the group"};
+    if (!opened) return opened.error();
+  }
 }
+
 void ShardMember::give_back(const OwnedShard& shard) {
-  core_->hide(shard);
-  core_->executor().post([core = core_, shard] { core->give_back(shard); });
+  const auto member = core();
+  member->hide(shard);
+  member->executor().post([member, shard] { member->give_back(shard); });
 }
 Guard ShardMember::guard(const OwnedShard& shard) const {
-  return core_->guard(shard);
+  return core()->guard(shard);
 }
 GuardedTxn ShardMember::txn(const OwnedShard& shard) const {
-  return {core_->store(), guard(shard)};
+  return {core()->store(), guard(shard)};
 }
 
 void ShardMember::leave_quietly() {
-  if (!core_) return;
-  const DestructorWait wait(core_->executor(), std::chrono::seconds(5));
+  if (!state_) return;
+  const DestructorWait wait(state_->source->executor(), std::chrono::seconds(5));
   static_cast<void>(leave(wait.timeout()));
 }
 
 Result<void> ShardMember::leave(Timeout timeout) {
-  CONCLAVE_CHECK(core_, "leave() of a ShardMember that was moved from");
-  Executor& executor = core_->executor();
-  executor.post([core = core_] { core->leave(); });
+  CONCLAVE_CHECK(state_, "leave() of a ShardMember that was moved from");
+  state_->left.request_stop();
+  const auto member = core();
+  Executor& executor = member->executor();
+  executor.post([member] { member->leave(); });
   if (machine::is_own_thread(executor)) return machine::background_error("leaving the group");
-  return core_->wait_out(timeout.deadline_from(executor.now()));
+  return member->wait_out(timeout.deadline_from(executor.now()));
 }
 
 }  // namespace conclave

@@ -55,33 +55,26 @@ struct OwnedShard {
 // if a member does not give a shard back, the next owner keeps waiting. A shard can go without
 // having been `wanted`: when its key is deleted, or the store is restored.
 //
-// Threads: any. Lifetime: the Session's Client should outlive it. A member that loses its session
-// loses all its shards: open a new session and join again.
+// A member that loses its session loses all its shards. On a lasting session it joins again by
+// itself, as soon as there is a new lease and you call next() or shards().
 //
-//   #include <algorithm>
+// Threads: any. Lifetime: the Session's Client should outlive it.
 //
 //   Result<ShardMember> member = ShardMember::join(session, "mail", {.name = "web-3"});
 //   if (!member) return member.error();
-//   for (std::vector<OwnedShard> owned;;) {
-//     Result<std::vector<OwnedShard>> next = member->next(owned);
+//   for (;;) {
+//     const std::vector<OwnedShard> owned = member->shards();
 //     for (const OwnedShard& shard : owned) {
-//       if (!next || std::ranges::count(*next, shard) == 0) stop_work_on(shard);
+//       if (shard.wanted) member->give_back(shard);
+//       if (member->owns(shard)) work_on(shard);
 //     }
-//     if (!next) return next.error();
-//     for (const OwnedShard& shard : *next) {
-//       if (shard.wanted) {
-//         member->give_back(shard);
-//       } else if (std::ranges::count(owned, shard) == 0) {
-//         work_on(shard);
-//       }
-//     }
-//     owned = *next;
-//     std::erase_if(owned, [](const OwnedShard& shard) { return shard.wanted; });
+//     const auto next = member->next(owned, stop, BootClock::now() + std::chrono::seconds(1));
+//     if (!next && next.error().code != Errc::timed_out) return next.error();
 //   }
 class ShardMember {
  public:
-  // Returns at once; the shards come later. Errors: invalid_argument, with what is wrong, also
-  // for a lasting session; session_lost.
+  // Returns at once; the shards come later. Errors: invalid_argument, with what is wrong;
+  // session_lost, unless the session is a lasting one.
   static Result<ShardMember> join(Session& session, std::string group, ShardOptions options = {});
 
   ShardMember(ShardMember&& other) noexcept;
@@ -91,9 +84,12 @@ class ShardMember {
 
   // By number. Empty once the session is lost.
   std::vector<OwnedShard> shards() const;
+  // Whether shards() still has this shard with this fence. Ask before each step of the work.
+  bool owns(const OwnedShard& shard) const;
   // Blocks until this member's shards differ from `seen` in any field, and returns them. Errors:
   // cancelled: `stop` was requested; timed_out; session_lost; mismatch: the other members use a
   // different shard count; not_held: this member has left. After the last three it owns no shards.
+  // On a lasting session, a loss gives an empty list, and the next call waits through the outage.
   Result<std::vector<OwnedShard>> next(const std::vector<OwnedShard>& seen,
                                        std::stop_token stop = {},
                                        std::optional<Instant> deadline = {}) const;
@@ -110,11 +106,15 @@ class ShardMember {
   // timed_out: they learn it later, at the end of the session's lease at the latest; session_lost.
   Result<void> leave(Timeout timeout = std::chrono::seconds(5));
 
+  // For Conclave's own use: the member on the newest session.
+  std::shared_ptr<shards::ShardsCore> core() const;
+
  private:
-  explicit ShardMember(std::shared_ptr<shards::ShardsCore> core);
+  struct State;
+  explicit ShardMember(std::unique_ptr<State> state);
   void leave_quietly();
 
-  std::shared_ptr<shards::ShardsCore> core_;
+  std::unique_ptr<State> state_;
 };
 
 }  // namespace conclave

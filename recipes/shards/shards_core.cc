@@ -70,11 +70,12 @@ void ShardsCore::report(const OutOfGroup& out) {
 }
 
 void ShardsCore::end(Error reason) {
-  stop();
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   shards_.clear();
   if (!ended_) ended_ = std::move(reason);
   changed_.notify_all();
+  lock.unlock();
+  stop();  // This fails the waits, whose handlers may ask for the reason.
 }
 
 // The session's validity may have run out before the loss is reported. The member owns no shard
@@ -83,6 +84,11 @@ std::vector<OwnedShard> ShardsCore::shards() const {
   if (!session_->valid()) return {};
   const std::lock_guard lock(mutex_);
   return shards_;
+}
+
+bool ShardsCore::owns(const OwnedShard& shard) const {
+  const std::lock_guard lock(mutex_);
+  return session_->valid() && std::ranges::binary_search(shards_, ownership(shard), {}, ownership);
 }
 
 Result<std::vector<OwnedShard>> ShardsCore::next(const std::vector<OwnedShard>& seen,

@@ -30,6 +30,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   // The user's threads do not see the shard any more, although give_back() has yet to run.
   void hide(const OwnedShard& shard);
   std::vector<OwnedShard> shards() const;
+  bool owns(const OwnedShard& shard) const;
   Result<std::vector<OwnedShard>> next(const std::vector<OwnedShard>& seen,
                                        const std::stop_token& stop,
                                        std::optional<Instant> deadline) const;

@@ -87,6 +87,29 @@ TEST_F(ShardsStoresTest, ALostSessionTakesItsShardsAlong) {
   EXPECT_TRUE(test::wait_until([&] { return second.shards().size() == 12; }));
 }
 
+TEST_F(ShardsStoresTest, AMemberOfALastingSessionJoinsAgainUntilItLeaves) {
+  Session session = Session::open(*client_, {.ttl = 3s, .lasting = true}).value();
+  ShardMember member = join(session, "a");
+  std::vector<OwnedShard> owned;
+  while (owned.size() < 12) owned = member.next(owned).value();
+  const OwnedShard former = owned.front();
+  EXPECT_TRUE(member.owns(former));
+
+  ASSERT_TRUE(client_->revoke(session.lease()));
+  do {
+    owned = member.next(owned).value();
+  } while (owned.size() < 12);
+  EXPECT_FALSE(member.owns(former));
+  EXPECT_TRUE(member.owns(owned.front()));
+  EXPECT_GT(owned.front().fence, former.fence);
+
+  EXPECT_TRUE(member.leave());
+  const LeaseId second = session.lease();
+  ASSERT_TRUE(client_->revoke(second));
+  ASSERT_TRUE(test::wait_until([&] { return session.lease() != second; }));
+  EXPECT_EQ(member.next({}).error().code, Errc::not_held);
+}
+
 TEST_F(ShardsStoresTest, AShardThatWasGivenBackIsGoneAtOnce) {
   Session session = Session::open(*client_).value();
   ShardMember member = join(session, "a");
