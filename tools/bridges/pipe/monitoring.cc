@@ -1,10 +1,17 @@
 #include "conclave/pipe/monitoring.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <functional>
+#include <string>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/stop.h"
+#include "conclave/lock/lock_list.h"
+#include "conclave/lock/mutex.h"
+#include "conclave/session/turn/key_break.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -32,6 +39,12 @@ const char* word_for_kind(ClientEvent::Kind kind) {
       break;
   }
   return "session_lost";
+}
+
+void answer_with(Calls& calls, const Call& call, std::function<Result<Json>(Store&)> work) {
+  calls.run_blocking([&calls, call, work = std::move(work)]() -> Executor::Task {
+    return [&calls, call, result = work(calls.client())] { calls.answer(call, result); };
+  });
 }
 
 }  // namespace
@@ -68,6 +81,51 @@ Result<void> read_counters(Calls& calls, const Call& call, const Request& reques
                     {"acquisitions", counters.acquisitions},
                     {"time_waiting_ns", std::chrono::nanoseconds(counters.time_waiting).count()},
                     {"time_holding_ns", std::chrono::nanoseconds(counters.time_holding).count()}});
+  return {};
+}
+
+Result<void> read_locks(Calls& calls, const Call& call, Request& request) {
+  const std::string prefix = request.text("prefix").value_or("");
+  if (Result<void> good = request.check(); !good) return good;
+  answer_with(calls, call, [prefix](Store& store) -> Result<Json> {
+    const Result<LockList> list = list_locks(store, prefix);
+    if (!list) return list.error();
+    Json rows = Json::array();
+    for (const ListedQueue& lock : list->queues) {
+      if (lock.kind != QueueKind::lock) continue;
+      for (const Contender& one : lock.queue.contenders) {
+        const HolderInfo info = one.info.value_or(HolderInfo());
+        rows.push_back({lock.name, one.fence.revision, one.holds, one.shared, info.host, info.pid,
+                        info.label, static_cast<double>(info.since_ms) / 1000});
+      }
+    }
+    return Json{{"locks", std::move(rows)}};
+  });
+  return {};
+}
+
+Result<void> break_lock(Calls& calls, const Call& call, Request& request) {
+  const std::string name = request.needed_text("name");
+  const Fence fence{request.needed_number("fence")};
+  const bool force = request.flag("force");
+  if (Result<void> good = request.check(); !good) return good;
+  answer_with(calls, call, [name, fence, force, stop = call.stop](Store& store) -> Result<Json> {
+    const Result<QueueState> queue = Mutex::list(store, name);
+    if (!queue) return queue.error();
+    const auto holder = std::ranges::find(queue->contenders, fence, &Contender::fence);
+    if (holder == queue->contenders.end() || !holder->holds) return Json{{"broken", false}};
+    if (force) {
+      const Result<void> broken = Mutex::break_holder(store, name, fence);
+      if (!broken && broken.error().code != Errc::not_held) return broken.error();
+      return Json{{"broken", static_cast<bool>(broken)}};
+    }
+    do {
+      const Result<bool> gone = session::advance_break(store, name, fence);
+      if (!gone) return gone.error();
+      if (*gone) return Json{{"broken", true}};
+    } while (sleep_for(std::chrono::milliseconds(500), stop));
+    return Error{Errc::cancelled, "the lock is broken, but its holder may still run"};
+  });
   return {};
 }
 

@@ -23,7 +23,9 @@ class EventLog {
   std::int64_t dropped_ = 0;  // since the last event that was sent
 };
 
-// The operation `counters`. After an error the call has yet to be answered.
+// The operations `counters`, `locks` and `break`. After an error the call has yet to be answered.
 Result<void> read_counters(Calls& calls, const Call& call, const Request& request);
+Result<void> read_locks(Calls& calls, const Call& call, Request& request);
+Result<void> break_lock(Calls& calls, const Call& call, Request& request);
 
 }  // namespace conclave::pipe_bridge

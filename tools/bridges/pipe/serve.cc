@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <functional>
@@ -11,6 +12,7 @@
 #include <optional>
 #include <semaphore>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -24,9 +26,12 @@
 #include "conclave/pipe/leaders.h"
 #include "conclave/pipe/monitoring.h"
 #include "conclave/pipe/output.h"
+#include "conclave/pipe/parent.h"
 #include "conclave/pipe/registrations.h"
 #include "conclave/pipe/services.h"
+#include "conclave/pipe/shards.h"
 #include "conclave/pipe/tasks.h"
+#include "conclave/session/holder_pid.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -36,6 +41,7 @@ constexpr std::size_t kLineMaxBytes = std::size_t{4} << 20;
 // While more than this waits for the reader, no further request is read.
 constexpr std::size_t kOutputMaxBytes = std::size_t{16} << 20;
 constexpr int kParentCheckMs = 200;
+constexpr std::chrono::milliseconds kStoppedCheck{50};
 
 using Batch = std::vector<Result<Request>>;
 
@@ -73,6 +79,7 @@ class Server {
         services_(calls_),
         caches_(calls_),
         leaders_(calls_),
+        shards_(calls_, holds_),
         events_(events) {
     calls_.executor().post([this] { tick(); });
   }
@@ -167,6 +174,10 @@ class Server {
     if (op == "pick") return services_.pick(call, request);
     if (op == "copy_service") return services_.copy(call, request);
     if (op == "close_service") return services_.close(call, request);
+    if (op == "join") return shards_.join(call, request);
+    if (op == "give_back") return shards_.give_back(call, request);
+    if (op == "locks") return read_locks(calls_, call, request);
+    if (op == "break") return break_lock(calls_, call, request);
     if (op == "read") return read_keys(calls_, holds_, call, request);
     if (op == "commit") return commit_keys(calls_, holds_, call, request);
     if (op == "await_change") return await_key_change(calls_, call, request);
@@ -220,6 +231,7 @@ class Server {
   }
 
   void tick() {
+    const bool is_stopped = is_parent_stopped();
     calls_.guide_reader();
     // Ticks must not pile up without bound behind a reader that has stopped.
     if (calls_.output().backlog_bytes() <= 2 * kOutputMaxBytes) {
@@ -231,6 +243,9 @@ class Server {
         event["refusal"] = refusal->message;
       calls_.output().send(event);
     }
+    // This thread renews all sessions, so it stands still while the parent does. When the parent
+    // wakes, it finds the tick above, and so does not take this process for hung.
+    while (is_stopped && is_parent_stopped()) std::this_thread::sleep_for(kStoppedCheck);
     const Duration interval =
         std::min<Duration>(Duration(calls_.options().ttl) / 10, std::chrono::seconds(1));
     tick_timer_ = calls_.executor().run_at(calls_.executor().now() + interval, [this] { tick(); });
@@ -242,6 +257,7 @@ class Server {
   Services services_;
   Caches caches_;
   LeaderViews leaders_;
+  Shards shards_;
   EventLog& events_;
   std::function<void()> endpoint_change_;
   Executor::TimerId tick_timer_ = 0;
@@ -281,6 +297,7 @@ void write_last_answers(Output& output) {
 
 Result<void> serve(ServeOptions options) {
   const pid_t parent = ::getppid();
+  session::holder_pid = parent;
   ::signal(SIGPIPE, SIG_IGN);
   // A service manager signals all processes of a service at once. The parent may still be working
   // under its locks then, so only its end may release them.
