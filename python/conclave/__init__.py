@@ -1,4 +1,4 @@
-"""Locks, elections, semaphores, task queues and service discovery, on Conclave or etcd.
+"""Locks, elections, semaphores, task queues, shards and service discovery, on Conclave or etcd.
 
     with conclave.connect() as c:
         with c.lock("deploy", timeout=30) as lock:
@@ -29,8 +29,9 @@ from ._errors import (
 from ._flag import Flag, Stop
 from ._holds import HeldLock, Hold, Lock, Permit, Semaphore
 from ._keys import Entry, Listing
-from ._monitoring import Counters
+from ._monitoring import Counters, LockEntry
 from ._registry import Instance, Registration, Service
+from ._shards import Shard, Shards
 from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, TasksFailed, Work
 from ._views import Changes
 
@@ -56,6 +57,7 @@ __all__ = [
     "LeaderView",
     "Listing",
     "Lock",
+    "LockEntry",
     "Lost",
     "NoInstance",
     "NoTask",
@@ -66,6 +68,8 @@ __all__ = [
     "Registration",
     "Semaphore",
     "Service",
+    "Shard",
+    "Shards",
     "Stop",
     "Stopped",
     "Task",

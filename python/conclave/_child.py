@@ -8,7 +8,6 @@ wherever it has interrupted them.
 from __future__ import annotations
 
 import collections
-import io
 import itertools
 import json
 import os
@@ -24,7 +23,7 @@ from typing import Any
 
 from ._errors import InvalidArgument, ProgramError
 from ._flag import Flag, Stop
-from ._monitoring import LOG_THREAD_NAME, LogQueue
+from ._monitoring import LOG_THREAD_NAME, Listener, LogQueue
 from ._programs import HOW_TO_GET
 
 Message = dict[str, Any]
@@ -85,6 +84,9 @@ class Ticket:
         self.ends: Ticket | None = None  # of a release
         # For a registration. It gets the new state, or None if the child has ended.
         self.on_state: Callable[[str | None], None] | None = None
+        # For a member of a group: whether each shard is wanted, by its number, fence and key.
+        self.shards: dict[tuple[int, int, str], bool] = {}
+        self.on_change: Callable[[], None] = lambda: None  # also for the answer and the loss
 
     def wait(self, stop: Stop | None = None) -> None:
         """Returns with an answer, which is an error if this thread cannot wait for the child's."""
@@ -98,6 +100,7 @@ class Ticket:
     def give_answer(self, answer: Message) -> None:
         self.answer = answer
         self.answered._set()
+        self.on_change()
 
     def lose(self, message: str) -> None:
         self.loss = message
@@ -105,10 +108,13 @@ class Ticket:
         self.lost._is_set = self.over._is_set = True
         self.lost._set()
         self.over._set()
+        self.on_change()
 
 
 class Child:
-    def __init__(self, command: Sequence[str], environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, command: Sequence[str], environment: Mapping[str, str], listeners: list[Listener]
+    ) -> None:
         """Call it under `fork_lock()`. It does not wait for the program to start."""
         self._pid = os.getpid()
         self._ids = itertools.count(1)
@@ -123,7 +129,7 @@ class Child:
         self._readers: collections.deque[Flag] = collections.deque()  # see flush()
         self._is_busy = False  # The thread may have read what the holds do not show yet.
         self._heard_ns = _now_ns()
-        self._log = LogQueue()
+        self._log = LogQueue(listeners)
         self._received = bytearray()
         self._stderr = b""
         self._has_greeted = False
@@ -140,11 +146,11 @@ class Child:
         self.copied_views: set[str] = set()  # those of which this child sends copies
         self.view_requests: dict[Ticket, object] = {}  # the open ones, each with its viewer
 
-        self._fds: list[int] = []
+        self._fds: dict[int, os.stat_result] = {}
         try:
             # The reading end of the input stays open here too, so that no write raises SIGPIPE.
             stdin, self._input = self._pipe()
-            self._woken, wake = self._pipe()
+            self._woken, self._wake = self._pipe()
             self._output, stdout = self._pipe()
             self._errors, stderr = self._pipe()
             # In a session of its own, the terminal's Ctrl-C and Ctrl-Z do not reach it.
@@ -157,7 +163,7 @@ class Child:
                 start_new_session=True,
             )
             self._close_fds(stdout, stderr)
-            for fd in (self._input, self._woken, wake, self._output, self._errors):
+            for fd in (self._input, self._woken, self._wake, self._output, self._errors):
                 os.set_blocking(fd, False)
             self._thread = threading.Thread(target=self._run, name="conclave", daemon=True)
         except BaseException as error:
@@ -165,8 +171,6 @@ class Child:
             if isinstance(error, OSError):
                 raise ProgramError(f"cannot start {self._program}: {error}") from error
             raise
-        # Unlike a bare descriptor, a file knows when another thread has closed it.
-        self._wake = io.FileIO(wake, "w", closefd=False)
         self.send(self.ticket(), {"op": "log"})
         self.send(self.ticket(), {"op": "report_changes"})
         _children.add(self)
@@ -175,17 +179,27 @@ class Child:
 
     def _pipe(self) -> tuple[int, int]:
         ends = os.pipe()
-        self._fds += ends
+        self._fds.update({fd: os.fstat(fd) for fd in ends})
         return ends
+
+    def _own(self, fd: int) -> int:
+        """A daemon closes all descriptors, and its own files then get the same numbers."""
+        if (pipe := self._fds.get(fd)) and os.path.samestat(os.fstat(fd), pipe):
+            return fd
+        raise OSError("this program has closed the pipes to the child")
+
+    def takes_requests(self) -> bool:
+        with suppress(OSError):
+            return self.is_usable() and self._own(self._input) >= 0
+        return False
 
     def _close_fds(self, *fds: int) -> None:
         for fd in fds:
-            self._fds.remove(fd)
             with suppress(OSError):
-                os.close(fd)
+                os.close(self._own(fd))
+            del self._fds[fd]
 
     def _close_pipes(self) -> None:
-        self._wake.close()
         self._close_fds(*reversed(self._fds))
 
     def is_usable(self) -> bool:
@@ -256,7 +270,7 @@ class Child:
             if sys.is_finalizing() and _now_ns() >= self._valid_until_ns:
                 self._lose_all("Python is exiting")
             return
-        if self._has_output() or self._is_busy:
+        if self._has_output() or self._is_busy or not self.takes_requests():
             self.flush()
         while self._holds and _now_ns() >= self._valid_until_ns:
             self.flush()
@@ -283,8 +297,8 @@ class Child:
         return bool(poll.poll(timeout_ms))
 
     def _wake_thread(self) -> None:
-        with suppress(ValueError, OSError):  # The thread has ended.
-            self._wake.write(b"!")
+        with suppress(OSError):  # The thread has ended, or has yet to read earlier bytes.
+            os.write(self._own(self._wake), b"!")
 
     # The methods below run on the thread.
 
@@ -292,6 +306,8 @@ class Child:
         if self._ended:
             return
         self._lose_all(message)
+        if code == "child_ended":
+            self._log.tell_listeners("session_lost", message)
         self._ended = {"error": {"code": code, "message": message}}
         self._take_requests()
         while self._unanswered:
@@ -346,13 +362,14 @@ class Child:
             ready = dict(poll.poll(min(max(left_ms, 0), 1000)))
             if self._ended:
                 return  # Under gevent, this thread is a greenlet and goes on after a fork.
-            if self._woken in ready:
-                os.read(self._woken, 4096)
-            if self._errors in ready and not self._read_stderr():
-                poll.unregister(self._errors)
-            readers = [self._readers.popleft() for _ in range(len(self._readers))]
-            self._is_busy = True
+            readers: list[Flag] = []
             try:
+                if self._woken in ready:
+                    os.read(self._own(self._woken), 4096)
+                if self._errors in ready and not self._read_stderr():
+                    poll.unregister(self._errors)
+                readers = [self._readers.popleft() for _ in range(len(self._readers))]
+                self._is_busy = True
                 self._exchange()
             except Exception as error:
                 self._end("child_ended", f"cannot talk to the child process conclave: {error!r}")
@@ -363,6 +380,7 @@ class Child:
 
     def _exchange(self) -> None:
         self._take_requests()
+        self._own(self._input)  # Once it is closed, the child releases everything.
         self._write()
         # The clock is read first, so that a pause of this thread expires nothing.
         now_ns = _now_ns()
@@ -394,7 +412,7 @@ class Child:
 
     def _read_stderr(self) -> bool:
         with suppress(BlockingIOError):
-            chunk = os.read(self._errors, 65536)
+            chunk = os.read(self._own(self._errors), 65536)
             self._stderr = (self._stderr + chunk)[-2000:]
             return bool(chunk)
         return True
@@ -404,7 +422,7 @@ class Child:
         count = 0
         while not self._ended:
             try:
-                chunk = os.read(self._output, 65536)
+                chunk = os.read(self._own(self._output), 65536)
             except BlockingIOError:
                 # After a long pause, the child may have kept lines back that did not fit the pipe.
                 is_in_doubt = self._holds and _now_ns() >= self._valid_until_ns
@@ -428,7 +446,7 @@ class Child:
     def _write(self) -> None:
         with suppress(BlockingIOError):
             while self._may_write():
-                del self._unsent[: os.write(self._input, self._unsent)]
+                del self._unsent[: os.write(self._own(self._input), self._unsent)]
 
     def _handle(self, line: bytearray) -> None:
         if not self._has_greeted:
@@ -453,6 +471,10 @@ class Child:
         elif event == "state" and (ticket := self._registrations.get(message["of"])):
             if ticket.on_state:
                 ticket.on_state(message["state"])
+        elif event == "shards" and (ticket := self._unanswered.get(message["of"])):
+            self._holds[ticket.id] = ticket
+            ticket.shards = {(n, fence, key): wanted for n, fence, wanted, key in message["shards"]}
+            ticket.on_change()
         elif event == "tick":
             self._refusal = message.get("refusal", "")
         elif event == "copy":

@@ -13,8 +13,9 @@ from ._flag import Stop
 from ._holds import Lock, Semaphore, put_request, value_of
 from ._keys import Listing, Transactions, key_field
 from ._link import Link, milliseconds
-from ._monitoring import Counters, counters_of
+from ._monitoring import Counters, Listener, LockEntry, counters_of
 from ._registry import Registration, Service, Status
+from ._shards import Shards
 from ._tasks import TaskQueue, failure_of
 
 
@@ -99,7 +100,7 @@ class Connection(Transactions):
     """Made by connect(). One is enough for all threads and event loops of a program.
 
     It also works after a fork, and can be pickled. The other process then gets a session of its
-    own, and none of the holds.
+    own, and none of the holds. Only the pickles of `multiprocessing` contain the password.
     """
 
     def __init__(self, link: Link) -> None:
@@ -125,6 +126,27 @@ class Connection(Transactions):
         """
         request = {"op": "lock", "name": name, "shared": shared, "label": label}
         return Lock(self._link, f"the lock {name}", request, timeout, heartbeat, stop)
+
+    def locks(self, prefix: str = "") -> list[LockEntry]:
+        """The holders and waiters of all locks whose names begin with `prefix`, in their order."""
+        return [LockEntry(*row) for row in self._ask({"op": "locks", "prefix": prefix})["locks"]]
+
+    async def locks_async(self, prefix: str = "") -> list[LockEntry]:
+        answer = await self._ask_async({"op": "locks", "prefix": prefix})
+        return [LockEntry(*row) for row in answer["locks"]]
+
+    def break_lock(self, name: str, fence: int, *, force: bool = False) -> bool:
+        """Takes the lock from the holder with that fence. Returns False if there is none.
+
+        It waits for up to the holder's TTL, so that the holder can stop before the next one starts.
+        force: let the next one in at once, although the holder may still be working.
+        """
+        request = {"op": "break", "name": name, "fence": fence, "force": force}
+        return bool(self._ask(request)["broken"])
+
+    async def break_lock_async(self, name: str, fence: int, *, force: bool = False) -> bool:
+        request = {"op": "break", "name": name, "fence": fence, "force": force}
+        return bool((await self._ask_async(request))["broken"])
 
     def semaphore(
         self,
@@ -187,6 +209,31 @@ class Connection(Transactions):
             "label": label,
         }
         return TaskQueue(self._link, name, options, heartbeat)
+
+    def shards(
+        self,
+        group: str,
+        name: str,
+        *,
+        count: int = 64,
+        every: float = 1,
+        join_delay: float = 3,
+        stop: Stop | None = None,
+    ) -> Shards:
+        """For `for` and `async for`: joins the group, and yields the list of this member's shards.
+
+        The body runs after each change, and at least `every` so many seconds. By its end, all work
+        on shards that are not in the list must have stopped, because they are then given away. The
+        loop lasts through outages, with an empty list. Leaving it leaves the group.
+
+        name: of this member. Keep it across restarts, so that the member gets the same shards.
+        count: the number of shards, from 1 to 4096. It must be the same for all members.
+        join_delay: a new member gets shards only after this long, so that a crash loop moves none.
+        """
+        milliseconds("every", every)
+        request = {"op": "join", "group": group, "name": name, "count": count}
+        request["join_delay_ms"] = milliseconds("join_delay", join_delay)
+        return Shards(self._link, request, every, stop)
 
     def election(self, name: str) -> Election:
         return Election(self._link, name)
@@ -321,6 +368,14 @@ class Connection(Transactions):
         import asyncio
 
         await asyncio.to_thread(self.set_endpoints, endpoints)
+
+    def add_listener(self, listener: Listener) -> None:
+        """Calls listener(state, message) on a thread of the package, in the order of the changes.
+
+        The states are connected, disconnected, refused, session_opened, session_in_jeopardy,
+        session_safe and session_lost. There is a session from the first wait for a hold on.
+        """
+        self._link.listeners.append(listener)
 
     def counters(self) -> Counters:
         """Totals for your metrics. They are also answered while the cluster is unreachable.

@@ -1,8 +1,13 @@
 from __future__ import annotations
 
+from typing import Literal
+
 
 class Error(Exception):
     """The base of all errors of this package."""
+
+    # After "may_have_written", repeat only a read, a wait or a conditional write.
+    retry_advice: Literal["try_again", "may_have_written", "do_not_retry"] = "do_not_retry"
 
 
 class Timeout(Error, TimeoutError):
@@ -11,6 +16,8 @@ class Timeout(Error, TimeoutError):
     For TaskQueue.wait(): the queue still has unfinished tasks. For wait_for_change(): no key has
     changed.
     """
+
+    retry_advice = "try_again"
 
 
 class Stopped(Error):
@@ -27,9 +34,13 @@ class Lost(Error):
 class Unavailable(Error, ConnectionError):
     """The cluster is unreachable. Nothing was changed."""
 
+    retry_advice = "try_again"
+
 
 class UnknownOutcome(Error):
     """A write got no answer. It may have been carried out, so read before you write again."""
+
+    retry_advice = "may_have_written"
 
 
 class PermissionDenied(Error):
@@ -105,6 +116,6 @@ def error_of(op: str, code: str, message: str) -> Error:
     is_write = op in WRITES
     if is_write and code in ("child_ended", "closed"):
         return UnknownOutcome(message)
-    if (is_write or op in ("get", "read")) and code == "timed_out":
+    if (is_write or op in ("get", "read", "locks", "break")) and code == "timed_out":
         return Unavailable(message)
     return _BY_CODE.get(code, Refused)(message)

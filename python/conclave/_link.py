@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+import os
+import re
 import sys
 import time
 import weakref
@@ -11,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ._child import Child, Message, Ticket, fork_lock, may_wait
 from ._errors import WRITES, Closed, InvalidArgument, Stopped, error_of
 from ._flag import Stop, check_stop
+from ._monitoring import Listener
 
 Prepare = Callable[[Ticket], object]
 
@@ -18,6 +21,12 @@ Prepare = Callable[[Ticket], object]
 _ATTEMPTS_MAX = 5
 # A program often exits right after Stopped, so the child gets this long to confirm the release.
 _LEAVE_WAIT_S = 0.1
+
+# A pickle may be stored or sent anywhere, so it carries only these variables, and no password.
+_SETTING = re.compile(
+    "CONCLAVE_(ENDPOINTS|(BARE_|NO_)?NAMESPACE|CACERT|CERT|KEY|USER|(PASSWORD|SETTINGS)_FILE"
+    "|(COMMAND|DIAL)_TIMEOUT|AUTO_SYNC_INTERVAL)$"
+)
 
 all_links: weakref.WeakSet[Link] = weakref.WeakSet()
 
@@ -36,6 +45,28 @@ def answer_of(ticket: Ticket, op: str) -> Message:
     return ticket.answer
 
 
+def _settings_of(environment: Mapping[str, str]) -> dict[str, str]:
+    settings = {name: environment[name] for name in environment if _SETTING.match(name)}
+    if user := settings.get("CONCLAVE_USER"):
+        settings["CONCLAVE_USER"] = user.partition(":")[0]
+    return settings
+
+
+def _unpickle(command: Sequence[str], settings: dict[str, str], change: Message | None) -> Link:
+    """The password is that of a connection with the same settings, or else of the environment."""
+    with fork_lock():
+        known = [link._environment for link in all_links]
+    own = next((each for each in known if _settings_of(each) == settings), os.environ)
+    environment = {name: own[name] for name in own if not _SETTING.match(name)} | settings
+    login = own.get("CONCLAVE_USER", "")
+    is_other_user = login and login.partition(":")[0] != settings.get("CONCLAVE_USER")
+    if is_other_user or "CONCLAVE_PASSWORD_FILE" in settings:
+        environment.pop("CONCLAVE_PASSWORD", None)
+    elif login:
+        environment["CONCLAVE_USER"] = login  # It may end in the password.
+    return Link(command, environment, change)
+
+
 class Link:
     """Starts a child when one is needed."""
 
@@ -49,9 +80,19 @@ class Link:
         self._child: Child | None = None
         self.is_closed = False
         self.stand_in: Link | None = None  # It takes all calls during a test.
-        all_links.add(self)
+        self.listeners: list[Listener] = []
+        with fork_lock():
+            all_links.add(self)
+        if "CONCLAVE_PASSWORD" in environment or ":" in environment.get("CONCLAVE_USER", ""):
+            from multiprocessing.reduction import ForkingPickler
+
+            ForkingPickler.register(Link, Link._reduce_for_own_process)
 
     def __reduce__(self) -> tuple[object, ...]:
+        used = self.stand_in or self
+        return _unpickle, (self._command, _settings_of(used._environment), used._change)
+
+    def _reduce_for_own_process(self) -> tuple[type[Link], tuple[object, ...]]:
         used = self.stand_in or self
         return Link, (self._command, used._environment, used._change)
 
@@ -66,13 +107,13 @@ class Link:
         if (stand_in := self.stand_in) and not self.is_closed:
             return stand_in.child()
         child = self._child
-        if child and child.is_usable() and not self.is_closed:
+        if child and child.takes_requests() and not self.is_closed:
             return child
         with fork_lock():
             if self.is_closed:
                 raise Closed("the connection was closed")
-            if not (self._child and self._child.is_usable()):
-                child = Child(self._command, self._environment)
+            if not (self._child and self._child.takes_requests()):
+                child = Child(self._command, self._environment, self.listeners)
                 if self._change:
                     child.send(child.ticket(), self._change)
                 if self._child:

@@ -6,11 +6,13 @@ import collections
 import logging
 import os
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 log = logging.getLogger("conclave")
+
+Listener = Callable[[str, str], object]
 
 # A process that is forked in the middle of a line would find its standard error locked for good.
 # So a fork waits for that line, but only briefly, because a handler may block.
@@ -60,6 +62,19 @@ class Counters(NamedTuple):
     time_holding: float  # added at each release or loss
 
 
+class LockEntry(NamedTuple):
+    """A holder or a waiter. Other clients than Conclave leave the last four fields empty or 0."""
+
+    name: str
+    fence: int
+    holds: bool
+    shared: bool
+    host: str
+    pid: int
+    label: str
+    since: float  # when it began to wait, by the time.time() of its own machine
+
+
 def counters_of(answer: Mapping[str, Any]) -> Counters:
     seconds = {name: answer[f"{name}_ns"] / 1e9 for name in ("time_waiting", "time_holding")}
     fields = {**answer, **seconds}
@@ -74,7 +89,9 @@ class LogQueue:
     Any thread may call warn(). The other methods are for the thread that talks to the child.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, listeners: list[Listener]) -> None:
+        self._listeners = listeners
+        self._states: collections.deque[tuple[Listener, str, str]] = collections.deque()
         self._warnings: collections.deque[str] = collections.deque()
         self._events: collections.deque[tuple[int, str, dict[str, object]]] = collections.deque()
         self._thread: threading.Thread | None = None
@@ -83,7 +100,12 @@ class LogQueue:
     def warn(self, message: str) -> None:
         self._warnings.append(message)
 
+    def tell_listeners(self, kind: str, message: str) -> None:
+        self._states.extend([(listener, kind, message) for listener in self._listeners])
+
     def add_event(self, event: Mapping[str, Any]) -> None:
+        if event["kind"] != "retry":
+            self.tell_listeners(event["kind"], event["message"])
         level = _LEVELS.get(event["kind"], logging.INFO)
         self._dropped += event.get("dropped", 0)
         # Without a handler, Python would print the warnings among the events to standard error.
@@ -105,13 +127,14 @@ class LogQueue:
     def clear(self) -> None:
         self._warnings.clear()
         self._events.clear()
+        self._states.clear()
 
     def start_logging(self, *, is_last_call: bool = False) -> None:
         """Starts a thread for the waiting lines, unless one is running.
 
         A running thread may be just about to end, so the last call does not rely on that thread.
         """
-        has_lines = self._warnings or self._events
+        has_lines = self._warnings or self._events or self._states
         if has_lines and (is_last_call or not (self._thread and self._thread.is_alive())):
             self._thread = threading.Thread(
                 target=self._log_all, name=LOG_THREAD_NAME, daemon=False
@@ -127,6 +150,13 @@ class LogQueue:
                 if self._warnings:
                     with _line_lock:
                         log.warning("%s", self._warnings.popleft())
+                    continue
+                if self._states:
+                    listener, kind, message = self._states.popleft()
+                    try:
+                        listener(kind, message)
+                    except Exception:
+                        log.exception("a listener has failed")
                     continue
                 level, message, extra = self._events.popleft()
                 # Python's exit waits for this thread, and an outage brings events without end.

@@ -69,6 +69,7 @@ class Server:
         for link, _ in replaced:
             bare = link._environment.get("CONCLAVE_BARE_NAMESPACE", "")
             link.stand_in = Link(link._command, dict(os.environ, CONCLAVE_BARE_NAMESPACE=bare))
+            link.stand_in.listeners = link.listeners
         try:
             yield
         finally:

@@ -1,5 +1,6 @@
 # `conclave pipe` and the Python package, with real processes.
 conclave_program(lock_counter SOURCES lock_counter.cc LINKS conclave_lock conclave_client)
+conclave_program(shard_scheduler SOURCES shard_scheduler.cc LINKS conclave_shards conclave_client)
 
 conclave_python_test(python_protocol processes protocol_test)
 conclave_python_test(python_package processes package_test.Package)
@@ -22,6 +23,9 @@ conclave_python_test(python_transactions processes transactions_test.Transaction
 conclave_python_test(python_transactions_on_etcd long transactions_test.TransactionsOnEtcd)
 conclave_python_test(python_restarts long transactions_test.Restarts transactions_test.RestartsOnEtcd)
 conclave_python_test(python_stop processes stop_test)
+conclave_python_test(python_shards processes shards_test.Shards shards_test.Group)
+conclave_python_test(python_shards_long long shards_test.LongGroup shards_test.LongGroupOnEtcd)
+conclave_python_test(python_process processes process_test)
 conclave_python_test(python_views processes views_test)
 conclave_python_test(python_install long install_test.Source)
 conclave_python_test(python_applications processes applications_test)

@@ -130,8 +130,8 @@ class BadDays(Counting):
         holder.kill()
         self.finish(rival)
 
-    def test_a_stopped_python_keeps_its_lock(self) -> None:
-        self.shorten_ttl()
+    def test_a_python_that_is_stopped_for_less_than_its_ttl_keeps_its_lock(self) -> None:
+        os.environ["TEST_TTL"] = "60"
         holder, rival = self.holder_and_rival("hold_until", "go-on")
         holder.send_signal(signal.SIGSTOP)
         self.assertEqual(self.conclave("lock", "counter", "--timeout", 2 * TTL_S, "--", "true").wait(), 120)
