@@ -58,7 +58,6 @@ void run_report();
 void save(const std::string& token);
 void serve();
 void serve_for_a_moment(Fence fence);
-void stop_work_on(const OwnedShard& shard);
 void upgrade();
 void use(Fence fence);
 void use(const Instance& instance);
