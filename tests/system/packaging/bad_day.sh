@@ -147,9 +147,9 @@ conclave put greeting hello
 conclave setup admin
 install_bundle 4 root
 on 4 'systemctl enable --now conclave-backup.timer'
-eventually on 4 'journalctl -u conclave-backup | grep checksum'
+eventually on 4 'journalctl -u conclave-backup | grep _keys_'
 conclave del greeting
-says '^hello$' on 4 "$(example recovery.md 'data-dir copy' | sed 's/10.0.0.1/10.0.0.4/; s/day-3/day-?/')"
+says '^hello$' on 4 "$(example recovery.md 'data-dir copy' | sed 's/10.0.0.1/10.0.0.4/; s/2027-01-05_000003_//')"
 on 4 'test ! -e copy'
 check older
 

@@ -25,7 +25,7 @@ on 100 "$(example postgresql.md 'setup client')"
 conclave setup admin
 install_bundle 1 root
 on 1 'systemctl enable --now conclave-backup.timer'
-eventually on 1 'conclave snapshot status /var/backups/conclave/day-?.db'
+eventually on 1 'conclave snapshot status /var/backups/conclave/*.db'
 
 echo "$SECONDS s: the database"
 on 7 "$(example postgresql.md 'CREATE DATABASE')"

@@ -113,6 +113,9 @@ Result<Saved> save(const std::string& path, const ClientOptions& store, std::sto
   const auto endpoint = download_from_any(*client, store.endpoints, options, *file);
   if (!endpoint) return endpoint.error();
   const bool fills_standard_output = file->is_standard_output();
+  const auto aside = file->set_other_history_aside(options.stop);
+  if (!aside) return aside.error();
+  if (!aside->empty()) say("the former snapshot is of another history, and is kept as " + *aside);
   if (auto committed = file->commit(); !committed) return committed.error();
   return Saved{
       {.path = path, .endpoint = *endpoint, .size = file->size(), .sha256 = file->sha256()},
@@ -148,6 +151,7 @@ constexpr std::string_view kSnapshotDetails =
     "cluster has no majority.\n"
     "\n"
     "The snapshot is written to FILE.part, and renamed to FILE when it is complete and on disk. "
+    "A former FILE from before a wipe or a restore is kept as FILE.history_N_revision_N. "
     "If FILE is a symbolic link, its target is replaced. A FIFO or a device is written to "
     "directly. If FILE is -, the snapshot goes to standard output, and the summary goes to "
     "stderr.";

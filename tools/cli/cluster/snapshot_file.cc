@@ -14,6 +14,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/numbers.h"
+#include "conclave/node/restore.h"
 #include "conclave/runner/supervisor/signals.h"
 
 namespace conclave::cli {
@@ -64,7 +65,7 @@ Result<SnapshotFile> SnapshotFile::create(const std::string& named, Existing exi
     return Error{Errc::io, named + " exists; remove it, or choose another name"};
   }
   const std::string part = path + ".part";
-  UniqueFd file(::open(part.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  UniqueFd file(::open(part.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!file.valid()) return failed("create", part);
   const bool locked = ::flock(file.get(), LOCK_EX | LOCK_NB) == 0;
   if (!locked && errno != EWOULDBLOCK) return failed("lock", part);
@@ -94,6 +95,24 @@ Result<void> SnapshotFile::write_out(std::string_view bytes) {
   size_ += bytes.size();
   if (write_all(file_.get(), bytes) != 0) return failed("write", part_);
   return {};
+}
+
+Result<std::string> SnapshotFile::set_other_history_aside(std::stop_token stop) {
+  if (part_ == path_ || ::access(path_.c_str(), F_OK) != 0) return std::string();
+  const server::ReadOptions reading{.stop = std::move(stop)};
+  const auto old = server::inspect_snapshot(path_, reading);
+  // A file that cannot be read may be the better one. A damaged or foreign file is replaced.
+  if (!old && (old.error().code == Errc::io || reading.stop.stop_requested())) return old.error();
+  if (!old) return std::string();
+  // A reader needs the shared lock, which still keeps other writers out.
+  ::flock(file_.get(), LOCK_SH);
+  const auto fresh = server::inspect_snapshot(part_, reading);
+  if (!fresh) return fresh.error();
+  if (fresh->history == old->history && fresh->revision >= old->revision) return std::string();
+  const std::string aside = path_ + ".history_" + std::to_string(old->history) + "_revision_" +
+                            std::to_string(old->revision);
+  if (Result<void> renamed = rename_over(path_, aside); !renamed) return renamed.error();
+  return aside;
 }
 
 // Sets errno if it fails.

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -41,6 +42,9 @@ class SnapshotFile {
   // Appends the hash of all bytes so far, as a snapshot of etcd's ends. Call it in place of
   // sha256().
   Result<void> append_sha256();
+  // Call it before commit(). If the path has a snapshot, this checks the new one, and renames the
+  // old one unless the new one continues its history. Returns the name that it has given, if any.
+  Result<std::string> set_other_history_aside(std::stop_token stop);
   Result<void> commit();
 
   // Whether the bytes go to standard output. Then nothing else may be written there.
