@@ -17,6 +17,10 @@ namespace {
 // A hand-over waits at most this long for the new position before it picks a successor.
 constexpr Duration kReadingTimeout = std::chrono::seconds(2);
 
+constexpr const char* kAmbiguousName =
+    " names both the leader and another candidate; write VALUE@HOST or, if they share a host, the "
+    "successor's key from --list -w json";
+
 bool is_about_to_be_read(const Place& place) {
   return place.entry && place.entry->reading.is_outdated && !place.entry->follow_runs();
 }
@@ -24,6 +28,7 @@ bool is_about_to_be_read(const Place& place) {
 // Finds the successor's key. If several keys match, this picks the newest. The others may belong to
 // a killed process, and would leave the election without a leader until their leases expire.
 const Place* successor_in(const Snapshot& snapshot, const std::string& successor) {
+  if (const Place* by_key = snapshot.find(successor)) return by_key;
   const CandidateName name = snapshot.resolve(successor);
   const Place* newest = nullptr;
   for (const Place& place : snapshot.queue) {
@@ -36,6 +41,12 @@ const Place* successor_in(const Snapshot& snapshot, const std::string& successor
     if (snapshot.is_head(place.kv.key)) break;
   }
   return newest;
+}
+
+bool is_ambiguous(const Snapshot& snapshot, const std::string& successor) {
+  const CandidateName name = snapshot.resolve(successor);
+  const auto is_named = [&name](const Entry* entry) { return name.matches(*entry); };
+  return std::ranges::count_if(snapshot.running(), is_named) > 1;
 }
 
 // Returns a text such as ", by 300 (700 against 1000)", or "" if `position` is not behind.
@@ -121,6 +132,8 @@ void HandOverMachine::ask(Instant now, const Snapshot& snapshot) {
   }
   successor_key_ = successor->kv.key;
   if (successor == &head) {
+    if (snapshot.acting_leader() != nullptr && is_ambiguous(snapshot, config_.successor))
+      return fail(Errc::invalid_argument, config_.successor + kAmbiguousName);
     // An earlier request for another successor may still be on its way.
     if (!config_.own_key.empty() ||
         (snapshot.acting_leader() != nullptr && bar_delayed_writes(now, snapshot))) {

@@ -71,6 +71,21 @@ class Command(ConsoleRig):
         self.do("elect", "master", "--pause")
         election_shows(paused=1)
 
+    def test_a_value_that_the_leader_shares_is_no_successor(self) -> None:
+        for count in (1, 2):
+            self.conclave("elect", "vip", "10.0.0.9", "--stay")
+            self.until("a candidate", lambda count=count: self.output("get", "--prefix", "vip/").count("10.0.0.9") == count)
+        self.until("a leader", lambda: self.conclave("elect", "vip", "--leader").wait() == 0)
+        self.start_console()
+        self.until("its promotion", lambda: self.page("elections")["page"]["items"][0]["has_leader"])
+        leader, follower = self.page("elections")["page"]["items"][0]["candidates"]
+        for name in ["10.0.0.9", leader["host"], f"10.0.0.9@{leader['host']}"]:
+            self.assertNotEqual(self.conclave("elect", "vip", "--hand-over", name).wait(), 0)
+            self.assertIn(f"{name} names both the leader and another candidate", self.recent())
+        self.assertIn("already", self.output("elect", "vip", "--hand-over", leader["key"]))
+        self.assertIn(follower["key"], self.output("elect", "vip", "--list", "-w", "json"))
+        self.assertIn("handed over", self.output("elect", "vip", "--hand-over", follower["key"]))
+
     def test_status_fits_a_screen_and_follows_the_store(self) -> None:
         self.put_all({f"+svc/s{number}/a/instance": fields(address="10.0.0.1:80") for number in range(100)})
         self.do("lock", "odd", "--detach", "--label", "\x1b[2J\n", "--ttl", 600)
