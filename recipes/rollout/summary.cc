@@ -231,6 +231,10 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
       // the service instances that the plan requires can go up or down.
       .next_change_ms = now_ms + (plan.keep_up.empty() ? 60'000 : 2'000)};
   if (state.outcome != Outcome::succeeded) add_rollout_findings(out, state, now_ms);
+  const auto pause =
+      std::ranges::find(state.obstacles, RolloutReason::paused, &RolloutRefusal::reason);
+  if (state.outcome == Outcome::succeeded && pause != state.obstacles.end())
+    out.notice("paused", pause->text + "; the next version will wait too");
   // The plan succeeds without such a host, so this outlasts the rollout.
   const auto is_unlisted = [&plan](const RolloutHost& host) {
     return !plan.hosts.empty() && !host.held && host.activity == name_of(RolloutReason::not_listed);

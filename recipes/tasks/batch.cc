@@ -21,9 +21,6 @@ std::string added_prefix(const Keys& keys) {
 std::string removed_prefix(const Keys& keys) {
   return keys.batch() + "removed/";
 }
-std::string mark_key(const Keys& keys) {
-  return keys.batch() + "start";
-}
 
 struct Tally {
   std::int64_t tasks = 0;
@@ -62,6 +59,10 @@ Totals totals_of(const Keys& keys, const GetResult& counts, const KeyValue& tail
 }
 
 }  // namespace
+
+std::string mark_key(const Keys& keys) {
+  return keys.batch() + "start";
+}
 
 Put count_added(const Keys& keys, std::int64_t tasks) {
   return {.key = added_prefix(keys) + std::to_string(tasks)};

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "conclave/store/types.h"
@@ -17,6 +18,8 @@
 // tasks puts the key `batch/added/7`, and its version says how often 7 tasks were added.
 namespace conclave::tasks {
 
+// The key that is written when a batch begins, except for a queue's first batch.
+std::string mark_key(const Keys& keys);
 Put count_added(const Keys& keys, std::int64_t tasks);
 // A negative `tasks` corrects the count for tasks whose removal has failed.
 Put count_removed(const Keys& keys, std::int64_t tasks);

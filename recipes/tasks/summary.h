@@ -2,8 +2,10 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -12,6 +14,7 @@
 #include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/summary.h"
+#include "conclave/tasks/batch.h"
 #include "conclave/tasks/entries.h"
 #include "conclave/tasks/task_queue.h"
 
@@ -25,7 +28,9 @@ struct TaskQueueRecord {
 
   TaskQueueStatus status{};
   std::vector<TaskInfo> running{};
+  std::vector<TaskInfo> retrying{};
   std::vector<TaskInfo> failed{};
+  std::optional<std::int64_t> failed_earlier = 0;  // before the present batch; nullopt: unknown
   // Maps the id of each task in `failed` to the revision at which it failed. The console uses this
   // to refuse a retry if the task has failed again since the page showed it.
   std::map<std::string, std::int64_t> failed_at{};
@@ -84,6 +89,17 @@ inline Result<TaskQueueStatus> existing_queue_status(const TaskQueue& queue) {
   return Error{Errc::not_found, "there is no queue " + printable(queue.name())};
 }
 
+// Returns nullopt if a read fails.
+inline std::optional<std::int64_t> count_earlier_failures(Store& store, const tasks::Keys& keys) {
+  const Result<GetResult> start = session::read(store, {.key = tasks::mark_key(keys)});
+  if (!start || start->kvs.empty()) return start ? std::optional(0) : std::nullopt;
+  Get earlier = read_prefix(keys.failed());
+  earlier.keys_only = true;
+  earlier.max_mod_revision = start->kvs.front().mod_revision;
+  const Result<GetResult> read = session::read(store, std::move(earlier));
+  return read ? std::optional(std::ssize(read->kvs)) : std::nullopt;
+}
+
 inline Result<summary::Summary> read_task_queue_summary(Store& store, const std::string& name,
                                                         const summary::Summary* /*earlier*/,
                                                         std::int64_t /*now_ms*/) {
@@ -91,10 +107,13 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
   const Result<TaskQueueStatus> status = existing_queue_status(queue);
   if (!status) return status.error();
   TaskQueueRecord record{*status};
-  if (status->running > 0) {
-    auto running = queue.list(TaskState::running, TaskQueueRecord::kSampleSize);
-    if (!running) return running.error();
-    record.running = *std::move(running);
+  for (const auto& [state, count, sample] :
+       {std::tuple(TaskState::running, status->running + status->abandoned, &record.running),
+        std::tuple(TaskState::retrying, status->retrying, &record.retrying)}) {
+    if (count == 0) continue;
+    auto listed = queue.list(state, TaskQueueRecord::kSampleSize);
+    if (!listed) return listed.error();
+    *sample = *std::move(listed);
   }
   if (status->failed > 0) {
     Get sample = read_prefix(tasks::Keys(name).failed());
@@ -109,6 +128,9 @@ inline Result<summary::Summary> read_task_queue_summary(Store& store, const std:
       record.failed.push_back(tasks::info_of(tasks::Record::of(kv)));
       record.failed_at[record.failed.back().id] = kv.mod_revision;
     }
+    record.failed_earlier = status->failed <= TaskQueueRecord::kSortedMax
+                                ? count_earlier_failures(store, tasks::Keys(name))
+                                : std::nullopt;
   }
   return summarize(name, std::move(record));
 }

@@ -94,6 +94,8 @@ TEST(Findings, OfRolloutsTellAPauseFromAStopAndEndWithSuccess) {
   EXPECT_THAT(briefly(findings()), ElementsAre("!os stopped", "!os overdue", "os paused"));
   EXPECT_TRUE(findings()[1].text.starts_with("a and 1 more are overdue; if it was re-imaged"));
   state.outcome = RolloutState::Outcome::succeeded;
+  EXPECT_THAT(briefly(findings()), ElementsAre("os paused")) << "the next version inherits it";
+  state.obstacles.erase(state.obstacles.begin());
   EXPECT_THAT(findings(), IsEmpty());
 }
 
@@ -333,6 +335,8 @@ TEST(Action, NeedsItsGuardAndAGoodValue) {
   EXPECT_FALSE(guard_of({Kind::break_lock, "a", "", "a/7", "", "", {0}}));
   EXPECT_FALSE(guard_of({Kind::break_lock, "a", "", "other/7", "", "", {5}}));
   EXPECT_TRUE(guard_of({Kind::set_weight, "web", "a", "", "256", "", {5, 0}}));
+  EXPECT_TRUE(guard_of({Kind::clear, "web", "stopped", "", "", "", {0, 5}}));
+  EXPECT_FALSE(guard_of({Kind::clear, "web", "stopped", "", "", "", {0, 0}}));
   for (const char* weight : {"", "257", "-1", "1.5", "99999999999999999999"}) {
     EXPECT_FALSE(guard_of({Kind::set_weight, "web", "a", "", weight, "", {5, 0}})) << weight;
   }

@@ -223,7 +223,8 @@ Result<std::vector<Compare>> guard_of(const Action& action) {
                                           : modified_at(keys[i], action.seen[i]));
   }
   // Everything that an action is about has a first key, so its absence cannot have been shown.
-  if (action.seen.front() <= 0) return unguarded;
+  // Only an override outlasts its instance.
+  if (action.seen.at(action.kind == ActionKind::clear ? 1 : 0) <= 0) return unguarded;
   return guard;
 }
 

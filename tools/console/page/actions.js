@@ -1,7 +1,7 @@
 // An action asks first. It keeps what the page showed when its button was pressed, whatever comes later.
 
 import { commandLine } from "./command.js";
-import { draw, h } from "./dom.js";
+import { draw, h, visible } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, follow, messageOf } from "./live.js";
 import { state } from "./state.js";
@@ -11,6 +11,8 @@ const dialog = /** @type {HTMLDialogElement} */ (document.getElementById("ask"))
 /** @type {Question | null} */
 let asked = null;
 let toastTimer = 0;
+/** What was typed for a refused action, while that is being offered again. @type {Record<string, string>} */
+let retyped = {};
 
 /** @param {string} tone @param {string} text */
 function toast(tone, text) {
@@ -25,18 +27,49 @@ function outcomeOf(error) {
   return capital(messageOf(error)) + (isKnown ? "." : ". It is unknown whether this was done: look before you repeat it.");
 }
 
+/** What an action is about, whichever state that is in. @param {Action} action */
+const subjectOf = ({ kind, name, target, key }) => visible(JSON.stringify([name, kind.endsWith("silence") ? key : target]));
+
+/**
+ * Replaces a refused question by what the page shows of its subject, and by the page's own button for it.
+ * @param {Question} question @param {string} refusal @param {Record<string, string>} typed
+ */
+function showRefusal(question, refusal, typed) {
+  const buttons = [...document.querySelectorAll("button")].filter((one) => one.dataset.subject === subjectOf(question.action));
+  const again = buttons.find((one) => one.textContent === question.verb && !one.disabled);
+  const title = [...document.querySelectorAll(".card h2 a")].find((one) => one.textContent === visible(question.action.name));
+  // A row of a queue says little without the holders or the leader.
+  const place = (buttons[0] ?? title)?.closest("table:not(.queue) tr, .finding-row, .card, .page");
+  /** @type {Iterable<HTMLElement>} */
+  const parts = place?.querySelectorAll(`:scope > td:not(.buttons), :scope > header :is(h2, p), .what, .usage, .alert > span,
+    .queue tr:has(.good) > td:nth-child(-n + 3)`) ?? [];
+  const texts = [...parts].map((part) => part.innerText.replace(/\n+/g, " ").trim()).filter(Boolean);
+  const onclick = () => {
+    retyped = typed;
+    again?.click();
+    retyped = {};
+  };
+  draw("ask", h("form", { key: refusal },
+    h("h2", { id: "ask-title" }, question.title),
+    h("p.alert.bad", { role: "alert" }, icon("warn"), h("span", null, refusal)),
+    h(".field", null, "At present", h("b", null, texts.join(" · ") || "It is not on this page any more.")),
+    h("footer", null,
+      h("button", { type: "button", onclick: () => dialog.close() }, "Close"),
+      again && h("button.primary", { type: "button", onclick }, `${question.verb}…`))));
+}
+
 /** @param {Question} question */
 function ask(question) {
   const fields = [question.field ?? []].flat();
-  const values = Object.fromEntries(fields.map((field) => [field.name, field.value ?? ""]));
-  const form = { command: "", warning: "", error: "", isBusy: false };
+  const values = Object.fromEntries(fields.map((field) => [field.name, retyped[field.name] ?? field.value ?? ""]));
+  const form = { command: "", warning: "", error: "", isBusy: false, isRefused: false };
   const body = () => ({ ...question.action, ...Object.fromEntries(fields.map(({ name }) => [name, values[name].trim()])) });
   const isOpen = () => asked === question && dialog.open;
 
   async function preview() {
     const typed = JSON.stringify(values);
     const answer = await call("command", body()).catch((error) => ({ error: `${capital(messageOf(error))}.` }));
-    if (typed !== JSON.stringify(values)) return;
+    if (typed !== JSON.stringify(values) || form.isRefused) return;
     form.command = answer.command ?? "";
     form.warning = answer.warning ?? "";
     form.error = answer.error ?? "";
@@ -56,12 +89,12 @@ function ask(question) {
       form.isBusy = false;
       return isOpen() ? show() : undefined;
     }
-    form.error = await call("act", body()).then(() => "", outcomeOf);
-    form.isBusy = false;
+    const error = await call("act", body()).then(() => null, (thrown) => thrown);
+    Object.assign(form, { isBusy: false, error: error ? outcomeOf(error) : "", isRefused: error?.cause === 409 });
+    if (state.pausedAt) follow();
     if (form.error && isOpen()) return show();
     if (isOpen()) dialog.close();
     toast(form.error ? "bad" : "good", form.error || question.done);
-    if (state.pausedAt) follow();
   }
 
   /** @param {InputEvent & {target: HTMLInputElement}} event */
@@ -71,6 +104,7 @@ function ask(question) {
   }
 
   function show() {
+    if (form.isRefused) return showRefusal(question, form.error, values);
     draw("ask", h("form", { key: question, onsubmit },
       h("h2", { id: "ask-title" }, question.title),
       h("p", null, question.text),
@@ -86,6 +120,8 @@ function ask(question) {
   }
 
   asked = question;
+  state.redrawDialog = () => void (isOpen() && form.isRefused && show());
+  dialog.close();
   show();
   dialog.showModal();
   preview();
@@ -98,6 +134,7 @@ export function actionButton(may, question) {
     : state.frame.trouble || state.offline ? "Not while the cluster is unreachable" : "";
   return h("button", {
     type: "button", disabled: hindrance !== "", title: hindrance || question.title, onclick: () => ask(question),
+    "data-subject": subjectOf(question.action),
   }, question.verb);
 }
 

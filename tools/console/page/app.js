@@ -26,13 +26,15 @@ function redraw() {
   const { route, shown, frame, login } = state;
   const problems = Object.values(frame?.problems ?? {}).reduce((sum, count) => sum + count, 0);
   const words = [login ? "Log in" : route.name || capital(route.view), frame?.namespace, (frame ?? login)?.title, "Conclave"];
-  document.title = visible((problems > 0 ? `(${problems}) ` : "") + words.filter(Boolean).join(" · "));
+  document.title = visible((problems > 0 ? `(${problems}) ` : "") + words.filter(Boolean).join(" · "))
+    .replaceAll("  ", " \u00a0");
   if (login) {
     forgetValues();
     return draw("app", loginPage());
   }
   const isThere = shown && frame?.loaded && isSamePage(shown.route, route);
   draw("app", framed(isThere && VIEWS[route.view](/** @type {never} */ (shown.page), shown.route)));
+  state.redrawDialog();
   // The row of a cell that was chosen in a grid may lie far below it.
   if (isThere && shown.route.chosen !== revealed) {
     revealed = shown.route.chosen;

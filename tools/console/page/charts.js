@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { now } from "./state.js";
 import { moment, tick } from "./text.js";
 
-// Samples come every 10 s. A longer silence is an outage, and no line crosses it.
+// Samples come every 10 s. A longer silence is an outage. No line crosses it, or an unknown value.
 const GAP_MS = 25000;
 
 /** @param {number} from @param {number} to @param {number} marks */
@@ -15,26 +15,27 @@ function axis(from, to, marks) {
 
 /** @param {string} title @param {[number, number | null][]} samples @param {(value: number) => string} form */
 export function chart(title, samples, form) {
-  const points = /** @type {[number, number][]} */ (samples.filter(([, value]) => value !== null));
+  const points = [...samples];
   if (points.length === 1) points.unshift([points[0][0] - 1000, points[0][1]]);
-  const last = points.at(-1);
-  const to = last?.[0] ?? now();
+  const [to, last] = points.at(-1) ?? [now(), null];
   const from = Math.min(points[0]?.[0] ?? to, to - 1000);
-  const highest = Math.max(0, ...points.map(([, value]) => value));
+  const highest = Math.max(...points.map(([, value]) => value ?? -Infinity));
   /** @param {number} ms */
   const x = (ms) => ((300 * (ms - from)) / (to - from)).toFixed(1);
   let line = "";
   let area = "";
   points.forEach(([ms, value], i) => {
+    if (value === null) return;
     const at = `${x(ms)} ${(79 - (value / (highest || 1)) * 62).toFixed(1)}`;
-    const begins = i === 0 || ms - points[i - 1][0] > GAP_MS;
-    const ends = i === points.length - 1 || points[i + 1][0] - ms > GAP_MS;
+    const [begins, ends] = [points[i - 1], points[i + 1]]
+      .map((next) => !next || next[1] === null || Math.abs(next[0] - ms) > GAP_MS);
     line += `${begins ? "M" : "L"}${at}`;
     area += `${begins ? `M${x(ms)} 80` : ""}L${at}${ends ? `L${x(ms)} 80z` : ""}`;
   });
   return h("section.card.chart", null,
     h("h3", null, title),
-    h("p", null, h("b", null, last ? form(last[1]) : "–"), h("span.faint", null, `peak ${form(highest)}`)),
+    h("p", null, h("b", null, last === null ? "Unknown" : form(last)),
+      highest >= 0 && h("span.faint", null, `peak ${form(highest)}`)),
     h("svg", { viewBox: "0 0 300 80", preserveAspectRatio: "none", "aria-hidden": "true" },
       h("path.area", { d: area }), h("path.line", { d: line })),
     axis(from, to, 2));

@@ -22,6 +22,9 @@ function nameAmong(one, all) {
 function candidateRow(election, one) {
   const name = nameAmong(one, everybody(election));
   const head = election.candidates[0];
+  // A namesake may be on the same host, or among the rows that are left out.
+  const isUnique = election.count === everybody(election).length &&
+    !election.candidates.some((other) => other !== one && other.value === one.value && other.host === one.host);
   const leads = one === head && election.has_leader;
   const role = leads ? badge("leader") : one === head ? badge("starting", "Promoting")
     : one.position > 0 ? badge("waiting", "Follower")
@@ -35,7 +38,7 @@ function candidateRow(election, one) {
       ? stacked(one.last_position, one.position_stale ? "last known" : !leads && one.lag && `lag ${one.lag}`)
       : one.priority,
     one.position > 1 && !election.paused && one.takes_part && head.takes_part && actionButton(election.may, {
-      action: { kind: "hand_over", name: election.name, target: name, key: head.key, seen: head.fence },
+      action: { kind: "hand_over", name: election.name, target: isUnique ? name : one.key, key: head.key, seen: head.fence },
       verb: "Hand over", title: `Hand ${election.name} over to ${name}?`, done: `${name} leads ${election.name}`,
       text: `${nameAmong(head, everybody(election))} stops leading first. Nobody leads until ${name} is promoted.`,
     }),

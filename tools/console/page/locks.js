@@ -17,20 +17,28 @@ export function moreRows(item, shown, total) {
 /** @param {number} position */
 const waitingBadge = (position) => badge("waiting", `Waits, no. ${position}`);
 
+/** @param {Contender} one @param {string} holder */
+function effectOfBreak(one, holder) {
+  if (one.detached) return "The lock is detached, so this hold ends at once. Work that relies on it is not stopped.";
+  if (!one.host) return "The holder is a foreign client. It is not told, and may keep working. The hold ends after its TTL.";
+  return `If ${holder} is conclave lock, its command is killed, and then the hold ends. A C++ or Python program is told ` +
+    "to stop. Its hold ends after its TTL at the latest, as does that of a holder that cannot be reached.";
+}
+
 /** @param {LockItem} lock @param {LockItem["contenders"][0]} one */
 function contenderRow(lock, one) {
   const holder = one.host ? `${one.host}:${one.pid}` : `lease ${one.lease}`;
   return [
-    one.holds ? badge("holds", one.shared ? "Reads" : "Holds") : waitingBadge(one.position),
+    one.broken ? badge("draining", "Being broken")
+      : one.holds ? badge("holds", one.shared ? "Reads" : "Holds") : waitingBadge(one.position),
     stacked(who(one, holder), one.detached ? "detached" : one.shared && !one.holds && "to read"),
     one.label,
     h("", null, since(one.since_ms), one.expires_ms > 0 && h(".remark", null, "expires ", time(one.expires_ms))),
     h("code", null, one.fence),
-    one.holds && actionButton(lock.may, {
+    one.holds && !one.broken && actionButton(lock.may, {
       action: { kind: "break_lock", name: lock.name, key: one.key, seen: one.fence },
-      verb: "Break", dangerous: true, title: `Break the lock ${lock.name}?`, done: `Broke the hold of ${holder} on ${lock.name}`,
-      text: `${holder} loses it, and its command is killed. The next waiter gets the lock once that command has ` +
-        "ended, or else after the holder's TTL. A detached lock is free at once.",
+      verb: "Break", dangerous: true, title: `Break the lock ${lock.name}?`, text: effectOfBreak(one, holder),
+      done: `${one.detached ? "Broke" : "Breaking"} the hold of ${holder} on ${lock.name}`,
     }),
   ];
 }
@@ -61,7 +69,8 @@ function permitRow({ name, may }, one) {
     actionButton(may, {
       action: { kind: "release", name, target: one.id, key: one.key, seen: one.seen },
       verb: "Release", dangerous: true, title: `Release the permit of ${holder}?`, done: `Released the permit of ${holder}`,
-      text: `Its command is killed, and the next waiter for ${name} may begin. A holder that cannot be reached goes on working.`,
+      text: `The next waiter for ${name} may begin at once. If conclave still runs a command with this permit, that is killed. ` +
+        "A C++ or Python program is told to stop. A holder that cannot be reached goes on working.",
     }),
   ];
 }

@@ -74,8 +74,10 @@ function silenceRow({ problem, author, reason, until_ms, key, seen, may }) {
 export function overview(page) {
   const problems = state.frame?.problems ?? {};
   const answering = page.members.filter((member) => member.role !== "unreachable").length;
-  /** @param {1 | 2 | 3 | 4} column @returns {[number, number | null][]} */
-  const series = (column) => page.samples.map((sample) => [sample[0], sample[column]]);
+  /** A count of 0 says nothing if some keys are hidden. @param {1 | 2 | 3 | 4} column @param {string[]} sections
+   * @returns {[number, number | null][]} */
+  const series = (column, ...sections) => page.samples.map((sample) =>
+    [sample[0], sample[column] === 0 && sections.some((one) => state.frame?.unknown[one]) ? null : sample[column]]);
   const isUnhealthy = problems.cluster > 0 || state.frame?.trouble;
   const health = isUnhealthy ? "problem" : page.members.some((member) => member.role === "unknown") ? "unknown" : "healthy";
   return [
@@ -86,8 +88,8 @@ export function overview(page) {
     h(".charts", null,
       chart("Writes per second", series(1), number),
       chart("Size of the store", series(2), bytes),
-      chart("Locks and permits", series(3), number),
-      chart("Instances serving", series(4), number)),
+      chart("Locks and permits", series(3, "locks", "semaphores", "rollouts"), number),
+      chart("Instances serving", series(4, "services"), number)),
     card("Members",
       page.members.length > 0 && badge(health, `${answering} of ${page.members.length} answering`),
       table(["Member", "Role", "Lag", "Space", "Version"], page.members.map((one) => memberRow(one, page.findings)))),

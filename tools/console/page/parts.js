@@ -124,6 +124,7 @@ export function alerts(findings) {
  * @param {List<T>} page
  * @param {{noun: string, about: string, hint: string, command: string}} texts
  * @param {(items: T[]) => Child} body
+ * @returns {Child[]}
  */
 export function listPage(page, { noun, about, hint, command }, body) {
   const { view, name, filter } = state.route;

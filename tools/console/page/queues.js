@@ -5,7 +5,7 @@ import { h } from "./dom.js";
 import { icon } from "./icons.js";
 import { call, messageOf } from "./live.js";
 import { ownPage } from "./locks.js";
-import { alerts, badge, bar, card, listPage, table, time, who } from "./parts.js";
+import { alerts, badge, bar, card, listPage, stacked, table, time, who } from "./parts.js";
 import { here, link, state } from "./state.js";
 import { capital, counted, number } from "./text.js";
 
@@ -13,9 +13,9 @@ import { capital, counted, number } from "./text.js";
 // task, and again if that task fails anew.
 let failure = { of: "", reason: "", output: "", trouble: "" };
 
-/** @param {Queue} queue @param {FailedTask} task */
-function failureOf({ name }, { id, seen }) {
-  const of = JSON.stringify([name, id, seen]);
+/** @param {Queue} queue @param {Task} task */
+function failureOf({ name }, { id, since_ms }) {
+  const of = JSON.stringify([name, id, since_ms]);
   if (failure.of === of) return failure;
   const own = (failure = { of, reason: "", output: "", trouble: "" });
   call(`task?${new URLSearchParams({ name, id })}`).then((answer) => Object.assign(own, answer), (error) => {
@@ -26,8 +26,8 @@ function failureOf({ name }, { id, seen }) {
   return own;
 }
 
-/** @param {Queue} queue @param {FailedTask} task */
-const retryButton = ({ name, may }, { id, seen }) => actionButton(may, {
+/** Nothing for a task that has attempts left. @param {Queue} queue @param {Task} task */
+const retryButton = ({ name, may }, { id, seen }) => seen && actionButton(may, {
   action: { kind: "retry_task", name, target: id, seen },
   verb: "Retry", title: `Retry the task ${id}?`, done: `Retrying ${id}`,
   text: "The task starts next. It keeps its checkpoint, and gets all its attempts anew.",
@@ -35,14 +35,16 @@ const retryButton = ({ name, may }, { id, seen }) => actionButton(may, {
 
 /** Nothing unless a failed task of this queue is chosen. @param {Queue} queue */
 function failureCard(queue) {
-  const task = queue.name === state.route.name && queue.failed_tasks.find(({ id }) => id === state.route.chosen);
+  const task = queue.name === state.route.name &&
+    [...queue.failed_tasks, ...queue.retrying_tasks.filter((one) => one.attempts > 0)]
+      .find(({ id }) => id === state.route.chosen);
   if (!task) return null;
-  const { reason, output, trouble } = failureOf(queue, task);
+  const { of, reason, output, trouble } = failureOf(queue, task);
   return card(h("span.chosen", null, `Why ${task.id} has failed`),
     [h("a", { href: here({ chosen: "" }) }, "Close"), retryButton(queue, task)],
     h(".alerts", null, trouble && h("p.alert.warn", null, icon("info"), h("span", null, trouble))),
     h("pre.block", { "aria-label": "Reason" }, h("samp.wrapped", null, reason || task.reason)),
-    output ? h("pre.value", { tabindex: 0, "aria-label": "Output" }, h("samp", null, output))
+    output ? h("pre.value.tail", { key: of, tabindex: 0, "aria-label": "Output" }, h("samp", null, output))
       : reason && h("p.more", null, "No output is stored. conclave tasks work --keep-errors stores the end of standard error."));
 }
 
@@ -51,23 +53,29 @@ const taskRow = (task, mark, reason, button) => [mark, task.id, who(task), time(
 
 /** @param {Queue} queue */
 function queueCard(queue) {
-  const { name, waiting, running, failed, finished, workers, limit } = queue;
-  const whole = waiting + running + failed + (finished ?? 0);
+  const { name, waiting, running, retrying, failed, failed_earlier, finished, workers, limit } = queue;
+  const failedNow = failed - (failed_earlier ?? 0);
+  const whole = finished === null || failed_earlier === null ? 0 : waiting + running + failedNow + finished;
+  /** @param {Task} task */
+  const errorLink = (task) =>
+    h("a", { href: link({ view: "queues", name, chosen: task.id }), title: "Show the error" }, task.reason || "No reason");
   const rows = [
-    ...queue.failed_tasks.map((task) => taskRow(task, badge("failed"),
-      h("a", { href: link({ view: "queues", name, chosen: task.id }), title: "Show the error" }, task.reason || "No reason"),
-      retryButton(queue, task))),
+    ...queue.failed_tasks.map((task) => taskRow(task, badge("failed"), errorLink(task), retryButton(queue, task))),
     ...queue.running_tasks.map((task) => taskRow(task, badge(task.abandoned ? "died" : "running"), task.reason)),
+    ...queue.retrying_tasks.map((task) => taskRow(task,
+      stacked(badge("waiting", "Waits for a retry"), task.due_ms > 0 && ["due ", time(task.due_ms)]),
+      task.attempts > 0 ? errorLink(task) : task.reason)),
   ];
   return card([ownPage(queue), queue.paused && badge("paused")],
     h("span.faint", null, counted(workers, "worker"), limit > 0 && `, limit ${number(limit)}`),
     h(".block", null,
-      whole > 0 && bar([["done", finished ?? 0], ["failed", failed], ["running", running]], whole),
+      whole > 0 && bar([["done", finished ?? 0], ["failed", failedNow], ["running", running], ["retrying", retrying]], whole),
       h("span", null, `${number(waiting)} waiting, ${number(running)} running, ${number(failed)} failed; `,
-        finished === null ? "it is unknown how many have finished in this batch" : `${number(finished)} finished in this batch`)),
+        finished === null ? "it is unknown how many have finished in this batch" : `${number(finished)} finished in this batch`,
+        Boolean(failed_earlier) && `; ${number(failed - failedNow)} had failed before it began`)),
     alerts(queue.findings),
     table(["State", "Task", "Worker", "Began", "Attempt", "", "Last failure"], rows),
-    rows.length < running + failed && h("p.more", null, "conclave tasks list shows all tasks."));
+    rows.length < running + retrying + failed && h("p.more", null, "conclave tasks list shows all tasks."));
 }
 
 /** @param {List<Queue>} page */

@@ -9,7 +9,7 @@ import { capital, counted, duration, number } from "./text.js";
 
 /** @param {RolloutSummary} rollout */
 function stateBadge({ outcome, paused, version }) {
-  if (outcome !== "under_way") return badge(outcome.replace("_", " "));
+  if (outcome !== "under_way") return [badge(outcome.replace("_", " ")), paused && badge("paused")];
   return badge(paused ? "paused" : version ? "under way" : "standing");
 }
 
@@ -53,7 +53,7 @@ function rolloutButtons({ name, may, seen, seen_plan, paused, failures, outcome 
       text: "Hosts are admitted again, unless something else stops them.",
     } : {
       action: { kind: "pause", name, seen: seen_plan }, verb: "Pause", title: `Pause ${name}?`, done: `Paused ${name}`,
-      text: "No further host begins. Those that are at work go on.", field: REASON,
+      text: "No further host begins, in this or a later version. Those that are at work go on.", field: REASON,
     }),
     outcome !== "aborted" && outcome !== "succeeded" && actionButton(may, {
       action: { kind: "abort", name, seen: seen_plan }, verb: "Abort", title: `Abort ${name}?`, done: `Aborted ${name}`,
@@ -79,11 +79,11 @@ function hostRow({ name, may, may_retire, version }, host) {
     [
       ["failed", "overdue", "skipped", "done"].includes(host.state) && actionButton(may, {
         action: action("retry"), verb: "Retry", title: `Let ${id} try again?`, done: `${id} may try again`,
-        text: "It runs when it asks next and the plan admits it.",
+        text: isAtWork ? "It keeps its permit, and gets a new deadline." : "It runs when it asks next and the plan admits it.",
       }),
       host.state === "overdue" && actionButton(may, {
         action: action("release_host"), verb: "Release", title: `Release the permit of ${id}?`, dangerous: true,
-        text: "Its command is killed, and it waits for a retry. A host that cannot be reached goes on working.",
+        text: "A command that still runs is terminated, unless the host cannot be reached. The host waits for a retry.",
         done: `Released the permit of ${id}`, field: REASON,
       }),
       actionButton(may, host.held ? {
@@ -95,12 +95,12 @@ function hostRow({ name, may, may_retire, version }, host) {
       }),
       version && host.state !== "done" && host.state !== "skipped" && actionButton(may, {
         action: action("skip"), verb: "Skip", title: `Skip ${id}?`, done: `Skipped ${id}`, field: REASON, dangerous: isAtWork,
-        text: `It does without ${version}.${isAtWork ? " It loses its permit, and its command is killed." : ""}`,
+        text: `It does without ${version}.${isAtWork ? " It loses its permit, and a running command is terminated." : ""}`,
       }),
       (host.state !== "skipped" || host.held) && actionButton(may_retire, {
         action: action("retire"), verb: "Retire", title: `Retire ${id}?`, done: `Retired ${id}`, field: REASON, dangerous: true,
         text: "For a host that is gone for good. Its permit, its hold and its drains end, and the rollout goes on without it. " +
-          "If it is alive after all, its command is killed, and its instances get requests again.",
+          "If it is alive after all, its command is terminated, and its instances get requests again.",
       }),
     ],
   ];

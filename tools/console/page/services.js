@@ -16,7 +16,7 @@ function stateBadge({ count, counts }) {
   return badge(counts.up < count ? "draining" : "up", `${number(counts.up)} of ${number(count)} up`);
 }
 
-/** @param {List<ServiceSummary>} page */
+/** @param {List<ServiceSummary> & {absent: Absent}} page */
 export function services(page) {
   return listPage(page, {
     noun: "service", about: "Which backends get requests.",
@@ -27,7 +27,7 @@ export function services(page) {
     stateBadge(one),
     h(".shares", null, bar(shares(one), one.count), legend(shares(one))),
     one.zone_count || null,
-  ]), "services")));
+  ]), "services"))).concat(absentCard(page.absent));
 }
 
 /** @param {Instance} one */
@@ -49,6 +49,20 @@ function instanceButtons({ service, id, may, seen, state: status, overridden, we
       field: { name: "value", label: "Weight, from 0 to 256", value: String(weight) },
     }),
   ];
+}
+
+/** @param {Absent} absent */
+function absentCard({ total, items }) {
+  return total > 0 && card("Overrides of instances that are not running",
+    h("span.faint", null, "They apply when the instance returns"),
+    table(["Instance", "Override", "Service", "Drained with the host", "Weight", ""], items.map((one) => [
+      stacked(one.id, null),
+      h("", null, badge(one.state === "up" ? "overridden" : one.state), h(".remark", null, one.reason)),
+      one.service,
+      one.host && h("a", { href: link({ view: "host", name: one.host }) }, one.host),
+      one.weight === 100 ? null : one.weight,
+      instanceButtons(one)[0],
+    ])), more(items.length, total));
 }
 
 /** @param {Instance[]} instances @param {boolean} ofHost */
@@ -80,24 +94,27 @@ export function service(page) {
       instanceTable(page.instances, false),
       page.total === 0 && h("p.more", null, "No instance to show."),
       more(page.instances.length, page.total)),
+    absentCard(page.absent),
   ];
 }
 
 /** @param {HostPage} page */
-export function host({ name, may, seen, drained, total, instances }) {
+export function host({ name, may, seen, drained, total, instances, absent }) {
   const buttons = [
-    drained && actionButton(may, {
+    (drained || absent.total > 0) && actionButton(may, {
       action: { kind: "clear_host", name, seen }, verb: "Restore all", title: `Restore ${name}?`, done: `Restored ${name}`,
       text: "Each instance that was drained with the host gets back what it had before.",
     }),
     total > 0 && actionButton(may, {
       action: { kind: "drain_host", name, seen }, verb: "Drain all", title: `Drain ${counted(total, "instance")} on ${name}?`,
-      text: "They get no new requests, in any service, until the host is restored.", done: `Draining ${name}`, field: REASON,
+      text: "They get no new requests, in any service, until the host is restored. An instance that stands for an " +
+        "election's leader is left alone.", done: `Draining ${name}`, field: REASON,
     }),
   ];
   return [
     heading(name, `A host with ${counted(total, "instance")}`, buttons, "services"),
     total === 0 ? unknownItems("services") || empty("search", "No instances", "No instance has this host in its address.")
       : h("section.card", null, instanceTable(instances, true), more(instances.length, total)),
+    absentCard(absent),
   ];
 }

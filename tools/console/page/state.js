@@ -15,6 +15,7 @@ export const state = {
   pausedAt: 0,
   clockOffsetMs: 0,
   redraw: () => {},
+  redrawDialog: () => {},
 };
 
 /** By the console's clock, which stands still while updates are paused. */

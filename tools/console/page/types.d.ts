@@ -20,13 +20,13 @@ interface Member {
 interface ListedSilence { problem: string; author: string; reason: string; until_ms: number; key: string; seen: string; may: boolean }
 interface Overview {
   total: number; counts: Record<string, number>; findings: Finding[]; members: Member[]; silences: ListedSilence[];
-  samples: [time_ms: number, writes: number | null, bytes: number, holders: number, instances: number][];
+  samples: [time_ms: number, writes: number | null, bytes: number | null, holders: number, instances: number][];
 }
 
 interface Contender extends Process {
   position: number; holds: boolean; shared: boolean; detached: boolean; key: string; fence: string; lease: string;
 }
-interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number })[] }
+interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number; broken: boolean })[] }
 interface Candidate extends Contender {
   value: string; takes_part: boolean; priority: string; last_position: string; lag: string; condition: string;
   position_stale?: boolean;
@@ -53,11 +53,11 @@ interface Run extends Process {
   number: number; attempt: number; state: string; status: number; duration_ms: number; left_out: number;
 }
 interface Job extends Item { last_success_ms: number; runs: Run[] }
-interface Task extends Process { id: string; attempts: number; reason: string; abandoned: boolean }
-interface FailedTask extends Task { seen: string }
+interface Task extends Process { id: string; attempts: number; reason: string; abandoned: boolean; due_ms: number; seen?: string }
 interface Queue extends Item {
   waiting: number; running: number; failed: number; workers: number; limit: number; paused: boolean;
-  may: boolean; finished: number | null; running_tasks: Task[]; failed_tasks: FailedTask[];
+  may: boolean; finished: number | null; retrying: number; failed_earlier: number | null;
+  running_tasks: Task[]; retrying_tasks: Task[]; failed_tasks: Task[];
 }
 
 interface Zone { zone: string; cells: [id: string, state: string, marked?: boolean][] }
@@ -83,8 +83,9 @@ interface Instance {
   weight: number; tags: string[]; check_failure: string; overridden: boolean; reason: string; may: boolean; seen: string;
 }
 interface ServiceSummary extends Item { count: number; zone_count: number; counts: Record<string, number> }
-interface Service extends ServiceSummary { total: number; instances: Instance[]; zones: Zone[] }
-interface HostPage { name: string; may: boolean; seen: string; drained: boolean; total: number; instances: Instance[] }
+interface Absent { total: number; items: Instance[] }
+interface Service extends ServiceSummary { absent: Absent; total: number; instances: Instance[]; zones: Zone[] }
+interface HostPage { name: string; may: boolean; seen: string; drained: boolean; absent: Absent; total: number; instances: Instance[] }
 
 interface Folder { folder: string; total: number; entries: { path: string; keys: number }[] }
 interface Keys { all: number; error: string; revision: string; levels: Folder[] }

@@ -202,12 +202,40 @@ Json service_summary(const ServiceRecord& service) {
   return out;
 }
 
+Json absent_instances(const Model& model, const PageQuery& query) {
+  const KeyCache& cached = model.cache.keys();
+  const bool is_of_host = query.page == PageQuery::Page::host;
+  const std::string prefix = is_of_host || query.name.empty()
+                                 ? registry::registry_prefix()
+                                 : registry::service_prefix(query.name);
+  Json out = {{"total", 0}, {"items", Json::array()}};
+  for (auto each = cached.values.lower_bound(prefix);
+       each != cached.values.end() && each->first.starts_with(prefix); ++each) {
+    const auto name = registry::parse_key(each->first);
+    if (!name || name->kind != registry::EntryName::Kind::override_) continue;
+    if (cached.values.contains(registry::instance_key(name->service, name->id))) continue;
+    const auto decided = registry::decode_override(each->second);
+    const std::string host = registry::host_mark_of(each->second).host;
+    if (!decided || (is_of_host && host != query.name)) continue;
+    if (!matches(name->service, query.filter) && !matches(name->id, query.filter)) continue;
+    out["total"] = out["total"].get<std::size_t>() + 1;
+    if (out["items"].size() == query.limit) continue;
+    const Instance instance =
+        registry::overridden({.service = name->service, .id = name->id}, *decided);
+    out["items"].push_back(instance_json(model, {instance, *decided}));
+    out["items"].back()["host"] = page_text(host);
+  }
+  return out;
+}
+
 Json service_page(const Model& model, const PageQuery& query) {
+  Json absent = absent_instances(model, query);
   const auto* found = model.cache.state().find<ServiceRecord>(Section::services, query.name);
-  if (found == nullptr) return nullptr;
+  if (found == nullptr && absent["total"] == 0) return nullptr;
+  const ServiceRecord service = found == nullptr ? ServiceRecord() : *found;
   std::vector<const KnownInstance*> all;
-  all.reserve(found->view->instances().size());
-  for (const InstancePointer& one : found->view->instances()) all.push_back(one.get());
+  all.reserve(service.view->instances().size());
+  for (const InstancePointer& one : service.view->instances()) all.push_back(one.get());
   std::ranges::stable_partition(all,
                                 [](const KnownInstance* one) { return !one->gets_requests(); });
   Grid grid;
@@ -218,7 +246,8 @@ Json service_page(const Model& model, const PageQuery& query) {
     return query.chosen.empty() ? !instance_matches(*one, query.filter)
                                 : one->instance.id != query.chosen;
   });
-  Json out = service_summary(*found);
+  Json out = service_summary(service);
+  out["absent"] = std::move(absent);
   out["name"] = page_text(query.name);
   out["findings"] = findings_json(model, Section::services, query.name);
   out["total"] = all.size();
@@ -239,6 +268,7 @@ Json host_page(const Model& model, const PageQuery& query) {
               {"may", may_do(model, {Action::Kind::drain_host, query.name})},
               {"seen", seen_json(seen_of_host(cached, all))},
               {"drained", is_drained},
+              {"absent", absent_instances(model, query)},
               {"total", all.size()}};
   out["instances"] = first_of(
       all, query.limit, [&](const InstancePointer& one) { return instance_json(model, *one); });

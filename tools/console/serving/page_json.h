@@ -55,6 +55,8 @@ Json findings_json(const Model& model, Section section, const std::string& name)
 Json rollout_summary(const RolloutRecord& rollout);
 Json rollout_page(const Model& model, const PageQuery& query);
 Json service_summary(const ServiceRecord& service);
+// The overrides whose instances are not registered, for a page of the section `services`.
+Json absent_instances(const Model& model, const PageQuery& query);
 Json service_page(const Model& model, const PageQuery& query);
 Json host_page(const Model& model, const PageQuery& query);
 Json keys_page(const Model& model, const PageQuery& query);

@@ -12,6 +12,7 @@
 #include "conclave/console/reading/silence_rules.h"
 #include "conclave/console/serving/page_json.h"
 #include "conclave/semaphore/entries.h"
+#include "conclave/session/turn/key_break.h"
 
 namespace conclave::console {
 namespace {
@@ -68,7 +69,7 @@ Json contender_json(const Contender& contender) {
   out["detached"] = contender.info && contender.info->detached_ttl_s != 0;
   out["key"] = page_text(contender.key);
   out["fence"] = std::to_string(contender.fence.revision);
-  out["lease"] = hex(static_cast<std::uint64_t>(contender.lease));
+  out["lease"] = hex(static_cast<std::uint64_t>(session::session_lease_of(contender)));
   return out;
 }
 
@@ -81,6 +82,7 @@ Json lock_json(const Model& model, const std::string& name, const LockRecord& lo
   out["contenders"] = first_of(all, rows, [&lock](const Contender& contender) {
     Json one = contender_json(contender);
     one["expires_ms"] = lock.expiry_of(contender);
+    one["broken"] = session::is_broken(contender.value);
     return one;
   });
   return out;
@@ -209,13 +211,17 @@ Json task_queue_json(const Model& model, const std::string& name, const TaskQueu
     one["attempts"] = task.attempts;
     one["reason"] = label_text(task.reason);
     one["abandoned"] = task.is_abandoned;
+    one["due_ms"] = task.due_ms;
     return one;
   };
   const TaskQueueStatus& status = queue.status;
   Json out = {{"waiting", queue.waiting()}, {"running", status.running}, {"failed", status.failed},
               {"workers", status.workers},  {"limit", status.limit},     {"paused", status.paused}};
   out["finished"] = status.finished ? Json(*status.finished) : Json();
+  out["failed_earlier"] = queue.failed_earlier ? Json(*queue.failed_earlier) : Json();
+  out["retrying"] = status.retrying;
   out["may"] = may_do(model, {Action::Kind::retry_task, name});
+  out["retrying_tasks"] = first_of(queue.retrying, rows, task_json);
   out["running_tasks"] = first_of(queue.running, rows, task_json);
   out["failed_tasks"] = first_of(queue.failed, rows, [&](const TaskInfo& task) {
     Json one = task_json(task);
@@ -273,6 +279,7 @@ Json list_page(const Model& model, const PageQuery& query) {
                                 [&](const auto* one) { return with_problem.contains(one->first); });
   const std::size_t rows = query.name.empty() ? kRowsInList : query.limit;
   Json out = {{"all", items.size()}, {"total", chosen.size()}, {"findings", std::move(unreadable)}};
+  if (section == Section::services) out["absent"] = absent_instances(model, query);
   out["items"] = first_of(chosen, query.limit, [&](const Items::value_type* item) {
     Json one = item_json(model, section, *item, rows);
     one["name"] = page_text(item->first);
@@ -316,7 +323,7 @@ Json overview_page(const Model& model, const PageQuery& query) {
       first_of(now.silences, kLargestLimit, std::bind_front(listed_silence_json, std::cref(model)));
   out["members"] = first_of(now.cluster.members, kLargestLimit, member_json);
   const Sample* before = nullptr;
-  out["samples"] = first_of(model.samples, kLargestLimit, [&before](const Sample& sample) {
+  out["samples"] = first_of(model.samples, kLargestLimit, [&](const Sample& sample) {
     // Null: unknown. A restore moves the revision without a write, and takes a while.
     Json writes;
     const std::int64_t time_ms = before == nullptr ? 0 : sample.time_ms - before->time_ms;
@@ -324,9 +331,12 @@ Json overview_page(const Model& model, const PageQuery& query) {
     if (time_ms > 0 && revisions >= 0 && revisions < time_ms * 1'000) {
       writes = static_cast<double>(revisions * 1'000) / static_cast<double>(time_ms);
     }
-    before = &sample;
-    return Json::array(
-        {sample.time_ms, std::move(writes), sample.size_bytes, sample.holders, sample.instances});
+    // If no member tells its status, the revision follows only the keys that the user may read.
+    const bool has_status = sample.size_bytes > 0;
+    before = has_status || model.rights.reads_everything() ? &sample : nullptr;
+    return Json::array({sample.time_ms, before == nullptr ? Json() : std::move(writes),
+                        has_status ? Json(sample.size_bytes) : Json(), sample.holders,
+                        sample.instances});
   });
   return out;
 }
