@@ -6,6 +6,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <list>
 #include <mutex>
@@ -55,6 +56,7 @@ void run_under_mask(std::function<Returned(Arguments...)>& callback, const sigse
 
 CandidateOptions with_mask_of_this_thread(CandidateOptions options) {
   const sigset_t mask = signal_mask_of_this_thread();
+  run_under_mask(options.while_leading, mask);
   run_under_mask(options.on_leader, mask);
   run_under_mask(options.on_demote, mask);
   run_under_mask(options.on_follower, mask);
@@ -339,7 +341,15 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       }
       lock.lock();
       promoted_ = promoted;
+      std::jthread worker;
+      if (options_.while_leading && promoted && !stops_) {
+        worker = std::jthread([this, &term](const std::stop_token& stop) { work(term, stop); });
+      }
       wait_for_end_of_term(lock);
+      // The core keeps the leader's key until the report below, so no successor overlaps the work.
+      lock.unlock();
+      worker = {};
+      lock.lock();
       if (std::exchange(pauses_, false)) end = Report::paused;
     }
     promoted_ = false;
@@ -347,6 +357,19 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
       demote(lock);
     turn_.reset();
     if (!has_given_up_demotion_) report(end);
+  }
+
+  void work(const Leadership& term, const std::stop_token& over) {
+    of_this_thread() = this;
+    Result<void> done;
+    try {
+      done = options_.while_leading(term, over);
+    } catch (const std::exception& thrown) {
+      if (!options_.on_trouble) throw;
+      done = Error{Errc::refused, std::string("while_leading has thrown: ") + thrown.what()};
+    }
+    if (!done && done.error().code != Errc::cancelled) update([&] { trouble_ = done.error(); });
+    if (!over.stop_requested()) report(Report::resigned);
   }
 
   // Normally the event loop asks for the demotion before the lease expires. If that loop is
@@ -452,8 +475,8 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
   const bool follows = options.follow || options.on_follower;
   const bool has_position = static_cast<bool>(options.read_position);
   const bool remembers = follows || has_position || options.on_leader || options.on_demote ||
-                         options.never_lead || options.service_outlives_process ||
-                         !options.failsafe_address.empty();
+                         options.while_leading || options.never_lead ||
+                         options.service_outlives_process || !options.failsafe_address.empty();
   const Result<session::SessionConfig> sessions = session::config_of(options.session);
   if (!sessions) return sessions.error();
   election::CandidateConfig config{.name = std::move(name),

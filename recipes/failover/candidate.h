@@ -22,8 +22,17 @@ struct CandidateOptions {
   // Only a healthy candidate campaigns; see Candidate::set_healthy().
   bool healthy = true;
 
-  // All callbacks are optional. A callback must not throw.
+  // All callbacks are optional. Only while_leading may throw.
 
+  // The leader's work. It runs once in each term, on a thread of its own, after on_leader and
+  // before on_demote. Return soon after `over` fires: at close(), at a hand-over, or when the term
+  // is lost or about to be. Until you return, the next leader waits, unless the lease or a
+  // heartbeat runs out or an operator deletes the key. You may use `term` until you return.
+  //
+  // If the function returns earlier, the term ends, and the candidate campaigns again after a
+  // second. on_trouble gets its error, unless that is `cancelled`, and also a std::exception that
+  // it throws. An exception that on_trouble does not get terminates the process.
+  std::function<Result<void>(const Leadership& term, std::stop_token over)> while_leading{};
   // Called when this candidate wins, to promote your service. The followers learn of the new leader
   // only after the callback has returned. If it returns an error, on_demote is called and the next
   // candidate becomes leader. The token `over` fires when this candidate must stop leading.
@@ -84,7 +93,7 @@ struct CandidateOptions {
 };
 
 // Campaigns in an election, and campaigns again after each lost session, outage or hand-over.
-// Callbacks tell you when this process becomes leader, and when another candidate does.
+// It runs your function while this process leads, or promotes and demotes a service by callbacks.
 //
 // Caveats:
 // - If the leader cannot reach the cluster, `over` fires and on_demote is called. This happens a
@@ -100,12 +109,12 @@ struct CandidateOptions {
 // Permissions: read and write on "<name>/" and "+elect/<name>/".
 //
 // Threads: any thread may call the methods. The callbacks may block and call the library. They run
-// one at a time on a background thread; only read_position runs on a second thread. A callback runs
-// with the signal mask of the thread that called start(). Between callbacks, both background
-// threads block all signals.
+// one at a time on a background thread; only while_leading and read_position have their own. A
+// callback runs with the signal mask of the thread that called start(). Between callbacks, the
+// background threads block all signals.
 //
 // Lifetime: the Client should outlive the Candidate. If the Client is destroyed first, a leading
-// candidate calls on_demote, and the candidate does not campaign again.
+// candidate ends its term, and the candidate does not campaign again.
 //
 //   CandidateOptions options{.priority = 10};
 //   options.on_leader = [&](const Leadership& term, std::stop_token) {
@@ -116,9 +125,9 @@ struct CandidateOptions {
 //   Result<Candidate> candidate = Candidate::start(client, "db", "10.0.0.7:5432", options);
 class Candidate {
  public:
-  // Starts campaigning in the background. `value` identifies the candidate and never changes, so
-  // use publish() to share other data. The call blocks only to resolve `failsafe_address`. It fails
-  // with invalid_argument, or with Errc::io if it cannot listen on that address.
+  // Starts campaigning in the background, also during an outage. `value` identifies the candidate
+  // and never changes, so use publish() to share other data. The call blocks only to resolve
+  // `failsafe_address`. It fails with invalid_argument, or with Errc::io if it cannot listen there.
   static Result<Candidate> start(Store& store, std::string name, std::string value,
                                  CandidateOptions options);
 

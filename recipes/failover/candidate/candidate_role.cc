@@ -9,6 +9,8 @@ namespace {
 
 // How long a demotion waits for the leader to be removed from the registry.
 constexpr Duration kWithdrawalTimeout = std::chrono::milliseconds(500);
+// A leader whose function returns at once must not flood the cluster with terms.
+constexpr Duration kPauseAfterResigning = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -188,6 +190,10 @@ void CandidateRole::on_report(Instant now, Report report) {
       return preemption_.on_failed_promotion();
     case Report::out_of_time:
       if (acts) demote(now, StopReason::out_of_time);
+      return;
+    case Report::resigned:
+      if (acts) demote(now, StopReason::quit);
+      may_campaign_at_ = now + kPauseAfterResigning;
       return;
     case Report::demotion_failed:
       if (state_ == State::idle || state_ == State::demotion_failed) return;

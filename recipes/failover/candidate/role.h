@@ -91,6 +91,7 @@ enum class Report : std::uint8_t {
   preparation_failed,  // the service refuses the hand-over
   copies_set,
   setting_copies_failed,  // the service does not try again without a new order
+  resigned,               // the leader's function has returned, which ends only the term
 };
 
 // What a service reports in addition to its health and its position. Each text is one short line.

@@ -199,6 +199,11 @@ void CandidateProcess::promote() {
     }
     checker_.on_promoted(state_.term.value().key);
     report(Report::promoted);
+    // The function of a Candidate may return before its term is over.
+    if (!world_.chance(faults_.promotion_fails, 100)) return;
+    executor_.run_at(executor_.now() + world_.between(0ms, 500ms), [this, term = state_.terms] {
+      if (state_.terms == term && state_.promoted) report(Report::resigned);
+    });
   });
 }
 

@@ -4,8 +4,10 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <future>
 #include <optional>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -53,6 +55,95 @@ class CandidateTest : public ::testing::Test {
 
   test::LocalStore store_;
 };
+
+// Options whose function counts its calls, and works until the term is over.
+CandidateOptions working(std::atomic<int>& begun, std::atomic<int>& ended) {
+  return {.session = {.ttl = std::chrono::seconds(2)},
+          .while_leading = [&](const Leadership&, const std::stop_token& over) -> Result<void> {
+            ++begun;
+            sleep_for(std::chrono::hours(1), over);
+            ++ended;
+            return {};
+          }};
+}
+
+TEST_F(CandidateTest, TheSuccessorWaitsUntilTheLeadersFunctionHasReturned) {
+  for (const bool hands_over : {false, true}) {
+    std::atomic<bool> is_running = false;
+    std::promise<bool> overlaps;
+    const auto slow = [&](const Leadership& term, const std::stop_token& over) -> Result<void> {
+      is_running = true;
+      sleep_for(std::chrono::hours(1), over);
+      std::this_thread::sleep_for(std::chrono::milliseconds(300));
+      EXPECT_TRUE(term.txn().then(Put{.key = "last", .value = "words"}).commit());
+      is_running = false;
+      return {};
+    };
+    const auto next = [&](const Leadership&, const std::stop_token& over) -> Result<void> {
+      overlaps.set_value(is_running);
+      sleep_for(std::chrono::hours(1), over);
+      return {};
+    };
+    Candidate a = stand("a", {.while_leading = slow});
+    ASSERT_TRUE(wait_until([&] { return is_running.load(); }));
+    const Candidate b = stand("b", {.while_leading = next});
+    EXPECT_TRUE(hands_over ? Election::step_down(store_, "db").has_value() : a.close().has_value());
+    EXPECT_FALSE(overlaps.get_future().get());
+    EXPECT_TRUE(a.close());
+  }
+}
+
+TEST_F(CandidateTest, ItCampaignsAgainAfterAReturnAnErrorAndAnException) {
+  std::vector<Fence> fences;
+  std::vector<std::string> troubles;
+  std::atomic<int> terms = 0;
+  const auto lead = [&](const Leadership& term, const std::stop_token& over) -> Result<void> {
+    fences.push_back(term.fence());
+    if (++terms == 2) return Error{Errc::io, "no disk"};
+    if (terms == 3) throw std::runtime_error("a bug");
+    if (terms == 4) sleep_for(std::chrono::hours(1), over);
+    return {};
+  };
+  const Instant began = BootClock::now();
+  const auto note = [&](const Error& error) { troubles.push_back(error.message); };
+  Candidate a =
+      Candidate::start(store_, "db", "a", {.while_leading = lead, .on_trouble = note}).value();
+  ASSERT_TRUE(wait_until([&] { return terms == 4; }));
+  EXPECT_GE(BootClock::now() - began, std::chrono::seconds(3));
+  EXPECT_TRUE(a.close());
+  EXPECT_EQ(std::ranges::adjacent_find(fences, std::greater_equal<>()), fences.end());
+  EXPECT_EQ(troubles, (std::vector<std::string>{"no disk", "while_leading has thrown: a bug"}));
+  EXPECT_EQ(Election::history(store_, "db").value().at(0).reason, "quit");
+}
+
+TEST_F(CandidateTest, AFunctionThatReturnsLetsTheNextCandidateLead) {
+  std::stop_source done;
+  const auto lead = [&](const Leadership&, const std::stop_token& over) -> Result<void> {
+    sleep_for(std::chrono::hours(1), EitherStop(over, done.get_token()).token());
+    return {};
+  };
+  const Candidate a = stand("a", {.while_leading = lead});
+  ASSERT_TRUE(comes_to_lead(a));
+  const Candidate b = stand("b");
+  done.request_stop();
+  EXPECT_TRUE(comes_to_lead(b));
+  EXPECT_TRUE(wait_until([&] { return Election::list(store_, "db")->contenders.size() == 2; }));
+}
+
+TEST_F(CandidateTest, TheFunctionRunsAgainAfterAnOutageAndAfterALostSession) {
+  std::atomic<int> begun = 0;
+  std::atomic<int> ended = 0;
+  store_.set_away(true);
+  const Candidate a = Candidate::start(store_, "db", "a", working(begun, ended)).value();
+  store_.set_away(false);
+  ASSERT_TRUE(wait_until([&] { return begun == 1; }));
+  store_.expire(Election::leader(store_, "db").value().value().lease);
+  ASSERT_TRUE(wait_until([&] { return begun >= 2; }));
+  store_.set_away(true);
+  ASSERT_TRUE(wait_until([&] { return ended == begun; }));
+  store_.set_away(false);
+  EXPECT_TRUE(wait_until([&] { return begun == ended + 1; }));
+}
 
 TEST_F(CandidateTest, TheBestHealthyCandidateFollowsALeader) {
   Candidate a = stand("a");
