@@ -150,8 +150,9 @@ class _Follower:
     It asks again only when it has applied an answer, so changes cannot pile up in the pipe.
     """
 
-    def __init__(self, link: Link, keys: Message, view: View, goal: _Goal) -> None:
+    def __init__(self, link: Link, keys: Message, view: View, goal: _Goal, persists: bool) -> None:
         self.link = link
+        self._persists = persists  # through an outage, even if it has never read the keys
         self.pid = os.getpid()
         self.view = view
         self.error: Error | None = None  # of the latest request
@@ -175,7 +176,8 @@ class _Follower:
                 child.send(child.ticket(), {"op": "close_cache", "name": self._name})
 
     def has_given_up(self) -> bool:
-        return self.error is not None and not self.view._version
+        awaits_cluster = self._persists and isinstance(self.error, Unavailable)
+        return self.error is not None and not self.view._version and not awaits_cluster
 
     def waits(self) -> Iterator[tuple[Flag, float | None]]:
         """What a read has to wait for, and for how long, to be as new as this process knows."""
@@ -249,10 +251,13 @@ class Cache:
 
     `with`, or else the first call, reads the keys within the connection's `command_timeout`. A
     thread then applies the changes until close() or the end of `with`. Threads and tasks can share
-    a cache.
+    a cache. With `in_background`, the thread starts at once, and `with` does not wait for it.
     """
 
-    def __init__(self, link: Link, key: str, prefix: bool, stop: Stop | None = None) -> None:
+    def __init__(
+        self, link: Link, key: str, prefix: bool, stop: Stop | None, in_background: bool = False
+    ) -> None:
+        self._in_background = in_background
         self._link = link
         self._stop = stop
         self._key = key
@@ -261,9 +266,11 @@ class Cache:
         self._is_closed = False
         if not key and not prefix:
             raise InvalidArgument("key must not be empty, unless it is a prefix")
+        if in_background:
+            self._follow()
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Cache, (self._link, self._key, self._prefix, self._stop)
+        return Cache, (self._link, self._key, self._prefix, self._stop, self._in_background)
 
     def view(self, *, wait: bool = True) -> View:
         """The newest view. While the cluster is unreachable, it is the last one, and not `current`.
@@ -284,6 +291,12 @@ class Cache:
 
         await asyncio.sleep(0)  # A loop of reads must let other tasks run.
         return await self._next_async(None) if wait else self._at_once()
+
+    def is_current(self) -> bool:
+        """Whether the keys have been read, and the newest view is `current`. It never waits."""
+        with suppress(Unavailable):
+            return self.view(wait=False).current
+        return False
 
     def __iter__(self) -> Iterator[Update]:
         """Yields all keys at once, and then an update after each change.
@@ -329,16 +342,18 @@ class Cache:
             self.close()
 
     def __enter__(self) -> Cache:
-        self.view()
-        self._follow().answered.wait(stop=self._stop)  # A forked process may have a very old view.
+        if not self._in_background:
+            self.view()
+            self._follow().answered.wait(stop=self._stop)  # After a fork, the view may be very old.
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     async def __aenter__(self) -> Cache:
-        await self.view_async()
-        await self._follow().answered.wait_async(stop=self._stop)
+        if not self._in_background:
+            await self.view_async()
+            await self._follow().answered.wait_async(stop=self._stop)
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -379,6 +394,8 @@ class Cache:
         self._check_open()
         if error and not (view._version and isinstance(error, Unavailable)):
             raise type(error)(*error.args)
+        if self._in_background and not view._version:
+            raise Unavailable("the keys have not been read yet")
         return view if view._version and view is not seen else changed
 
     def _check_open(self) -> None:
@@ -406,7 +423,8 @@ class Cache:
                 is_outage = parents and parents.answered and not parents.view.current
                 is_known = is_outage and time.monotonic() < _forked_at + _OUTAGE_MEMORY_S
                 keys = {"key": self._key, "prefix": self._prefix}
-                self._follower = _Follower(link, keys, view, _Goal(0, 0 if is_known else math.inf))
+                goal = _Goal(0, 0 if is_known else math.inf)
+                self._follower = _Follower(link, keys, view, goal, self._in_background)
                 if former:
                     former.close()
             return self._follower

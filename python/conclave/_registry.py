@@ -5,10 +5,11 @@ import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Literal, NamedTuple, Optional
 
 from ._child import Child, Message, Ticket, may_wait
-from ._errors import Error, InvalidArgument
+from ._errors import Error, InvalidArgument, Unavailable
 from ._flag import Flag, Stop
 from ._link import Link, answer_of
 from ._monitoring import log
@@ -39,9 +40,21 @@ class Instance(NamedTuple):
     def __hash__(self) -> int:
         return hash((self.id, self.address))
 
+    @property
+    def missing(self) -> bool:
+        """Whether it has vanished, and is listed only because the cluster may be at fault."""
+        return isinstance(self, MissingInstance)
+
+
+class MissingInstance(Instance):
+    """A subclass carries the mark, so that the tuple's length and equality do not depend on it."""
+
+    __slots__ = ()
+
 
 def _instance_of(fields: Message) -> Instance:
-    instance = Instance(*(fields[name] for name in Instance._fields))
+    kind = MissingInstance if fields.get("missing") else Instance
+    instance = kind(*(fields[name] for name in Instance._fields))
     return instance._replace(tags=tuple(instance.tags))
 
 
@@ -61,6 +74,8 @@ class Service(Viewer):
     def __init__(self, link: Link, selector: Message) -> None:
         self._link = link
         self._selector = selector
+        if selector.get("in_background"):
+            self._join(link.child(), selector)
 
     def instances(self) -> tuple[Instance, ...]:
         return _instances_of(self._call({"op": "instances"}, self._selector))
@@ -69,14 +84,18 @@ class Service(Viewer):
         return _instances_of(await self._call_async({"op": "instances"}, self._selector))
 
     def is_current(self) -> bool:
-        """False from several seconds into an outage, and while the instances are inherited.
+        """False from several seconds into an outage, and until this process has read the instances.
 
         A forked process that cannot reach the cluster inherits the instances that its parent knew.
         """
-        return bool(self._call({"op": "instances"}, self._selector)["current"])
+        with suppress(Unavailable):
+            return bool(self._call({"op": "instances"}, self._selector)["current"])
+        return False
 
     async def is_current_async(self) -> bool:
-        return bool((await self._call_async({"op": "instances"}, self._selector))["current"])
+        with suppress(Unavailable):
+            return bool((await self._call_async({"op": "instances"}, self._selector))["current"])
+        return False
 
     def pick(self, key: str | None = None, *, tried: Iterable[str] = ()) -> Instance:
         """One instance, at random by weight, or the same one for the same `key`.
@@ -91,7 +110,7 @@ class Service(Viewer):
         return _instance_of(answer["instance"])
 
     def follow(self, *, stop: Stop | None = None) -> Changes[tuple[Instance, ...]]:
-        """Yields all instances, at once and after each change."""
+        """Yields all instances, at once and after each change, including one of `missing`."""
         return Changes(self, {"op": "instances"}, self._selector, _instances_of, stop)
 
     def _views(self) -> list[Message]:

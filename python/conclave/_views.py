@@ -148,27 +148,25 @@ class Changes(Generic[T]):
         self._stop = stop
 
     def __iter__(self) -> Iterator[T]:
-        seen = ""
-        last: list[T] = []
+        seen = last = ""
         with suppress(Closed):
             while True:
                 request = {**self._request, "seen": seen}
                 answer = self._viewer._call(request, self._view, self._stop)
                 seen = answer["version"]
                 state = self._read(answer)
-                if last != [state]:
-                    last = [state]
+                if last != (text := repr(state)):  # Equality ignores Instance.missing.
+                    last = text
                     yield state
 
     async def __aiter__(self) -> AsyncIterator[T]:
-        seen = ""
-        last: list[T] = []
+        seen = last = ""
         with suppress(Closed):
             while True:
                 request = {**self._request, "seen": seen}
                 answer = await self._viewer._call_async(request, self._view, self._stop)
                 seen = answer["version"]
                 state = self._read(answer)
-                if last != [state]:
-                    last = [state]
+                if last != (text := repr(state)):
+                    last = text
                     yield state

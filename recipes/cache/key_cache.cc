@@ -78,8 +78,14 @@ class CacheMachine final : public machine::FollowingMachine<> {
 // Runs the machine on the executor, and lets any thread read its state.
 class KeyCache::Core final : public machine::Driver<Core> {
  public:
-  Core(Store& store, machine::FollowOptions options)
-      : Driver(store), machine_(std::move(options)) {}
+  Core(Store& store, machine::FollowOptions options, bool in_background)
+      : Driver(store), machine_(std::move(options)), in_background_(in_background) {}
+
+  Instant opened_at() const { return opened_at_; }
+  bool is_news(const cache::State& state, const KeyView& seen) const {
+    const bool is_first = in_background_ && seen.revision() == 0;
+    return state.loads > 0 && (is_first || state.view.root_ != seen.root_);
+  }
 
   void start() {
     machine_.start(present());
@@ -123,6 +129,8 @@ class KeyCache::Core final : public machine::Driver<Core> {
   }
 
   cache::CacheMachine machine_;
+  const bool in_background_;
+  const Instant opened_at_ = executor().now();
   mutable std::mutex mutex_;
   std::condition_variable_any changed_;
   cache::State state_;  // under mutex_
@@ -139,8 +147,9 @@ Result<KeyCache> KeyCache::open(Store& store, const KeyCacheOptions& options,
   if (options.prefix) follow = machine::FollowOptions::of_prefix(options.key);
   follow.page_size = cache::kPageKeysMax;
   follow.retries_refusals = true;
-  KeyCache opened(std::make_shared<Core>(store, std::move(follow)));
+  KeyCache opened(std::make_shared<Core>(store, std::move(follow), options.in_background));
   executor.post([core = opened.core_] { core->start(); });
+  if (options.in_background) return opened;
 
   const Result<cache::State> waited = opened.core_->wait(
       stop, options.open_timeout.deadline_from(executor.now()), [](const cache::State& state) {
@@ -178,24 +187,26 @@ std::optional<KeyValue> KeyCache::get(std::string_view key) const {
 }
 
 KeyView KeyCache::view() const {
-  return core_->state().view;
+  cache::State state = core_->state();
+  if (state.loads == 0) throw Failure({Errc::unavailable, "the keys have not been read yet"});
+  return std::move(state.view);
 }
 
 KeyCacheStatus KeyCache::status() const {
   const Duration silence_max = 2 * machine::FollowOptions().probe_interval;
   const cache::State state = core_->state();
-  const Duration age = core_->executor().now() - state.answered_at;
-  return {.current = state.is_watching && !state.problem && age < silence_max,
-          .age = std::chrono::duration_cast<std::chrono::milliseconds>(age),
-          .problem = state.problem,
-          .reloads = state.loads - 1};
+  const Duration age = core_->executor().now() - std::max(state.answered_at, core_->opened_at());
+  return {.current =
+              state.is_watching && !state.problem &&
+              age<silence_max, .age = std::chrono::duration_cast<std::chrono::milliseconds>(age),
+                  .problem = state.problem, .reloads = std::max<std::uint64_t>(state.loads, 1) - 1,
+                  .loaded = state.loads> 0};
 }
 
 Result<KeyView> KeyCache::next(const KeyView& seen, const std::stop_token& stop,
                                std::optional<Instant> deadline) const {
-  const Result<cache::State> changed =
-      core_->wait(stop, deadline,
-                  [&seen](const cache::State& state) { return state.view.root_ != seen.root_; });
+  const Result<cache::State> changed = core_->wait(
+      stop, deadline, [&](const cache::State& state) { return core_->is_news(state, seen); });
   if (!changed) return changed.error();
   return changed->view;
 }
@@ -205,9 +216,9 @@ void KeyCache::async_next(KeyView seen, AsyncOptions options, Handler<KeyView> d
   machine::ChangeWait wait{.stop = std::move(options.stop), .deadline = options.deadline};
   // The core keeps the wait, so a plain pointer to it is enough.
   wait.attempt = [core = core_.get(), seen = std::move(seen), done] {
-    KeyView newest = core->state().view;
-    if (newest.root_ == seen.root_) return false;
-    done(std::move(newest));
+    cache::State state = core->state();
+    if (!core->is_news(state, seen)) return false;
+    done(std::move(state.view));
     return true;
   };
   wait.fail = std::move(done);

@@ -22,18 +22,23 @@ struct KeyCacheOptions {
   // If true, the cache holds all keys that begin with `key`, and `key` may be empty.
   bool prefix = false;
   Timeout open_timeout = std::chrono::seconds(30);  // limits the first read of all keys
+  // If true, open() returns at once, also during an outage. Until the keys have been read, next()
+  // waits, status() has any refusal by the store, and get() and view() throw a Failure.
+  bool in_background = false;
 };
 
 struct KeyCacheStatus {
   // True if the cache is watching for changes, and the cluster has answered within the last 10 s.
   // The cache polls the cluster every 5 s, so it takes several seconds to notice an outage.
   bool current = false;
-  // The time since the cluster last answered.
+  // The time since the cluster last answered, or else since open().
   std::chrono::milliseconds age{};
   // Set while the cluster is unreachable or refuses the cache's requests. The cache keeps retrying.
   std::optional<Error> problem{};
   // How many times the cache has reloaded all keys, for example after a compaction or a restore.
   std::uint64_t reloads = 0;
+  // True once the keys have been read. It can be false only with `in_background`.
+  bool loaded = false;
 };
 
 // Keeps an up-to-date copy of one key, or of all keys with a prefix, in memory. The cache needs
@@ -85,7 +90,7 @@ class KeyCache {
   // Blocks until the keys have changed since the view `seen`, and returns the newest view. A slow
   // caller skips the views in between. A reload of all keys can also end the wait, even if no key
   // has changed. Fails with timed_out at `deadline`, and with cancelled if `stop` is triggered or
-  // the Client is destroyed.
+  // the Client is destroyed. With `in_background`, next({}) returns the first view even if empty.
   Result<KeyView> next(const KeyView& seen, const std::stop_token& stop = {},
                        std::optional<Instant> deadline = {}) const;
   // Asynchronous form of next(); see session/handler.h. Destroying the cache cancels the wait.

@@ -127,6 +127,7 @@ Result<DirectoryConfig> config_of(const DirectoryOptions& options) {
   config.service = options.service;
   config.publish_interval = Timeout(options.publish_interval).length();
   config.keep = {options.keep_percent, options.keep_min, Timeout(options.keep_for).length()};
+  config.keep.needs_empty_list = !options.is_for_gateway;
   config.selector = options.selector;
   config.is_for_gateway = options.is_for_gateway;
   return config;
@@ -168,9 +169,9 @@ Result<Directory> Directory::open(Store& store, DirectoryOptions options, std::s
   store.executor().post([core] { core->start(); });
   Directory directory(core, nullptr);
   directory.copied_at_ = begun - age;
-  const bool told = core->wait_until_live(stop, begun + patience);
+  const bool told = !options.in_background && core->wait_until_live(stop, begun + patience);
   const DirectoryCore::State state = core->state();
-  if (!state.view) {
+  if (!state.view && !options.in_background) {
     if (stop.stop_requested()) return Error{Errc::cancelled, "opening the directory was cancelled"};
     CONCLAVE_CHECK(!told || state.problem, "a live directory has a view");
     Error error = state.problem.value_or(Error{Errc::timed_out, "no answer from the cluster"});

@@ -39,12 +39,12 @@ struct DirectoryOptions {
   std::chrono::milliseconds publish_interval{10};
 
   // An instance announces its withdrawal first, whereas a dead one just vanishes when its lease
-  // expires. If many vanish unannounced at once, the store may be at fault and they may be alive.
-  // So the directory keeps showing each, marked `missing`, until it returns or `keep_for` has
-  // passed (0 disables this). It does so when at least `keep_min` instances, and at least
-  // `keep_percent` of the service's available ones, vanish. It also keeps every instance that
-  // vanishes right after a store outage, or that a restored or wiped store does not have. If the
-  // last instances vanish of a service that once had `keep_min`, it keeps them until another is up.
+  // expires. If the store may be at fault, the directory keeps showing it, marked `missing`, until
+  // it returns or `keep_for` has passed (0 disables this). It keeps every instance that vanishes
+  // right after a store outage, or that a restored or wiped store does not have. If the last
+  // instances vanish of a service that once had `keep_min`, it keeps them until another is up.
+  // With `is_for_gateway`, it also keeps them beside living ones, when at least `keep_min`
+  // instances, and at least `keep_percent` of the service's available ones, vanish.
   int keep_percent = 50;
   int keep_min = 3;
   std::chrono::milliseconds keep_for{60'000};
@@ -57,13 +57,17 @@ struct DirectoryOptions {
   // sooner. If it follows one service, it also reads the others while instances are missing, and
   // drops those whose address another service has got.
   bool is_for_gateway = false;
+
+  // If true, open() returns at once, also during an outage. Until the store or the copy has been
+  // read, view() is nullptr, next(nullptr) waits, and status() has any refusal by the store.
+  bool in_background = false;
 };
 
 struct DirectoryStatus {
   // False: the store has not answered since open(), and all that is known is from the copy.
   bool live = false;
-  // The time since the store last answered, or since the copy was written. The view can be that
-  // old. While all is well it stays below 6 s.
+  // The time since the store last answered, or else since the copy was written or since open(). The
+  // view can be that old. While all is well it stays below 6 s.
   std::chrono::milliseconds age{};
   // Why the store does not answer, or why the copy cannot be written.
   std::optional<Error> problem{};
@@ -108,7 +112,7 @@ class Directory {
   Directory& operator=(Directory&& other) noexcept;
   ~Directory();
 
-  // The newest view; never nullptr. Takes a lock for a moment: see DirectoryReader.
+  // The newest view; nullptr only with `in_background`. Takes a lock briefly: see DirectoryReader.
   std::shared_ptr<const DirectoryView> view() const;
   // Blocks until the newest view differs from `seen`, and returns it. It skips intermediate views;
   // changes() and changed_services() list the differences. Errors: cancelled: `stop` was requested;

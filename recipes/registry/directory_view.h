@@ -28,8 +28,8 @@ struct KnownInstance {
   Instance instance{};
   std::optional<InstanceOverride> decided{};
   std::int64_t revision = 0;  // the store revision of the last write
-  // The instance has vanished from the store, but together with so many others that the directory
-  // still shows it as it was; see DirectoryOptions::keep_for.
+  // The instance has vanished from the store, but the store may be at fault, so the directory still
+  // shows it as it was; see DirectoryOptions::keep_for.
   bool missing = false;
 
   bool gets_requests() const {

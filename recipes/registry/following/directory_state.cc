@@ -323,7 +323,11 @@ void DirectoryState::refresh(Service& service) const {
                         "the counts of a service agree with its entries");
   CONCLAVE_CHECK(missing_since_.size() == missing_at_.size(),
                  "each missing instance is in both indexes");
-  if (keeps_missing(service)) {
+  if (rule_.needs_empty_list) {
+    if (service.available == 0 && keeps_missing(service)) {
+      service.stale.merge(service.missing.set_last_resort(true));
+    }
+  } else if (keeps_missing(service)) {
     std::set<std::string> kept = service.missing.keep_all();
     service.stale.merge(kept);
   }

@@ -28,6 +28,7 @@ struct KeepRule {
   std::int64_t percent = 50;
   std::int64_t min = 1;
   Duration keep_for{};
+  bool needs_empty_list = false;  // `percent` and `min` apply only while no instance gets requests
 };
 
 // Holds the keys of a directory's range at one revision, and builds the views from them.
@@ -37,7 +38,8 @@ struct KeepRule {
 // instance with its id or its address is announced. The missing ones of a service are kept in the
 // views if at least KeepRule::min are missing, and KeepRule::percent of those that got requests
 // before the first of them vanished. From then on each is kept for as long as it is missing, even
-// if others come back. One that the views have left out for over 10 s counts, but stays out.
+// if others come back. One that the views have left out for over 10 s counts, but stays out. With
+// KeepRule::needs_empty_list, they are kept only while no other instance gets requests.
 //
 // A rollout can leave a service with fewer than KeepRule::min instances. So if the last instances
 // of a service that was that large vanish, the missing ones are kept too, but only until another

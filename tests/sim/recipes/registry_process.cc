@@ -23,6 +23,7 @@ registry::DirectoryConfig directory_config(World& world, const std::string& serv
   config.publish_interval = world.chance(1, 2) ? 10ms : 500ms;
   config.is_for_gateway = world.chance(1, 2);
   config.keep.min = keep_min;
+  config.keep.needs_empty_list = !config.is_for_gateway;
   config.keep.keep_for = RegistryChecker::kKeepFor;
   return config;
 }

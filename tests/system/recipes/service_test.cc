@@ -115,6 +115,48 @@ TEST_F(ServiceTest, ACacheReturnsAnErrorWhenItCannotOpenOrWait) {
   EXPECT_FALSE(waiting.get());
 }
 
+TEST_F(ServiceTest, ACacheAndADirectoryStartDuringAnOutage) {
+  cluster_.kill(0);
+  Client client = connect();
+  const KeyCache cache = KeyCache::open(client, {.key = "none", .in_background = true}).value();
+  const Directory directory = Directory::open(client, {.in_background = true}).value();
+  DirectoryReader reader(directory);
+  EXPECT_EQ(cache.next({}, {}, BootClock::now() + 300ms).error().code, Errc::timed_out);
+  EXPECT_THROW(static_cast<void>(cache.get("none")), Failure);
+  const KeyCacheStatus status = cache.status();
+  EXPECT_FALSE(status.loaded || status.current);
+  EXPECT_EQ(status.reloads, 0U);
+  EXPECT_TRUE(status.age >= 300ms && status.age < 10min);
+  EXPECT_EQ(directory.view(), nullptr);
+  EXPECT_EQ(reader.view(), nullptr);
+  EXPECT_FALSE(directory.status().live);
+
+  cluster_.start(0);
+  const KeyView first = cache.next({}).value();
+  EXPECT_TRUE(cache.status().loaded);
+  EXPECT_FALSE(cache.get("none"));
+  EXPECT_EQ(cache.next(first, {}, Instant()).error().code, Errc::timed_out);
+  EXPECT_TRUE(directory.next(nullptr).value()->services().empty());
+  EXPECT_NE(reader.view(), nullptr);
+}
+
+TEST_F(ServiceTest, OnlyAGatewayKeepsInstancesThatHaveDiedBesideLivingOnes) {
+  Client client = connect();
+  for (const std::string id : {"dead1", "dead2", "dead3", "live1", "live2", "live3"}) {
+    ASSERT_TRUE(client.put("+svc/web/" + id + "/instance", "address=" + id + ":80\n"));
+  }
+  const Directory library = Directory::open(client).value();
+  const Directory gateway = Directory::open(client, {.is_for_gateway = true}).value();
+  const auto count_after = [](const Directory& directory, std::int64_t revision) {
+    EXPECT_TRUE(wait_until([&] { return directory.view()->revision() >= revision; }));
+    return directory.view()->service("web")->available().size();
+  };
+  const DeleteResult died =
+      client.erase(Delete{.key = "+svc/web/dead", .range_end = "+svc/web/live"}).value();
+  EXPECT_EQ(count_after(library, died.revision), 3U);
+  EXPECT_EQ(count_after(gateway, died.revision), 6U);
+}
+
 TEST_F(ServiceTest, ACacheEqualsTheStoreAfterACompaction) {
   fill(0, 6000, "a");
   test::TcpBalancer balancer(

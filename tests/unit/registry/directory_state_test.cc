@@ -147,6 +147,33 @@ TEST(DirectoryState, TheLastResortRevivesNobodyWhoWasDroppedLongAgo) {
   EXPECT_EQ(story.available(), "(c)");
 }
 
+constexpr KeepRule kOfLibrary{.percent = 50, .min = 3, .keep_for = 60s, .needs_empty_list = true};
+
+TEST(DirectoryState, ALibraryKeepsMissingInstancesOnlyInsteadOfAnEmptyList) {
+  Story story(kOfLibrary);
+  for (const char* id : {"a", "b", "c", "d", "e", "f"}) story.says(id);
+  for (const char* id : {"a", "b", "c"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "d e f");
+  story.pass(15s);
+  for (const char* id : {"d", "e"}) story.vanishes(id);
+  EXPECT_EQ(story.available(), "f");
+  story.vanishes("f");
+  EXPECT_EQ(story.available(), "(d) (e) (f)");
+  story.says("g");
+  EXPECT_EQ(story.available(), "g");
+}
+
+TEST(DirectoryState, AfterAnOutageALibraryKeepsTheOthersBesideTheFirstThatIsBack) {
+  Story story(kOfLibrary);
+  for (const char* id : {"a", "b", "c"}) story.says(id);
+  story.state().keep_missing_until(story.now() + 10s);
+  for (const char* id : {"a", "b", "c"}) story.vanishes(id);
+  story.says("b");
+  EXPECT_EQ(story.available(), "(a) b (c)");
+  story.pass(60s);
+  EXPECT_EQ(story.available(), "b");
+}
+
 TEST(DirectoryState, AFewThatVanishHaveDied) {
   Story story(KeepRule{.percent = 50, .min = 3, .keep_for = 60s});
   for (const char* id : {"a", "b", "c"}) story.says(id);

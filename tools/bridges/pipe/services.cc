@@ -14,21 +14,23 @@ namespace {
 constexpr Duration kCurrentAgeMax = std::chrono::seconds(10);
 // A large service that changes often must not keep the sender busy with its copies.
 constexpr Duration kCopyPausePerInstance = std::chrono::milliseconds(1);
+// With `in_background`, requests wait for the first view until this long after the directory began.
+constexpr Duration kFirstViewWait = std::chrono::milliseconds(1500);
 
 std::string identity_of(const DirectoryOptions& options) {
   const InstanceSelector& selector = options.selector;
   return Json::array({options.service, selector.tags, selector.metadata, selector.zone,
-                      selector.version, options.keep_for.count()})
+                      selector.version, options.keep_for.count(), options.in_background})
       .dump();
 }
 
 bool is_current(const Directory& directory) {
   const DirectoryStatus status = directory.status();
-  return !status.problem && status.age < kCurrentAgeMax;
+  return status.live && !status.problem && status.age < kCurrentAgeMax;
 }
 
 DirectoryOptions directory_options_of(const Call& call, Request& request) {
-  DirectoryOptions options{.service = call.name};
+  DirectoryOptions options{.service = call.name, .in_background = request.flag("in_background")};
   options.selector = {.tags = request.texts("tags"),
                       .metadata = request.named_texts("metadata"),
                       .zone = request.text("zone").value_or(""),
@@ -38,10 +40,11 @@ DirectoryOptions directory_options_of(const Call& call, Request& request) {
   return options;
 }
 
-Json json_of_instance(const Instance& instance) {
+Json json_of_instance(const KnownInstance& known) {
+  const Instance& instance = known.instance;
   return {{"id", instance.id},     {"address", instance.address}, {"weight", instance.weight},
           {"zone", instance.zone}, {"version", instance.version}, {"metadata", instance.metadata},
-          {"tags", instance.tags}};
+          {"tags", instance.tags}, {"missing", known.missing}};
 }
 
 }  // namespace
@@ -68,7 +71,7 @@ void Services::send_instances(const Call& call, const Pointer& followed,
     }
     Json instances = Json::array();
     for (const InstancePointer& known : service->available()) {
-      instances.push_back(json_of_instance(known->instance));
+      instances.push_back(json_of_instance(*known));
     }
     calls_.answer(call, Json{{"version", followed->version},
                              {"instances", std::move(instances)},
@@ -93,7 +96,7 @@ Result<void> Services::pick(Call& call, Request& request) {
     if (!picked) {
       return calls_.answer(call, Error{Errc::not_found, call.name + " has no available instance"});
     }
-    calls_.answer(call, Json{{"instance", json_of_instance(*picked)}});
+    calls_.answer(call, Json{{"instance", json_of_instance(*picked.known())}});
   });
   return {};
 }
@@ -116,6 +119,7 @@ Result<void> Services::copy(Call& call, Request& request) {
   if (is_known) followed->inherited = std::make_shared<ServiceView>(std::move(instances));
   followed->copy_name = std::move(copy_name);
   followed->copied.reset();
+  if (options.in_background && !followed->directory) open(followed);
   calls_.answer(call, Json::object());
   return {};
 }
@@ -123,7 +127,7 @@ Result<void> Services::copy(Call& call, Request& request) {
 void Services::send_copy(Followed& followed) {
   const Instant now = calls_.executor().now();
   if (!followed.directory || followed.copy_name.empty() || now < followed.next_copy_at) return;
-  if (calls_.output().is_behind()) return;
+  if (calls_.output().is_behind() || !followed.directory->view()) return;
   const auto service = followed.directory->view()->service(followed.options.service);
   if (std::exchange(followed.copied, service) == service) return;
   Json records = Json::object();
@@ -169,7 +173,7 @@ Services::Pointer Services::find_or_add(const DirectoryOptions& options) {
 
 void Services::with_service(const Call& call, const Pointer& followed,
                             const std::optional<std::string>& seen, const Use& use) {
-  if (followed->directory) {
+  if (followed->directory && followed->directory->view()) {
     if (auto view = followed->directory->view(); view != followed->view) {
       followed->view = std::move(view);
       // A counter would repeat the versions that the sender has from an earlier process.
@@ -180,6 +184,7 @@ void Services::with_service(const Call& call, const Pointer& followed,
   }
   if (followed->closed.stop_requested() || call.stop.stop_requested())
     return calls_.answer(call, Error{Errc::cancelled, "the wait was cancelled"});
+  if (followed->directory) return await_first_view(call, followed, seen, use);
   if (unreachable_ && followed->inherited && followed->version != seen)
     return use(followed->inherited);
   followed->waiting.emplace_back([this, call, followed, seen, use](const Result<void>& opened) {
@@ -192,6 +197,23 @@ void Services::with_service(const Call& call, const Pointer& followed,
   open(followed);
 }
 
+void Services::await_first_view(const Call& call, const Pointer& followed,
+                                const std::optional<std::string>& seen, const Use& use) {
+  const Directory& directory = followed->directory.value();
+  const DirectoryStatus status = directory.status();
+  if (status.problem && !machine::is_transient(status.problem->code))
+    return calls_.answer(call, *status.problem);
+  if (!status.live && status.age >= kFirstViewWait) {
+    if (followed->inherited && followed->version != seen) return use(followed->inherited);
+    if (!seen)
+      return calls_.answer(call, Error{Errc::unavailable, call.name + " has not been read yet"});
+  }
+  const Instant deadline = calls_.executor().now() + std::chrono::milliseconds(250);
+  directory.async_next(nullptr, {.stop = call.stop, .deadline = deadline}, [=, this](const auto&) {
+    calls_.executor().post([=, this] { with_service(call, followed, seen, use); });
+  });
+}
+
 void Services::open(const Pointer& followed) {
   if (std::exchange(followed->is_opening, true)) return;
   calls_.run_blocking([this, followed]() -> Executor::Task {
@@ -202,6 +224,8 @@ void Services::open(const Pointer& followed) {
       const Result<void> outcome = *opened ? Result<void>() : opened->error();
       if (followed->closed.stop_requested()) {
         // Nobody wants the directory any more, and a cancellation says nothing about the cluster.
+      } else if (outcome && followed->options.in_background) {
+        followed->directory = std::move(**opened);
       } else if (outcome || !machine::is_transient(outcome.error().code)) {
         if (outcome) followed->directory = std::move(**opened);
         followed->inherited.reset();

@@ -55,13 +55,15 @@ class Services {
   // unreachable cluster does not end the call.
   void with_service(const Call& call, const Pointer& followed,
                     const std::optional<std::string>& seen, const Use& use);
+  void await_first_view(const Call& call, const Pointer& followed,
+                        const std::optional<std::string>& seen, const Use& use);
   void open(const Pointer& followed);
   void send_instances(const Call& call, const Pointer& followed,
                       const std::optional<std::string>& seen);
   void send_copy(Followed& followed);
 
   Calls& calls_;
-  std::map<std::string, Pointer> followed_;  // by service, selector and `keep_for`
+  std::map<std::string, Pointer> followed_;  // by service and options
   // A service that could not be read. Until an attempt succeeds, no request waits for a time-out
   // if it can be answered with inherited instances.
   Pointer unreachable_;
