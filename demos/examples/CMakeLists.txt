@@ -17,6 +17,10 @@ target_link_libraries(service PRIVATE Conclave::registry)
 add_executable(service_client service_client.cc)
 target_link_libraries(service_client PRIVATE Conclave::registry)
 
+add_executable(dispatcher dispatcher.cc)
+target_link_libraries(dispatcher PRIVATE
+  Conclave::cache Conclave::election Conclave::lock Conclave::registry Conclave::semaphore)
+
 add_executable(tasks tasks.cc)
 target_link_libraries(tasks PRIVATE Conclave::tasks)
 

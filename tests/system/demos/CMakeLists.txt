@@ -42,3 +42,8 @@ set_tests_properties(master_slave_full_output master_slave_closed_output PROPERT
 
 conclave_python_test(demo_tour processes tour_demo_test.Whole)
 conclave_python_test(demo_tour_failures processes tour_demo_test.Failures)
+
+conclave_program(example_dispatcher SOURCES ${PROJECT_SOURCE_DIR}/demos/examples/dispatcher.cc
+  LINKS conclave_cache conclave_client conclave_election conclave_lock conclave_registry conclave_semaphore)
+conclave_optimize_barely(example_dispatcher)
+conclave_python_test(demo_dispatcher processes dispatcher_test)
