@@ -2,12 +2,17 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <ranges>
 #include <utility>
 #include <vector>
+
+#include <unistd.h>
 
 #include "conclave/base/overloaded.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/machine/actions.h"
+#include "conclave/pipe/subprocesses.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/semaphore/entries.h"
@@ -17,6 +22,18 @@
 
 namespace conclave::pipe_bridge {
 namespace {
+
+constexpr std::size_t kNamesMax = 10'000;
+
+std::string name_above(const std::string& key) {
+  const std::size_t slash = key.rfind('/');
+  return key.substr(0, slash == std::string::npos ? 0 : slash);
+}
+
+Error false_holder(const std::string& key) {
+  return {Errc::invalid_argument, "the attached key " + key + " would count as a holder of " +
+                                      name_above(key) + "; use a key with another prefix"};
+}
 
 template <class From, class To>
 Handler<From> converting(Handler<To> done) {
@@ -92,6 +109,7 @@ Result<void> Holds::lock(Call& call, Request& request) {
     if (shared) return mutex.async_acquire_shared(std::move(wait), std::move(locked));
     mutex.async_acquire(std::move(wait), std::move(locked));
   };
+  if (Result<void> good = note_queue(call.name); !good) return good;
   return acquire(call, request, "the lock ", attempt);
 }
 
@@ -102,7 +120,32 @@ Result<void> Holds::campaign(Call& call, Request& request) {
     Election(session, name)
         .async_campaign(value, std::move(wait), converting<Leadership>(std::move(done)));
   };
+  if (Result<void> good = note_queue(call.name); !good) return good;
   return acquire(call, request, "the leadership of ", attempt);
+}
+
+Result<void> Holds::note_queue(const std::string& name) {
+  if (names_.size() > kNamesMax) names_.clear();
+  std::string& key = names_[name];
+  if (!key.empty() && session_ && session_->valid()) return false_holder(key);
+  key.clear();
+  return {};
+}
+
+Result<void> Holds::check_attachment(const std::string& key) const {
+  const auto found = names_.find(name_above(key));
+  if (found == names_.end() || found->first.empty() || !found->second.empty()) return {};
+  return false_holder(key);
+}
+
+void Holds::note_write(const std::string& key, bool is_attached) {
+  if (names_.size() > kNamesMax) names_.clear();
+  const std::string name = name_above(key);
+  if (is_attached && !name.empty()) {
+    names_[name] = key;
+  } else if (const auto found = names_.find(name); found != names_.end() && found->second == key) {
+    names_.erase(found);
+  }
 }
 
 Result<void> Holds::semaphore(Call& call, Request& request) {
@@ -217,7 +260,12 @@ void Holds::open_session() {
   if (std::exchange(is_opening_, true)) return;
   // Ticks must not extend the holds of the former session.
   static_cast<void>(valid_until_ns());
+  if (session_) former_lease_ = session_->lease();
   session_.reset();
+  std::erase_if(names_, [](const auto& each) { return !each.second.empty(); });
+  // An outage has probably kept that session from revoking its lease, and we would wait behind it.
+  if (former_lease_ != 0)
+    calls_.client().store().revoke(former_lease_, calls_.request_deadline(), [](const auto&) {});
   const auto opened = [this](Result<Session> session) {
     is_opening_ = false;
     ++openings_;
@@ -301,6 +349,7 @@ void Holds::keep(const Wait& wait, Hold hold) {
                            *hold.handle);
   if (!hold.run_keys.empty()) answer["taken_up"] = std::get<Permit>(*hold.handle).taken_up();
   answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
+  if (guarded_ != 0) hold.mark = mark_subprocesses(guarded_);
   const Hold& kept = held_.emplace(id, std::move(hold)).first->second;
   calls_.answer(wait.call, std::move(answer));
   expect_heartbeat(kept);
@@ -325,6 +374,27 @@ Result<void> Holds::heartbeat(Call& call, Request& request) {
   const auto found = held_.find(id);
   if (found == held_.end()) return Error{Errc::not_held, "that request holds nothing"};
   expect_heartbeat(found->second);
+  calls_.answer(call, Json::object());
+  return {};
+}
+
+Result<void> Holds::downgrade(const Call& call, Request& request) {
+  const RequestId id = request.needed_number("while");
+  if (Result<void> good = request.check(); !good) return good;
+  if (!has(id)) return Error{Errc::not_held, "the hold has ended"};
+  if (!std::holds_alternative<ReadWriteLock>(*held_.at(id).handle))
+    return Error{Errc::invalid_argument, "only a lock can be downgraded"};
+  use_hold<ReadWriteLock>(call, held_.at(id),
+                          [](ReadWriteLock& lock) { return empty_answer(lock.downgrade()); });
+  return {};
+}
+
+Result<void> Holds::guard_subprocesses(const Call& call, Request& request) {
+  const bool is_off = request.flag("off");
+  if (Result<void> good = request.check(); !good) return good;
+  guarded_ = is_off ? 0 : ::getppid();
+  // This process may have inherited the mark of another connection, which must not end it.
+  mark_subprocesses(::getpid());
   calls_.answer(call, Json::object());
   return {};
 }
@@ -354,12 +424,13 @@ void Holds::give_back(RequestId id, Handler<void> done) {
   std::visit([&](auto& each) { each.async_release(released); }, *handle);
 }
 
-void Holds::use_run(const Call& call, Hold& hold, std::function<Result<Json>(Permit&)> work) {
+template <class Kind>
+void Holds::use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Kind&)> work) {
   const auto used = std::make_shared<std::promise<void>>();
   const std::shared_future<void> earlier = std::exchange(hold.last_use, used->get_future().share());
   calls_.run_blocking([this, call, handle = hold.handle, work = std::move(work), earlier, used] {
     if (earlier.valid()) earlier.wait();
-    Result<Json> result = work(std::get<Permit>(*handle));
+    Result<Json> result = work(std::get<Kind>(*handle));
     used->set_value();
     return Executor::Task(
         [this, call, result = std::move(result)] { calls_.answer(call, result); });
@@ -383,7 +454,7 @@ Result<void> Holds::access_checkpoint(const Call& call, Request& request) {
   if (held_.at(id).run_keys.empty()) {
     return Error{Errc::invalid_argument, "only a permit with the id of a run has a checkpoint"};
   }
-  use_run(call, held_.at(id), [bytes = std::move(bytes)](Permit& permit) -> Result<Json> {
+  use_hold<Permit>(call, held_.at(id), [bytes = std::move(bytes)](Permit& permit) -> Result<Json> {
     if (bytes) return empty_answer(permit.save_checkpoint(*bytes));
     const Result<std::optional<std::string>> read = permit.checkpoint();
     if (!read) return read.error();
@@ -403,10 +474,15 @@ void Holds::release(const Call& call, RequestId id, const std::string& outcome,
                                : held->commit({}, ended);
   }
   if (!held_.at(id).run_keys.empty()) {
-    return use_run(call, held_.extract(id).mapped(),
-                   [outcome](Permit& permit) { return empty_answer(end_run(permit, outcome)); });
+    return use_hold<Permit>(call, held_.extract(id).mapped(), [outcome](Permit& permit) {
+      return empty_answer(end_run(permit, outcome));
+    });
   }
-  give_back(id, [this, call](const Result<void>& end) { calls_.answer(call, empty_answer(end)); });
+  give_back(id, [this, call](const Result<void>& end) {
+    // If an outage ends the session during the release, all work was still done under the hold.
+    const bool was_held = end || end.error().reason == ErrorReason::renewal_overdue;
+    calls_.answer(call, empty_answer(was_held ? Result<void>() : end));
+  });
 }
 
 Result<void> Holds::commit_and_release(const Call& call, Request& request) {
@@ -430,14 +506,14 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   if (!held_.at(id).run_keys.empty()) {
     // The run ends together with the write, so no successor repeats that if the release fails.
     for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});
-    use_run(call, held_.extract(id).mapped(),
-            [this, keys, last = *std::move(last)](Permit& permit) {
-              const Result<TxnResult> done =
-                  permit.valid() ? last.commit()
-                                 : Error{Errc::not_held, "the permit is lost; nothing was written"};
-              static_cast<void>(end_run(permit, done ? "finished" : ""));
-              return done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error();
-            });
+    use_hold<Permit>(
+        call, held_.extract(id).mapped(), [this, keys, last = *std::move(last)](Permit& permit) {
+          const Result<TxnResult> done =
+              permit.valid() ? last.commit()
+                             : Error{Errc::not_held, "the permit is lost; nothing was written"};
+          static_cast<void>(end_run(permit, done ? "finished" : ""));
+          return done ? Result<Json>(calls_.changes_of(keys, *done)) : done.error();
+        });
     return {};
   }
   const auto handle = held_.extract(id).mapped().handle;
@@ -464,7 +540,11 @@ std::optional<Error> Holds::refusal() const {
 Result<GuardedTxn> Holds::txn(RequestId id) const {
   const auto found = held_.find(id);
   if (found == held_.end()) return Error{Errc::not_held, "the hold has ended; nothing was written"};
-  return std::visit([](const auto& handle) { return handle.txn(); }, *found->second.handle);
+  const Hold& hold = found->second;
+  if (hold.run_keys.empty() && hold.last_use.valid() &&
+      hold.last_use.wait_for(Duration(0)) != std::future_status::ready)
+    return Error{Errc::refused, "the lock is being downgraded; nothing was written"};
+  return std::visit([](const auto& handle) { return handle.txn(); }, *hold.handle);
 }
 
 std::int64_t Holds::valid_until_ns() {
@@ -484,6 +564,10 @@ std::int64_t Holds::valid_until_ns() {
 
 void Holds::close(std::function<void()> done) {
   waits_->close();
+  if (guarded_ != 0 && !held_.empty()) {
+    const auto first = std::ranges::min(held_ | std::views::values, {}, &Hold::mark).mark;
+    if (first != 0) end_subprocesses(guarded_, first, calls_.options().ttl);
+  }
   // The parent has died with these tasks. Ending their session first would excuse that as an
   // outage.
   std::erase_if(held_, [this](const auto& each) { return task(each.first) != nullptr; });

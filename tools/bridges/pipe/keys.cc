@@ -1,5 +1,7 @@
 #include "conclave/pipe/keys.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <memory>
@@ -90,16 +92,19 @@ std::vector<Put*> attached_puts(Txn& txn) {
 
 }  // namespace
 
-Result<void> access_key(Calls& calls, const Holds& holds, const Call& call, Request& request) {
+Result<void> access_key(Calls& calls, Holds& holds, const Call& call, Request& request) {
   const std::string key = request.needed_text("key");
   Op operation = Get{.key = key};
   if (call.op == "put") operation = Put{.key = key, .value = request.needed_bytes("value")};
   if (call.op == "delete") operation = Delete{.key = key};
   const std::optional<RequestId> hold = request.number("while");
   if (Result<void> good = request.check(); !good) return good;
-  const auto done = [&calls, call, key](const Result<TxnResult>& result) {
+  const auto done = [&calls, &holds, call, key](const Result<TxnResult>& result) {
     Result<Json> answer = answer_of(result);
-    if (answer && call.op != "get") answer->update(calls.changes_of({key}, *result));
+    if (answer && call.op != "get") {
+      answer->update(calls.changes_of({key}, *result));
+      holds.note_write(key, false);
+    }
     calls.answer(call, std::move(answer));
   };
   send_txn(calls, holds, hold, {.success = {std::move(operation)}}, done);
@@ -142,11 +147,19 @@ Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& 
   for (Request& change : changes) {
     if (Result<void> good = add_change(change, *txn, keys); !good) return good;
   }
-  const auto answer = [&calls, call, keys](Result<TxnResult> done) {
+  for (const Put* put : attached_puts(*txn)) {
+    if (Result<void> good = holds.check_attachment(put->key); !good) return good;
+  }
+  const auto answer = [&calls, &holds, call, keys, txn](Result<TxnResult> done) {
     if (!done && done.error().code == Errc::mismatch) done = TxnResult{};
     if (!done && done.error().code == Errc::not_found)
       done = Error{Errc::unavailable, "the session has ended; nothing was written"};
     if (!done) return calls.answer(call, done.error());
+    for (std::size_t i = 0; done->succeeded && i < keys.size(); ++i) {
+      const Put* put = std::get_if<Put>(&txn->success[i]);
+      if (put == nullptr || !put->ignore_lease)
+        holds.note_write(keys[i], put != nullptr && put->lease != 0);
+    }
     Json result = done->succeeded ? calls.changes_of(keys, *done) : Json::object();
     result["committed"] = done->succeeded;
     calls.answer(call, std::move(result));
@@ -154,7 +167,7 @@ Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& 
   const auto send = [&calls, &holds, hold, txn, answer](const Result<LeaseId>& lease) {
     if (!lease) return answer(lease.error());
     for (Put* put : attached_puts(*txn)) put->lease = *lease;
-    send_txn(calls, holds, hold, std::move(*txn), answer);
+    send_txn(calls, holds, hold, *txn, answer);
   };
   if (attached_puts(*txn).empty()) {
     send(LeaseId{0});
@@ -177,18 +190,21 @@ Result<void> await_key_change(Calls& calls, const Call& call, Request& request) 
   };
   const auto watching = std::make_shared<Watching>();
   const auto waits = std::make_shared<machine::WaitList>(calls.executor());
-  const auto on_notice = [watching, waits](const WatchNotice& notice) {
+  const auto on_notice = [watching, waits, seen](const WatchNotice& notice) {
     using Kind = WatchNotice::Kind;
     if (notice.kind == Kind::created || notice.kind == Kind::progress) return;
+    if (notice.kind == Kind::events && notice.revision <= seen) return;
     // After a compaction or a restore, anything may have changed.
     watching->outcome = notice.kind == Kind::failed ? notice.error : Result<Json>(Json::object());
     waits->wake();
   };
-  watching->handle = calls.client().store().watch({.key = range.key,
-                                                   .range_end = range.range_end,
-                                                   .start_revision = seen + 1,
-                                                   .seen_revision = seen},
-                                                  on_notice);
+  // etcd 3.4 drops a deletion without a word if a watch starts at the compaction's revision.
+  watching->handle =
+      calls.client().store().watch({.key = range.key,
+                                    .range_end = range.range_end,
+                                    .start_revision = std::max<std::int64_t>(seen, 1),
+                                    .seen_revision = seen},
+                                   on_notice);
   const auto end = [&calls, call, watching, waits](Result<Json> outcome) {
     watching->handle.reset();
     calls.answer(call, std::move(outcome));

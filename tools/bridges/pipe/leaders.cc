@@ -1,5 +1,6 @@
 #include "conclave/pipe/leaders.h"
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,14 +15,22 @@
 namespace conclave::pipe_bridge {
 namespace {
 
+// A candidate's key names its lease. Any other key keeps the candidates waiting, so nobody leads.
+bool leads(const Leader& leader) {
+  const auto has = [&](const std::string& id) { return leader.key.find(id) != std::string::npos; };
+  return leader.key.empty() || has(hex(static_cast<std::uint64_t>(leader.lease))) ||
+         has(std::to_string(leader.lease));
+}
+
 // The lease tells leaders apart whose revisions are equal, as they can be after a restore.
 std::string version_of(const std::optional<Leader>& leader) {
-  if (!leader) return "none";
+  if (!leader || !leads(*leader)) return "none";
   return std::to_string(leader->lease) + "-" + std::to_string(leader->mod_revision);
 }
 
 Json json_of_leader(const std::optional<Leader>& leader) {
-  return leader ? Json{{"value", leader->value}, {"fence", leader->fence.revision}} : Json();
+  if (!leader || !leads(*leader)) return {};
+  return {{"value", leader->value}, {"fence", leader->fence.revision}};
 }
 
 void await_leader(Calls& calls, const Call& call, const std::shared_ptr<Observer>& observer,
@@ -126,7 +135,7 @@ void LeaderViews::send_copies() {
 void LeaderViews::note(Followed& followed, const LeaderView& view) {
   followed.is_loaded = followed.is_loaded || view.current || view.leader;
   if (!followed.is_loaded || followed.copy_name.empty() || calls_.output().is_behind()) return;
-  Json fields = view.leader ? json_of_leader(view.leader) : Json::object();
+  Json fields = view.leader && leads(*view.leader) ? json_of_leader(view.leader) : Json::object();
   if (view.state) fields.update({{"has_state", true}, {"state", base64(*view.state)}});
   if (fields == followed.copied) return;
   calls_.output().send({{"event", "copy"}, {"as", followed.copy_name}, {"fields", fields}});

@@ -153,6 +153,14 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
   return found;
 }
 
+std::vector<pid_t> running_processes() {
+  std::vector<pid_t> found;
+  for (const ProcessLine& process : all_processes()) {
+    if (!process.zombie) found.push_back(process.pid);
+  }
+  return found;
+}
+
 bool is_stopped(pid_t process) {
   const auto line = read_process(std::to_string(process).c_str());
   return line && line->stopped;

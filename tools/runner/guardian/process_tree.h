@@ -26,6 +26,9 @@ void continue_if_stopped(pid_t child);
 // or is that of another namespace of process ids.
 std::vector<pid_t> descendants(const std::vector<pid_t>& spared = {});
 
+// All processes in which a thread still runs, with the same limits.
+std::vector<pid_t> running_processes();
+
 // Whether a signal has stopped that process.
 bool is_stopped(pid_t process);
 
