@@ -5,10 +5,10 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from ._child import Message, Ticket
+from ._child import Message
 from ._errors import Closed, Lost
 from ._flag import Stop
-from ._holds import Contender, Hold
+from ._holds import Contender, Hold, encoded
 from ._link import Link
 from ._views import Changes, Viewer
 
@@ -42,18 +42,10 @@ class Term(Hold):
         Raises Lost if the term has ended. After Unavailable or UnknownOutcome, call it again. A
         write that arrives late never replaces the state of a later call.
         """
-        ticket = self._send_state(state)
-        ticket.wait()
-        self._finish_guarded(ticket, "publish")
+        self._ask({"op": "publish", "state": encoded(state)})
 
     async def publish_async(self, state: str | bytes) -> None:
-        ticket = self._send_state(state)
-        await ticket.answered
-        self._finish_guarded(ticket, "publish")
-
-    def _send_state(self, state: str | bytes) -> Ticket:
-        data = state.encode() if isinstance(state, str) else state
-        return self._send_guarded({"op": "publish", "state": base64.b64encode(data).decode()})
+        await self._ask_async({"op": "publish", "state": encoded(state)})
 
 
 class Campaign(Contender[Term]):

@@ -8,13 +8,14 @@ import itertools
 import os
 import sys
 import threading
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from types import TracebackType
+import weakref
+from collections.abc import Callable, Coroutine, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ._child import Message, Ticket, may_wait
-from ._errors import InvalidArgument, Lost, is_stop
+from ._errors import InvalidArgument, Lost, Timeout, is_stop
 from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
@@ -39,8 +40,8 @@ def value_of(answer: Message) -> bytes | None:
 
 
 def _has_ended(owner: Any) -> bool:
-    """The owner is a task, or the number of a thread. Later threads get those numbers again."""
-    return hasattr(owner, "done") and bool(owner.done())
+    """The owner is a task or a thread."""
+    return bool(owner.done()) if hasattr(owner, "get_coro") else owner not in threading.enumerate()
 
 
 class Hold(Transactions):
@@ -49,6 +50,7 @@ class Hold(Transactions):
     _is_scoped = False
     _is_given_back = False
     _is_committed = False
+    _earlier_error: BaseException | None = None  # It says nothing about the work under this hold.
     _outcome: str | None = "finished"  # what a release does with the run; None leaves it unfinished
     _reason = ""  # of the outcome "failed"
     _after_refused_commit: tuple[str, ...] = ()  # the outcome and the reason
@@ -97,8 +99,8 @@ class Hold(Transactions):
     def put(self, key: str, value: str | bytes) -> None:
         """Writes the key only if this is still held when the cluster carries the write out.
 
-        Otherwise it raises Lost. So the write is safe even if this process was frozen. After
-        UnknownOutcome it may still replace a later put() of this hold; commit() can prevent that.
+        Otherwise it raises Lost. So the write is safe even if this process was frozen. A write
+        that arrives after its UnknownOutcome never replaces a later write of this hold.
         """
         self._ask(put_request(key, value))
 
@@ -113,18 +115,23 @@ class Hold(Transactions):
         return bool((await self._ask_async({"op": "delete", "key": key}))["deleted"])
 
     def release(self) -> None:
-        """Lets the next one in. Raises Lost if the hold had been lost.
+        """Lets the next one in. Raises Lost if the hold had been lost before this call.
 
         If the cluster is unreachable, it returns after 5 s and the release goes on by itself.
         """
+        self._note_error()
         if (release := self._send_release()) and may_wait():
             release.answered.wait()
         self._finish_release(release)
 
-    async def release_async(self) -> None:
-        if (release := self._send_release()) and may_wait():
-            await release.answered
-        self._finish_release(release)
+    def release_async(self) -> Coroutine[Any, Any, None]:
+        async def wait() -> None:
+            if (release := self._send_release()) and may_wait():
+                await release.answered
+            self._finish_release(release)
+
+        self._note_error()  # asyncio.shield() runs the coroutine in another task.
+        return wait()
 
     def commit_and_release(self, changes: Mapping[str, str | bytes | None]) -> None:
         """Writes all these keys or none, as put() would, and releases. None deletes a key.
@@ -143,7 +150,7 @@ class Hold(Transactions):
 
     def _send_last(self, changes: Mapping[str, str | bytes | None]) -> Ticket:
         held = self._ticket
-        self._is_committed = True
+        self._is_committed = self._is_given_back = True
         self.check()
         try:
             request: Message = {"op": "commit_and_release", "of": held.id, "put": {}, "delete": []}
@@ -162,15 +169,16 @@ class Hold(Transactions):
             # This ends the hold if the child refuses the request. Otherwise it finds nothing to do.
             held.child.release(held, *self._after_refused_commit)
 
-    def _ask(self, request: Message) -> Message:
+    def _ask(self, request: Message, like: str = "") -> Message:
+        """like: the operation whose errors it has."""
         ticket = self._send_guarded(request)
         ticket.wait()
-        return self._finish_guarded(ticket, request["op"])
+        return self._finish_guarded(ticket, like or request["op"])
 
-    async def _ask_async(self, request: Message) -> Message:
+    async def _ask_async(self, request: Message, like: str = "") -> Message:
         ticket = self._send_guarded(request)
         await ticket.answered
-        return self._finish_guarded(ticket, request["op"])
+        return self._finish_guarded(ticket, like or request["op"])
 
     def _send_guarded(self, request: Message) -> Ticket:
         self.check()
@@ -192,6 +200,10 @@ class Hold(Transactions):
     def _leave_block(self, error: BaseException | None) -> None:
         if error is not None:
             self._outcome = "paused" if is_stop(error) else None
+
+    def _note_error(self) -> None:
+        if self._outcome == "finished" and (error := sys.exc_info()[1]) is not self._earlier_error:
+            self._leave_block(error)
 
     def _send_release(self) -> Ticket | None:
         ticket = self._ticket
@@ -216,30 +228,41 @@ class Hold(Transactions):
 
 
 class HeldLock(Hold):
+    shared = False  # whether it is held as a reader
+
     @property
     def fence(self) -> int:
         """Higher than that of every earlier holder. Send it with each write to a database."""
         return int(self._ticket.answer["fence"])
 
+    def downgrade(self) -> None:
+        """Turns a writer into a reader, and lets no other writer in between. There is no upgrade.
+
+        After Unavailable or UnknownOutcome, call it again, or other readers may have to wait.
+        """
+        self.shared = True
+        self._ask({"op": "downgrade"}, "put")
+
+    async def downgrade_async(self) -> None:
+        self.shared = True
+        await self._ask_async({"op": "downgrade"}, "put")
+
 
 class Checkpointed(Hold):
     def save_checkpoint(self, value: str | bytes) -> None:
         """Stores up to 1 MiB of progress for the next holder of this id. Raises as put()."""
-        ticket = self._send_guarded({"op": "put_checkpoint", "value": encoded(value)})
-        ticket.wait()
-        self._finish_guarded(ticket, "put")
+        self._ask({"op": "put_checkpoint", "value": encoded(value)}, "put")
 
     async def save_checkpoint_async(self, value: str | bytes) -> None:
-        ticket = self._send_guarded({"op": "put_checkpoint", "value": encoded(value)})
-        await ticket.answered
-        self._finish_guarded(ticket, "put")
+        await self._ask_async({"op": "put_checkpoint", "value": encoded(value)}, "put")
 
 
 class Permit(Checkpointed):
     """With an id, release() and the end of a `with` block finish the run and delete its checkpoint.
 
     After a loss, or an exception that leaves the block, both stay, and the run counts as failed.
-    The exception Stopped pauses the run instead.
+    The same holds for a release() in the `finally` or `except` of an exception that was raised
+    since the acquisition. The exception Stopped pauses the run instead.
     """
 
     @property
@@ -254,14 +277,10 @@ class Permit(Checkpointed):
 
     def checkpoint(self) -> bytes | None:
         """What this or an earlier holder of the id has saved last. Raises as put()."""
-        ticket = self._send_guarded({"op": "get_checkpoint"})
-        ticket.wait()
-        return value_of(self._finish_guarded(ticket, "get"))
+        return value_of(self._ask({"op": "get_checkpoint"}, "get"))
 
     async def checkpoint_async(self) -> bytes | None:
-        ticket = self._send_guarded({"op": "get_checkpoint"})
-        await ticket.answered
-        return value_of(self._finish_guarded(ticket, "get"))
+        return value_of(await self._ask_async({"op": "get_checkpoint"}, "get"))
 
     def release_paused(self) -> None:
         """Like release(), but keeps the run and its checkpoint, and counts no failure."""
@@ -273,9 +292,9 @@ class Permit(Checkpointed):
         await self.release_async()
 
 
-def _statement() -> object:
-    """Identifies the running function that enters or leaves a block."""
-    frame = sys._getframe(2)
+def _statement(frame: FrameType | None = None) -> object:
+    """Identifies a running function, by default the one that enters or leaves a block."""
+    frame = frame or sys._getframe(2)
     return id(frame), frame.f_code
 
 
@@ -304,9 +323,20 @@ class Block(Generic[H]):
         if self.hold.lost._is_set:
             self.hold.lost._set()
 
-    def leave(self, error: BaseException | None) -> None:
+    def _end(self, error: BaseException | None) -> None:
         self.is_left = True
+        self.hold._earlier_error = sys.exc_info()[1]
         self.hold._leave_block(error)
+
+    def is_running(self) -> bool:
+        """Whether the caller is inside it. Another thread may resume a generator that is not."""
+        frame: FrameType | None = sys._getframe()
+        while frame and _statement(frame) != self.statement:
+            frame = frame.f_back
+        return bool(frame) and self.hold.held
+
+    def leave(self, error: BaseException | None) -> None:
+        self._end(error)
         try:
             self.hold.release()
         except Lost:
@@ -316,9 +346,8 @@ class Block(Generic[H]):
     async def leave_async(self, error: BaseException | None) -> None:
         import asyncio
 
-        self.is_left = True
-        self.hold._leave_block(error)
-        if _running_task() is None:
+        self._end(error)
+        if isinstance(_caller(), threading.Thread):
             # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
             self.hold._send_release()
             return
@@ -331,13 +360,15 @@ class Block(Generic[H]):
                 raise
 
 
-def _running_task() -> object:
-    import asyncio
+# By the link, the name of a lock or an election, and the thread or task.
+_entered: weakref.WeakValueDictionary[object, Block[Any]] = weakref.WeakValueDictionary()
 
-    try:
-        return asyncio.current_task()
-    except RuntimeError:
-        return None
+
+def _caller() -> object:
+    """The running task, or else the thread."""
+    with suppress(KeyError, AttributeError, RuntimeError):  # This thread runs no event loop.
+        return sys.modules["asyncio"].current_task() or threading.current_thread()
+    return threading.current_thread()
 
 
 class Contender(Generic[H]):
@@ -347,6 +378,7 @@ class Contender(Generic[H]):
     """
 
     _hold_type: type[H]
+    _has_failed = False  # The last acquire() that has ended has got nothing.
 
     def __init__(
         self,
@@ -379,47 +411,99 @@ class Contender(Generic[H]):
         label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
         return {**self._request, "label": label}
 
-    def _get(self, stop: Stop | None = None) -> H:
+    def _get(self, stop: Stop | None = None, changes: Message | None = None) -> H:
         holds: list[H] = []
-        self._link.call(
-            self._labelled_request(),
-            lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
-            self._stop if stop is None else stop,
-        )
+        try:
+            self._link.call(*self._call_of(holds, stop, changes))
+        except Timeout:
+            self._check_not_nested(Timeout)
+            raise
         return holds.pop()
 
-    async def _get_async(self, stop: Stop | None = None) -> H:
+    async def _get_async(self, stop: Stop | None = None, changes: Message | None = None) -> H:
         holds: list[H] = []
-        await self._link.call_async(
-            self._labelled_request(),
-            lambda ticket: holds.append(self._hold_type(ticket, self._subject)),
-            self._stop if stop is None else stop,
-        )
+        try:
+            await self._link.call_async(*self._call_of(holds, stop, changes))
+        except Timeout:
+            self._check_not_nested(Timeout)
+            raise
         return holds.pop()
 
-    def acquire(self, *, stop: Stop | None = None) -> H:
+    def _call_of(
+        self, holds: list[H], stop: Stop | None, changes: Message | None
+    ) -> tuple[Message, Callable[[Ticket], None], Stop | None]:
+        def prepare(ticket: Ticket) -> None:
+            holds.append(hold := self._hold_type(ticket, self._subject))
+            if isinstance(hold, HeldLock):
+                hold.shared = bool(request.get("shared"))
+            elif request.get("run"):
+                hold._earlier_error = sys.exc_info()[1]
+
+        request = {**self._labelled_request(), **(changes or {})}
+        stop = self._stop if stop is None else stop
+        if request["timeout_ms"] is None and stop is None:
+            self._check_not_nested(InvalidArgument)
+        return request, prepare, stop
+
+    def _place(self) -> object:
+        return id(self._link), self._subject, _caller()
+
+    def _check_not_nested(self, kind: type[Exception]) -> None:
+        block = _entered.get(self._place())
+        if not block or isinstance(block.hold, Permit) or not block.is_running():
+            return
+        if not (self._request.get("shared") and block.hold.shared):
+            raise kind(f"cannot get {self._subject}: the caller holds it in an outer `with`")
+
+    def acquire(
+        self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
+    ) -> H | Any:
         """Waits, and returns the hold. It lasts until its release() or the connection's end.
 
+        blocking, timeout: as with threading.Lock, the call returns False if it is too late. Without
+            them, the timeout that this object was made with applies, and raises Timeout.
         stop: for this call, it takes the place of the one that this object was made with.
         """
-        return self._remember(self._get(stop), threading.get_ident())
+        with self._acquiring(blocking, timeout) as changes:
+            return self._remember(self._get(stop, changes), _caller())
+        return False
 
-    async def acquire_async(self, *, stop: Stop | None = None) -> H:
-        import asyncio
+    def acquire_async(
+        self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
+    ) -> Coroutine[Any, Any, H | Any]:
+        async def acquire() -> H | Any:
+            with self._acquiring(blocking, timeout) as changes:
+                return self._remember(await self._get_async(stop, changes), owner)
+            return False
 
-        return self._remember(await self._get_async(stop), asyncio.current_task())
+        owner = _caller()  # asyncio.wait_for() may run the coroutine in another task.
+        return acquire()
+
+    @contextmanager
+    def _acquiring(self, blocking: bool, timeout: float | None) -> Iterator[Message]:
+        """Gives the request's own timeout, if it has one, and then swallows Timeout."""
+        changes: Message = {} if blocking else {"timeout_ms": 0}
+        try:
+            if timeout not in (None, -1):
+                if not blocking:
+                    raise InvalidArgument("a call with blocking=False takes no timeout")
+                changes["timeout_ms"] = milliseconds("timeout", timeout)
+            yield changes
+        except BaseException as error:
+            self._has_failed = True
+            if not (changes and isinstance(error, Timeout)):
+                raise
 
     def release(self) -> None:
-        """Releases what this thread has got from acquire(), or else the oldest such hold.
+        """Releases what this thread or task has got from acquire().
 
-        Raises Lost if that hold had been lost, and RuntimeError if there is none.
+        Another one may call it if this object has a single hold, and no acquire() has failed since.
+        Otherwise it raises RuntimeError. Raises Lost if the hold had been lost.
         """
-        self._take_acquired(threading.get_ident()).release()
+        self._take_acquired().release()
 
-    async def release_async(self) -> None:
-        import asyncio
-
-        await self._take_acquired(asyncio.current_task()).release_async()
+    def release_async(self) -> Coroutine[Any, Any, None]:
+        return self._take_acquired().release_async()
 
     def locked(self) -> bool:
         """Whether any thread or task holds it through this object. It does not ask the cluster."""
@@ -428,26 +512,30 @@ class Contender(Generic[H]):
 
     def _remember(self, hold: H, owner: object) -> H:
         for earlier, its_owner in self._acquired.copy().items():
-            # After a last commit, the owner's release() must not take another thread's hold.
-            is_replaced = earlier._is_committed and (its_owner == owner or _has_ended(its_owner))
-            if earlier._is_given_back or is_replaced:
+            # While an ended hold is listed, its owner's release() cannot take another's hold.
+            if earlier._is_given_back and (its_owner == owner or _has_ended(its_owner)):
                 self._acquired.pop(earlier, None)
         self._acquired[hold] = owner
-        hold._is_scoped = False
+        self._has_failed = hold._is_scoped = False
         return hold
 
-    def _take_acquired(self, owner: object) -> H:
-        acquired = self._acquired.copy()
-        own = [hold for hold in reversed(acquired) if acquired[hold] == owner]
-        for hold in (*own, *(other for other in acquired if not other._is_committed)):
+    def _take_acquired(self) -> H:
+        acquired, caller = self._acquired.copy(), _caller()
+        holds = [hold for hold in reversed(acquired) if acquired[hold] == caller]
+        if not holds and not self._has_failed and not self._blocks:
+            others = [hold for hold in acquired if not hold._is_given_back]
+            holds = others if len(others) == 1 else []
+        for hold in holds:
             with suppress(KeyError):  # Another thread has taken it.
                 del self._acquired[hold]
-                if not hold._is_given_back:
+                if hold._is_committed or not hold._is_given_back:
                     return hold
-        raise RuntimeError(f"this object has not got {self._subject} from acquire()")
+        advice = "to release the hold of another, call release() on what acquire() has returned"
+        raise RuntimeError(f"this thread or task does not hold {self._subject}; {advice}")
 
     def __enter__(self) -> H:
-        block = Block(self._get(), _statement(), threading.get_ident())
+        block = Block(self._get(), _statement(), _caller())
+        _entered[self._place()] = block
         self._blocks += [block]  # Ctrl-C could strike after a call of append().
         return block.hold
 
@@ -457,13 +545,14 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._leave(_statement(), threading.get_ident()).leave(error)
+        self._leave(_statement(), _caller()).leave(error)
 
     async def __aenter__(self) -> H:
         import asyncio
 
         task = asyncio.current_task()
         block = Block(await self._get_async(), _statement(), task)
+        _entered[self._place()] = block
         self._blocks.append(block)
         if task:
             block.cancel_on_loss(task)
@@ -475,7 +564,7 @@ class Contender(Generic[H]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._leave(_statement(), _running_task()).leave_async(error)
+        await self._leave(_statement(), _caller()).leave_async(error)
 
     def _leave(self, statement: object, owner: object) -> Block[H]:
         # A generator can be resumed by another thread or task, so the `with` statement decides.
@@ -500,15 +589,25 @@ class Contender(Generic[H]):
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release; use `with` inside it")
 
+        def finished(result: object) -> object:
+            # Another decorator, such as @contextmanager, may hide what kind of function it is.
+            is_manager = type(result).__module__ == "contextlib"
+            body = getattr(result, "gen", None) if is_manager else result
+            if inspect.iscoroutine(body):
+                body.close()
+            elif not (inspect.isgenerator(body) or inspect.isasyncgen(body)):
+                return result
+            raise TypeError(f"{body!r} would run after the release; use `with` inside it")
+
         @functools.wraps(function)
         def guarded(*args: Any, **kwargs: Any) -> Any:
             with self:
-                return function(*args, **kwargs)
+                return finished(function(*args, **kwargs))
 
         @functools.wraps(function)
         async def guarded_async(*args: Any, **kwargs: Any) -> Any:
             async with self:
-                return await function(*args, **kwargs)
+                return finished(await function(*args, **kwargs))
 
         return cast(Function, guarded_async if inspect.iscoroutinefunction(function) else guarded)
 

@@ -188,30 +188,35 @@ class _Taker(Contender[Task]):
 class Work:
     """See TaskQueue.work()."""
 
-    def __init__(self, taker: _Taker) -> None:
+    def __init__(self, queue: TaskQueue, taker: _Taker) -> None:
+        self._queue = queue
         self._taker = taker
 
     def __iter__(self) -> Iterator[Task]:
-        with suppress(Closed, NoTask):
-            while True:
-                task = self._taker._get()
-                try:
-                    yield task
-                    self._check_ended(task)
-                finally:
-                    with suppress(Lost):
-                        task.fail(_NOT_ENDED)
+        with suppress(Closed):
+            with suppress(NoTask):
+                while True:
+                    task = self._taker._get()
+                    try:
+                        yield task
+                        self._check_ended(task)
+                    finally:
+                        with suppress(Lost):
+                            task.fail(_NOT_ENDED)
+            self._queue._without_failures(self._queue.status())
 
     async def __aiter__(self) -> AsyncIterator[Task]:
-        with suppress(Closed, NoTask):
-            while True:
-                task = await self._taker._get_async()
-                try:
-                    yield task
-                    self._check_ended(task)
-                finally:
-                    with suppress(Lost):
-                        await task.fail_async(_NOT_ENDED)
+        with suppress(Closed):
+            with suppress(NoTask):
+                while True:
+                    task = await self._taker._get_async()
+                    try:
+                        yield task
+                        self._check_ended(task)
+                    finally:
+                        with suppress(Lost):
+                            await task.fail_async(_NOT_ENDED)
+            self._queue._without_failures(await self._queue.status_async())
 
     @staticmethod
     def _check_ended(task: Task) -> None:
@@ -354,10 +359,10 @@ class TaskQueue:
         """For `for` and `async for`: yields one task after another, and the body must end each.
 
         Leaving the loop fails a task that has not ended. The loop ends when the connection is
-        closed, and with `until_empty` also when take() would raise NoTask. Once `stop` is set, it
-        raises Stopped instead of taking a task.
+        closed, and with `until_empty` also when take() would raise NoTask. It then raises
+        TasksFailed as wait() does. Once `stop` is set, it raises Stopped instead of taking a task.
         """
-        return Work(self._taker(None, until_empty, stop))
+        return Work(self, self._taker(None, until_empty, stop))
 
     def status(self) -> TaskQueueStatus:
         """Counts the tasks. A queue that nobody has used has none."""
@@ -408,6 +413,9 @@ class TaskQueue:
         status = _status_of(ticket)
         if not status.exists and not self._has_had_batch:
             raise NoTask(f"there is no queue {self._name}")
+        return self._without_failures(status)
+
+    def _without_failures(self, status: TaskQueueStatus) -> TaskQueueStatus:
         if status.failed:
             advice = "call retry(), or run `conclave tasks remove` with `--state failed`"
             error = TasksFailed(f"{status.failed} of the tasks of {self._name} failed; {advice}")

@@ -51,6 +51,36 @@ class Runs(PythonRig):
                 raise kind
             self.assert_resumes(b"half", failures)
 
+    def test_a_release_in_finally_treats_an_exception_as_a_block_does(self) -> None:
+        async def release_later(permit: conclave.Permit, error: Exception) -> None:
+            try:
+                raise error
+            finally:
+                await asyncio.shield(permit.release_async())
+
+        for failures, way in enumerate(("permit", "semaphore"), 1):
+            with self.assertRaises(OSError):
+                permit = self.job.acquire()
+                try:
+                    permit.save_checkpoint(way)
+                    raise OSError
+                finally:
+                    (permit if way == "permit" else self.job).release()
+            self.assert_resumes(way.encode(), failures)
+        for error in conclave.Stopped(), OSError():
+            (permit := self.job.acquire()).save_checkpoint("half")
+            self.assertRaises(type(error), asyncio.run, release_later(permit, error))
+            self.assert_resumes(b"half", 2 + isinstance(error, OSError))
+
+    def test_an_exception_from_before_the_acquisition_fails_no_run(self) -> None:
+        try:
+            raise OSError
+        except OSError:
+            self.job.acquire().release()
+            with self.job as permit:
+                self.assertFalse(permit.taken_up)
+        self.assertEqual((self.state()["failures"], self.state()["unfinished"]), (0, []))
+
     def test_an_exception_is_no_failure_without_an_id(self) -> None:
         with self.assertRaises(ValueError), self.c.semaphore("jobs"):
             raise ValueError

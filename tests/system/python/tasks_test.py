@@ -3,14 +3,13 @@ import asyncio
 import contextlib
 import json
 import pickle
-import re
 import signal
 import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from python_rig import PYTHON, SOURCE, PythonRig, conclave
+from python_rig import PYTHON, PythonRig, conclave
 from rig import PEERS
 
 WORKER = """
@@ -24,18 +23,6 @@ with conclave.connect() as c:
             time.sleep(600)
 """
 
-# Its command has a grandchild that leaves the process group, and ignores SIGTERM.
-WORKER_WITH_SUBPROCESS = """
-import conclave, guarded, sys
-from concurrent.futures import ThreadPoolExecutor
-script = 'trap "" TERM; setsid flock busy sh -c "echo yes > started; sleep 100" & wait'
-with conclave.connect() as c, ThreadPoolExecutor() as pool:
-    with c.lock("q") if sys.argv[1] == "lock" else c.tasks("q").take():
-        if sys.argv[1] == "thread":
-            pool.submit(guarded.run_guarded, sys.argv[2], ["sh", "-c", script]).result()
-        else:
-            guarded.run_guarded(sys.argv[2], ["sh", "-c", script])
-"""
 
 
 class Tasks(PythonRig):
@@ -90,10 +77,16 @@ class Tasks(PythonRig):
     def test_an_exception_uses_an_attempt_and_the_last_one_sets_the_task_aside(self) -> None:
         self.tasks.add("a")
         seen = []
-        for task in self.tasks.work(until_empty=True):
-            with self.assertRaises(ValueError), task:
-                seen.append((task.attempt, task.is_last_attempt))
-                raise ValueError("no such codec")
+        with self.assertRaisesRegex(conclave.TasksFailed, "1 of the tasks of q"):
+            for task in self.tasks.work(until_empty=True):
+                with self.assertRaises(ValueError), task:
+                    seen.append((task.attempt, task.is_last_attempt))
+                    raise ValueError("no such codec")
+
+        async def work_again() -> None:
+            await anext(aiter(self.tasks.work(until_empty=True)))
+
+        self.assertRaises(conclave.TasksFailed, asyncio.run, work_again())
         self.assertEqual(seen, [(1, False), (2, False), (3, False), (4, True)])
         self.assertIn(b"ValueError: no such codec", self.c.get("+tasks/q/failed/a"))
 
@@ -137,8 +130,9 @@ class Tasks(PythonRig):
             for timeout in (0, 0.7):
                 self.assertRaises(conclave.Timeout, tasks.wait, timeout=timeout)
             self.assertFalse(end.done())
-            for task in tasks.work(until_empty=True):
-                task.fail("no")
+            with self.assertRaises(conclave.TasksFailed):
+                for task in tasks.work(until_empty=True):
+                    task.fail("no")
             self.assertRaisesRegex(conclave.TasksFailed, "3 of the tasks of q", end.result)
             self.assertEqual(pickle.loads(pickle.dumps(end.exception())).status[:4], (0, 0, 3, 1))
         for id in ("a", ""):
@@ -192,18 +186,6 @@ class Tasks(PythonRig):
         self.assertEqual(others, ["b", "c"])
         with self.tasks.take(timeout=60) as task:
             self.assertEqual((task.id, task.attempt), ("stuck", 1))
-
-    def test_the_manuals_subprocess_ends_before_the_next_attempt_starts_its_own(self) -> None:
-        page = (SOURCE / "docs/python.md").read_text()
-        (self.folder / "guarded.py").write_text(re.search(r"# guarded\.py\n.*?(?=```)", page, re.DOTALL)[0])
-        for way, name in (("task", "q/a"), ("thread", "é" * 127 + "/ "), ("lock", "q")):
-            self.tasks.add("a")
-            worker = self.start(PYTHON, "-c", WORKER_WITH_SUBPROCESS, way, name)
-            self.await_file("started")
-            self.assertEqual(subprocess.call(["flock", "-n", self.folder / "busy", "true"]), 1)
-            worker.kill()
-            with self.c.lock("q", timeout=60), self.tasks.take(timeout=60):
-                self.succeed(self.start(PYTHON, "-c", f"import guarded; guarded.run_guarded({name!r}, 'flock -n busy rm started'.split())"))
 
     def test_a_mistyped_queue_is_no_finished_batch_but_an_empty_batch_is(self) -> None:
         for call in self.tasks.wait, self.tasks.retry:

@@ -72,6 +72,31 @@ class Transactions(PythonRig):
         self.do("compaction", c.read_prefix("").revision)
         c.wait_for_change(keys, timeout=60)
 
+    def test_a_wait_notices_a_deletion_whose_revision_is_compacted(self) -> None:
+        c = self.connect()
+        c.put("k/1", "v")
+        keys = c.read_prefix("k/")
+        self.assertRaises(conclave.Timeout, c.wait_for_change, keys, timeout=0.5)
+        c.delete("k/1")
+        self.do("compaction", keys.revision + 1, "--physical")
+        with concurrent.futures.ThreadPoolExecutor() as pool, c:
+            pool.submit(c.wait_for_change, keys).result(60)
+
+    def test_a_name_is_not_used_for_both_a_queue_and_attached_keys(self) -> None:
+        c, other = self.connect(), self.connect()
+        for name, contender in ("deploy", c.lock("deploy")), ("boss", c.election("boss").campaign("me")):
+            key = f"{name}/progress"
+            self.assertFalse(c.commit({key: "v"}, attach=key, if_revision={key: 7}))
+            self.assertTrue(c.commit({key: "v"}, attach=key))
+            self.assertRaisesRegex(conclave.InvalidArgument, key, contender.acquire)
+            self.assertEqual((other.election(name).leader(), other.election(name).view().leader), (None, None))
+            c.delete(key)
+            with contender as hold:
+                self.assertRaisesRegex(conclave.InvalidArgument, key, hold.commit, {key: "v"}, attach=key)
+                hold.commit({key: "v", f"{key}/deeper": "v", name: "v"}, attach=[f"{key}/deeper", name])
+            self.assertRaisesRegex(conclave.InvalidArgument, key, c.commit, {key: "v"}, attach=key)
+            contender.acquire(timeout=60).release()
+
     def test_bad_arguments_are_named(self) -> None:
         c = self.connect()
         for text, changes, more in (("empty", {"": "v"}, {}), ("string", {7: "v"}, {}), ("text, bytes", {"k": 7}, {}), ("mappings", ["k"], {}),
