@@ -122,6 +122,12 @@ groups:
           unless ignoring (section, kind) conclave_silenced{section="semaphores", kind="overdue"})
         labels: {severity: warning}
         annotations: {summary: "A holder of {{ $labels.name }} is past its deadline."}
+      # The age is absent if the hold began before the console started, and its key has no time. Such a hold counts as old.
+      - alert: ConclaveLockStuck
+        expr: conclave_lock_waiters > 0 unless conclave_lock_oldest_contended_hold_seconds < 1800
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "The holder of a lock has kept others waiting for half an hour; see conclave lock --list."}
       - alert: ConclaveSemaphoreFrozen
         expr: >-
           conclave_semaphore_frozen == 1

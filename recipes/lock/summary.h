@@ -15,6 +15,8 @@ struct LockRecord {
   QueueState queue{};  // has at least one holder or waiter
   // Maps the lease of each detached lock (detached_lock.h) to its expiry time, if that is known.
   std::map<LeaseId, std::int64_t> expires_ms{};
+  // Maps the fence of each holder to the time at which it got the lock, or to 0 if that is unknown.
+  std::map<std::int64_t, std::int64_t> held_since_ms{};
 
   std::int64_t expiry_of(const Contender& contender) const {
     const auto found = expires_ms.find(contender.lease);

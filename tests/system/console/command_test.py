@@ -71,6 +71,38 @@ class Command(ConsoleRig):
         self.do("elect", "master", "--pause")
         election_shows(paused=1)
 
+    def lock_metrics(self) -> dict[str, float]:
+        found = re.findall(r"^conclave_lock_(\S+) (.*)", ask(self.console_port, "/metrics")[1], re.M)
+        return {name.removeprefix("oldest_").removesuffix("_seconds"): float(value) for name, value in found}
+
+    def test_metrics_tell_of_contention_in_three_series(self) -> None:
+        self.store_call("lease/grant", {"TTL": 600, "ID": 7})
+        for key, hours in [*((f"alone-{number}/7+lock-1", 3) for number in range(20)), ("db/7+lock-1", 2), ("db/7+lock-2", 1)]:
+            self.put_all({key: fields(host="a", pid=1, since_ms=int(time.time() - 3600 * hours) * 1000)}, lease=7)
+        for value in ["leader", "standby"]:
+            self.conclave("elect", "master", value, "--stay")
+            self.until(value, lambda value=value: value in self.output("get", "--prefix", "master/"))
+        self.start_console()
+        self.page("locks")
+        shown = self.lock_metrics()
+        self.assertEqual((len(shown), shown["waiters"], shown["hold"] // 3600, shown["contended_hold"] // 3600), (3, 1, 3, 2))
+        self.do("del", "db/7+lock-1")
+        self.until("no waiter", lambda: self.lock_metrics()["waiters"] == 0)
+        self.assertEqual(self.lock_metrics().keys(), {"waiters", "hold"})
+        self.conclave("lock", "db")
+        self.until("a waiter", lambda: self.lock_metrics()["waiters"] == 1)
+        self.assertLess(self.lock_metrics()["contended_hold"], 600, "the holder's own wait does not count")
+
+    def test_unknown_metrics_of_locks_are_absent(self) -> None:
+        self.store_call("lease/grant", {"TTL": 600, "ID": 7})
+        self.put_all({"of-etcdctl/7": ""}, lease=7)
+        self.start_console()
+        self.page("locks")
+        self.assertEqual(self.lock_metrics(), {"waiters": 0})
+        (member,) = self.members.values()
+        member.kill()
+        self.until("no metric", lambda: not self.lock_metrics())
+
     def test_a_value_that_the_leader_shares_is_no_successor(self) -> None:
         for count in (1, 2):
             self.conclave("elect", "vip", "10.0.0.9", "--stay")

@@ -146,3 +146,20 @@ tests:
       - expr: count by (name) (ALERTS{alertstate="firing"})
         eval_time: 510m
         exp_samples: [{labels: '{name="stopped"}', value: 1}, {labels: '{name="crashed"}', value: 1}]
+  # Neither a long hold without waiters nor a busy lock that changes hands is stuck.
+  - interval: 1m
+    input_series:
+      - {series: 'conclave_lock_waiters{instance="stuck"}', values: 1x90}
+      - {series: 'conclave_lock_oldest_contended_hold_seconds{instance="stuck"}', values: 0+60x90}
+      - {series: 'conclave_lock_waiters{instance="of unknown age"}', values: 1x90}
+      - {series: 'conclave_lock_waiters{instance="alone"}', values: 0x90}
+      - {series: 'conclave_lock_oldest_hold_seconds{instance="alone"}', values: 90000+60x90}
+      - {series: 'conclave_lock_waiters{instance="busy"}', values: 9x90}
+      - {series: 'conclave_lock_oldest_hold_seconds{instance="busy"}', values: 90000+60x90}
+      - {series: 'conclave_lock_oldest_contended_hold_seconds{instance="busy"}', values: 0+60x40 0+60x49}
+      - {series: 'conclave_lock_waiters{instance="just asked"}', values: 0x80 1x9}
+      - {series: 'conclave_lock_oldest_contended_hold_seconds{instance="just asked"}', values: _x81 90000+60x9}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples: [{labels: '{instance="stuck"}', value: 1}, {labels: '{instance="of unknown age"}', value: 1}]

@@ -134,6 +134,31 @@ TEST(StateCache, KeepsNoValueOfDataOrCheckpoints) {
   EXPECT_THAT(cache.state()[Section::locks], IsEmpty());
 }
 
+TEST(StateCache, AHoldBeginsWhenItIsSeenToAndNotWithItsWait) {
+  const std::string waits_since_3 = HolderInfo{"", "a", 1, 3}.encode();
+  KeyCache keys{.revision = 4};
+  for (const Event& one : {put_at(2, "ours/7+lock-1", waits_since_3, 7),
+                           put_at(3, "ours/7+lock-2", waits_since_3, 7), put_at(4, "go/7", "", 7)})
+    keys.values[one.kv.key] = one.kv;
+  StateCache cache;
+  const auto holds = [&cache](const char* name) {
+    return cache.state()[Section::locks].at(name).as<LockRecord>().held_since_ms;
+  };
+  cache.load(keys);
+  cache.refresh(100);
+  EXPECT_THAT(holds("ours"), ElementsAre(testing::Pair(2, 3)));
+  EXPECT_THAT(holds("go"), ElementsAre(testing::Pair(4, 0)));
+  cache.apply({erase_at(5, "ours/7+lock-1"), put_at(6, "new/7", "", 7), put_at(7, "go/8", "", 8)},
+              200);
+  cache.refresh(200);
+  cache.set_expiries({{7, 9'000}});
+  cache.load(cache.keys());
+  cache.refresh(300);
+  EXPECT_THAT(holds("ours"), ElementsAre(testing::Pair(3, 200)));
+  EXPECT_THAT(holds("new"), ElementsAre(testing::Pair(6, 200)));
+  EXPECT_THAT(holds("go"), ElementsAre(testing::Pair(4, 0)));
+}
+
 TEST(StateCache, NotesEachTermAlsoWithinOneBatch) {
   StateCache cache;
   cache.apply({put_at(2, "e/a", "A", 10), put_at(3, "e/b", "B", 11), put_at(4, "e/c", "C", 12)}, 1);

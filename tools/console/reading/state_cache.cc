@@ -49,6 +49,26 @@ void admit_only_queue(summary::Summary& election, const std::string& why) {
                   "may be paused, or have failing hooks; that is unknown, because " + why);
 }
 
+// A holder's key says only when it began to wait, and by another clock. So that time is used only
+// for a hold whose beginning was not seen.
+LockRecord next_lock_record(const LockRecord* before, QueueState queue,
+                            std::int64_t loaded_revision, std::int64_t now_ms) {
+  LockRecord lock{std::move(queue)};
+  for (const Contender& one : lock.queue.contenders) {
+    if (before != nullptr && before->expiry_of(one) != 0)
+      lock.expires_ms[one.lease] = before->expiry_of(one);
+    if (!one.holds) continue;
+    const std::int64_t fence = one.fence.revision;
+    std::int64_t& since_ms = lock.held_since_ms[fence] = now_ms;
+    if (before != nullptr && before->held_since_ms.contains(fence)) {
+      since_ms = before->held_since_ms.at(fence);
+    } else if (before == nullptr && fence <= loaded_revision) {
+      since_ms = std::clamp<std::int64_t>(one.info ? one.info->since_ms : 0, 0, now_ms);
+    }
+  }
+  return lock;
+}
+
 }  // namespace
 
 StateCache::StateCache(Names expected)
@@ -81,6 +101,7 @@ void StateCache::load(KeyCache keys) {
   for (const std::string& name : expected_.elections) decode_at(Section::locks, name, 0);
   for (const std::string& name : expected_.services) decode_at(Section::services, name, 0);
   keys_ = std::move(keys);
+  loaded_revision_ = keys_.revision;
   state_.unknown.clear();
   state_.namespaces = keys_.namespaces;
   directory_ = empty_directory();
@@ -234,7 +255,7 @@ void StateCache::set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms)
     }
     if (changed.empty()) continue;
     changed.insert(lock.expires_ms.begin(), lock.expires_ms.end());
-    item = summarize(LockRecord{lock.queue, std::move(changed)});
+    item = summarize(LockRecord{lock.queue, std::move(changed), lock.held_since_ms});
     touch(Section::locks);
   }
 }
@@ -371,13 +392,9 @@ void StateCache::decode_queue(const std::string& name, std::int64_t now_ms) {
   if (Result<LockList> list = list_locks(store, prefix)) {
     for (ListedQueue& queue : list->queues) {
       if (queue.name != name || queue.kind != QueueKind::lock) continue;
-      LockRecord lock{std::move(queue.queue)};
-      for (const Contender& one : lock.queue.contenders) {
-        const std::int64_t expires_ms =
-            earlier ? earlier.mapped().as<LockRecord>().expiry_of(one) : 0;
-        if (expires_ms != 0) lock.expires_ms[one.lease] = expires_ms;
-      }
-      state_[Section::locks][name] = summarize(std::move(lock));
+      const LockRecord* before = earlier ? &earlier.mapped().as<LockRecord>() : nullptr;
+      state_[Section::locks][name] =
+          summarize(next_lock_record(before, std::move(queue.queue), loaded_revision_, now_ms));
       if (state_[Section::elections].erase(name) > 0) touch(Section::elections);
       return;
     }

@@ -81,6 +81,7 @@ class StateCache {
 
   Names expected_;
   KeyCache keys_;
+  std::int64_t loaded_revision_ = 0;  // later changes were seen as they happened
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
   LostInstances lost_instances_;
