@@ -7,6 +7,7 @@ wherever it has interrupted them.
 
 from __future__ import annotations
 
+import atexit
 import collections
 import itertools
 import json
@@ -34,6 +35,7 @@ _LINE_MAX_BYTES = 4 << 20
 _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
 _USAGE_STATUS = 123
+_SPARE_SUBPROCESSES = {"op": "guard_subprocesses", "off": True}
 
 _fork_locks: dict[int, threading.RLock] = {}
 _children: set[Child] = set()
@@ -173,6 +175,7 @@ class Child:
             raise
         self.send(self.ticket(), {"op": "log"})
         self.send(self.ticket(), {"op": "report_changes"})
+        self.send(self.ticket(), {"op": "guard_subprocesses"})
         _children.add(self)
         self._thread.start()
         _reap_at_end_of_worker()
@@ -344,6 +347,7 @@ class Child:
 
     def _put_tasks_back(self) -> None:
         """The child takes the bare end of its input for a death, which uses an attempt."""
+        self.send(self.ticket(), _SPARE_SUBPROCESSES)
         self._take_requests()
         for ticket in (*self._holds.values(), *self._unanswered.values()):
             if ticket.is_task:
@@ -540,6 +544,15 @@ def _reap_at_end_of_worker() -> None:
     util = sys.modules.get("multiprocessing.util")
     if util and sys.modules["multiprocessing"].parent_process():
         util.Finalize(None, close_idle_children, exitpriority=-100)
+
+
+@atexit.register
+def _spare_subprocesses() -> None:
+    """A program that exits in order may have left a daemon behind on purpose."""
+    for child in _children.copy():
+        if child._holds:
+            child.send(child.ticket(), _SPARE_SUBPROCESSES)
+            child.flush()
 
 
 def _after_fork() -> None:

@@ -280,11 +280,14 @@ class Connection(Transactions):
         tags: Iterable[str] = (),
         metadata: Mapping[str, str] | None = None,
         keep_missing: float | None = None,
+        in_background: bool = False,
     ) -> Service:
         """The available instances of a service that meet all of the given conditions.
 
-        keep_missing: if many instances or the last ones vanish without draining, the cluster may
-            be at fault, so they still count for this long. None means 60 s, and 0 not at all.
+        keep_missing: instances that vanish after an outage, or as the last ones, still count for
+            this long, marked as `missing`. None means 60 s, and 0 not at all.
+        in_background: start reading now, and keep trying through an outage. Until that succeeds,
+            reads raise Unavailable, and wait only during the first 1.5 s.
         """
         selector: Message = {
             "service": name,
@@ -296,14 +299,24 @@ class Connection(Transactions):
         if keep_missing is not None:
             # min() turns math.inf into a number. Without a number, the default would apply.
             selector["keep_missing_ms"] = milliseconds("keep_missing", min(keep_missing, 2**62))
+        if in_background:
+            selector["in_background"] = True
         return Service(self._link, selector)
 
-    def cache(self, key: str, *, prefix: bool = False, stop: Stop | None = None) -> Cache:
+    def cache(
+        self,
+        key: str,
+        *,
+        prefix: bool = False,
+        stop: Stop | None = None,
+        in_background: bool = False,
+    ) -> Cache:
         """A local copy of the key, or with `prefix` of all keys that begin with it.
 
         stop: once it is set, a loop over the cache raises Stopped, as does a read that would wait.
+        in_background: as for service().
         """
-        return Cache(self._link, key, prefix, stop)
+        return Cache(self._link, key, prefix, stop, in_background)
 
     def get(self, key: str) -> bytes | None:
         """The key's value, or None if the key does not exist."""

@@ -406,7 +406,6 @@ class Contender(Generic[H]):
     def _labelled_request(self) -> Message:
         if self._request.get("label", "") is not None:
             return self._request
-        # Operators see the process id of the child, so the label names the program behind it.
         program = os.path.basename(sys.argv[0] if sys.argv else "") or "python"
         label = f"{program}, pid {os.getpid()}".encode(errors="replace").decode()
         return {**self._request, "label": label}

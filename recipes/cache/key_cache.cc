@@ -196,11 +196,12 @@ KeyCacheStatus KeyCache::status() const {
   const Duration silence_max = 2 * machine::FollowOptions().probe_interval;
   const cache::State state = core_->state();
   const Duration age = core_->executor().now() - std::max(state.answered_at, core_->opened_at());
-  return {.current =
-              state.is_watching && !state.problem &&
-              age<silence_max, .age = std::chrono::duration_cast<std::chrono::milliseconds>(age),
-                  .problem = state.problem, .reloads = std::max<std::uint64_t>(state.loads, 1) - 1,
-                  .loaded = state.loads> 0};
+  const bool is_recent = age < silence_max;
+  return {.current = state.is_watching && !state.problem && is_recent,
+          .age = std::chrono::duration_cast<std::chrono::milliseconds>(age),
+          .problem = state.problem,
+          .reloads = std::max<std::uint64_t>(state.loads, 1) - 1,
+          .loaded = state.loads != 0};
 }
 
 Result<KeyView> KeyCache::next(const KeyView& seen, const std::stop_token& stop,

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "conclave/session/fields.h"
+#include "conclave/session/holder_pid.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 #include "conclave/session/wall_clock.h"
@@ -46,7 +47,7 @@ HolderInfo HolderInfo::of_this_process(std::string label) {
   info.label = std::move(label);
   std::array<char, 256> host{};
   if (gethostname(host.data(), host.size() - 1) == 0) info.host = host.data();
-  info.pid = getpid();
+  info.pid = session::holder_pid != 0 ? session::holder_pid.load() : getpid();
   info.since_ms = session::wall_clock_ms();
   return info;
 }

@@ -67,8 +67,8 @@ struct SessionOptions {
 //
 // Lasting sessions. With SessionOptions::lasting, this handle opens a new session after each loss,
 // until you close it. A Mutex, SharedMutex, MultiMutex, Semaphore or Election that was made on the
-// handle uses the newest session for each acquisition. Once and ShardMember need a plain Session,
-// and answer invalid_argument on a lasting one.
+// handle uses the newest session for each acquisition, and a ShardMember joins again. Once needs a
+// plain Session, and answers invalid_argument on a lasting one.
 //
 //   - What was held under a lost session stays lost. So ask the Lock or the Permit whether it is
 //     valid(), and not this handle: its methods describe the newest session at the time of the

@@ -57,6 +57,7 @@ class Holds {
   void note_write(const std::string& key, bool is_attached);
   // Gives the lease of the session, which it opens if need be. Errors: unavailable, and refusals.
   void await_lease(const Call& call, const Handler<LeaseId>& done);
+  Session& session() const { return *session_; }  // only while `done` runs with a lease
   // Reports the holds that are lost, and returns until when all others are valid.
   std::int64_t valid_until_ns();
   // Why the cluster refuses to renew the session, if it does.

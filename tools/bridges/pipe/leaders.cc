@@ -11,15 +11,17 @@
 #include "conclave/base/text/base64.h"
 #include "conclave/election/election.h"
 #include "conclave/machine/actions.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::pipe_bridge {
 namespace {
 
-// A candidate's key names its lease. Any other key keeps the candidates waiting, so nobody leads.
+// A candidate's key has our tag, or names its lease. Any other key only keeps candidates waiting.
 bool leads(const Leader& leader) {
-  const auto has = [&](const std::string& id) { return leader.key.find(id) != std::string::npos; };
-  return leader.key.empty() || has(hex(static_cast<std::uint64_t>(leader.lease))) ||
-         has(std::to_string(leader.lease));
+  const std::string& key = leader.key;
+  const auto has = [&key](const std::string& id) { return key.find(id) != std::string::npos; };
+  return key.empty() || session::has_our_tag(key.substr(0, key.rfind('/') + 1), key) ||
+         has(hex(static_cast<std::uint64_t>(leader.lease))) || has(std::to_string(leader.lease));
 }
 
 // The lease tells leaders apart whose revisions are equal, as they can be after a restore.

@@ -159,6 +159,8 @@ class Server {
     if (op == "queue_status") return read_queue_status(calls_, call, request);
     if (op == "retry_tasks") return retry_tasks(calls_, call, request);
     if (op == "heartbeat") return holds_.heartbeat(call, request);
+    if (op == "downgrade") return holds_.downgrade(call, request);
+    if (op == "guard_subprocesses") return holds_.guard_subprocesses(call, request);
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);
     if (op == "leader") return read_leader(calls_, call, request);

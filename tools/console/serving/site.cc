@@ -205,6 +205,35 @@ Result<void> act_as(Viewer& viewer, const Scope& scope, const Action& action,
                                 : carry_out(viewer.client, action, stop);
 }
 
+// There can be any number of locks, so these metrics have no series for each.
+void add_lock_metrics(MetricsText& text, const Model& model) {
+  const Items& locks = model.cache.state()[Section::locks];
+  const bool is_known = model.is_loaded && !model.error();
+  std::int64_t waiters = 0;
+  std::int64_t oldest_ms = INT64_MAX;  // a time that is unknown is 0, and so wins
+  std::int64_t oldest_contended_ms = INT64_MAX;
+  for (const auto& [name, item] : locks) {
+    const auto& lock = item.as<LockRecord>();
+    const std::int64_t waiting = std::ssize(lock.queue.contenders) - std::ssize(lock.held_since_ms);
+    waiters += waiting;
+    for (const auto& [fence, since_ms] : lock.held_since_ms) {
+      oldest_ms = std::min(oldest_ms, since_ms);
+      if (waiting > 0) oldest_contended_ms = std::min(oldest_contended_ms, since_ms);
+    }
+  }
+  text.begin("conclave_lock_waiters", "gauge", "Processes that wait for a lock.");
+  if (is_known && (!locks.empty() || model.cache.why_incomplete(Section::locks).empty()))
+    text.add({}, static_cast<double>(waiters));
+  const auto add_age = [&](const char* name, const char* help, std::int64_t since_ms) {
+    text.begin(name, "gauge", help);
+    if (!is_known || since_ms == 0 || since_ms == INT64_MAX) return;
+    text.add({}, std::max(0.0, static_cast<double>(session::wall_clock_ms() - since_ms) / 1'000));
+  };
+  add_age("conclave_lock_oldest_hold_seconds", "The age of the oldest hold of a lock.", oldest_ms);
+  add_age("conclave_lock_oldest_contended_hold_seconds",
+          "The age of the oldest hold of a lock that has a waiter.", oldest_contended_ms);
+}
+
 // The state of the recipes, for alerts.
 void add_recipe_metrics(MetricsText& text, const Model& model) {
   text.gauge("conclave_console_reaches_store", "0 while the other metrics are old or missing.",
@@ -224,6 +253,7 @@ void add_recipe_metrics(MetricsText& text, const Model& model) {
               {"kind", page_text(id.kind)}},
              static_cast<double>(count));
   }
+  add_lock_metrics(text, model);
   for (const auto& [section, recipe] : kRecipes) {
     for (std::size_t index = 0; index < recipe.gauges.size(); ++index) {
       text.begin(recipe.gauges[index].name, "gauge", recipe.gauges[index].help);
