@@ -18,8 +18,8 @@
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
-#include "conclave/base/os/resolver.h"
 #include "conclave/base/os/socket.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/http/request_reader.h"
 #include "conclave/http/server.h"
 #include "conclave/tls/server_context.h"
@@ -47,15 +47,6 @@ enum class Cause : std::uint8_t {
 };
 constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_answer", "connections",
                                                      "memory",       "handshake",     "error"};
-
-// Empty if the client has left already.
-inline std::string peer_ip_of(int fd) {
-  SocketAddress peer{.size = sizeof(sockaddr_storage)};
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0) return "";
-  // A socket for both families shows an IPv4 client as ::ffff:10.0.0.7.
-  const std::string ip = peer.ip();
-  return ip.find('.') == std::string::npos ? ip : ip.substr(ip.rfind(':') + 1);
-}
 
 // What the server keeps for one client. Only server.cc includes this.
 struct Connection : std::enable_shared_from_this<Connection> {

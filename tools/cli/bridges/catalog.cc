@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/catalog/bridge.h"
@@ -22,11 +23,6 @@ constexpr TextFlag kAgentTokenFileFlag{"agent-token-file", ValueKind::path};
 constexpr TextFlag kAdvertiseFlag{"advertise", ValueKind::word};
 constexpr DurationFlag kCatalogDrainFlag{"drain"};
 
-bool is_only_local(const std::string& host) {
-  return host == "localhost" || host == "::1" ||
-         (host.starts_with("127.") && is_bindable_host(host));
-}
-
 Result<catalog::AgentOptions> agent_flags(const Arguments& arguments, const Url& listen) {
   catalog::AgentOptions options{.directory = arguments.get(kAgentFlag),
                                 .ttl = arguments.get(kTtlFlag),
@@ -39,7 +35,7 @@ Result<catalog::AgentOptions> agent_flags(const Arguments& arguments, const Url&
     options.host = *host;
   }
   if (!arguments.has(kAgentTokenFileFlag)) {
-    if (is_only_local(listen.host)) return options;
+    if (is_loopback(listen.host)) return options;
     return usage_error("--agent needs --agent-token-file to listen on " + listen.host +
                        ", because whoever reaches the port could register a backend");
   }
