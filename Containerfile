@@ -47,8 +47,8 @@ RUN groupadd --system --gid 999 conclave && \
     useradd --system --uid 999 --gid 999 --create-home --home-dir /var/lib/conclave conclave
 USER 999:999
 VOLUME /var/lib/conclave
-# These settings rank below every flag and variable that the user gives. ETCD_CORS closes the image to web pages.
-ENV CONCLAVE_DEFAULT_DATA_DIR=/var/lib/conclave/data CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_CORS=none
+# These settings rank below every flag and variable that the user gives.
+ENV CONCLAVE_DEFAULT_DATA_DIR=/var/lib/conclave/data CONCLAVE_DEFAULT_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
 EXPOSE 2379 2380
 ENTRYPOINT ["conclaved"]
 ARG VERSION=""

@@ -26,8 +26,8 @@ def start_store(release: Release, journal: Journal) -> Host:
     store = Host("store", STORE_ADDRESS, journal.add)
     store.install(release)
     store.boot()
-    store.enable("conclaved", Unit(f"exec conclaved --data-dir /var/lib/conclave --listen-client-urls http://{ENDPOINT} "
-                                   f"--advertise-client-urls http://{ENDPOINT}"))
+    store.enable("conclaved", Unit(f"exec env CONCLAVE_TRUST_NETWORK=true conclaved --data-dir /var/lib/conclave "
+                                   f"--listen-client-urls http://{ENDPOINT} --advertise-client-urls http://{ENDPOINT}"))
     store.do(f"until conclave --endpoints {ENDPOINT} get x; do sleep 0.1; done")
     return store
 

@@ -29,12 +29,17 @@ constexpr auto kClusterFlags =
             kCorruptCheckTime, kInitialCorruptCheck, kFeatureGates);
 constexpr auto kProxyFlags =
     rows_of(kProxy, kProxyMaxAge, kProxyTrustedCaFile, kProxyCertFile, kProxyKeyFile);
-constexpr auto kSecurityFlags = rows_of(
-    kCertFile, kKeyFile, kTrustedCaFile, kClientCertAuth, kAuthToken, kAuthTokenTtl, kBcryptCost,
-    kPeerCertFile, kPeerKeyFile, kPeerClientCertFile, kPeerClientKeyFile, kPeerTrustedCaFile,
-    kPeerClientCertAuth, kClientCrlFile, kClientCertAllowedCn, kClientCertAllowedHostname,
-    kPeerCrlFile, kPeerCertAllowedCn, kPeerCertAllowedHostname, kRevocationFile, kAutoTls,
-    kPeerAutoTls, kSelfSignedCertValidity, kTlsMinVersion, kTlsMaxVersion, kCipherSuites);
+constexpr auto kSecurityFlags =
+    rows_of(kTrustNetwork, kCertFile, kKeyFile, kTrustedCaFile, kClientCertAuth, kAuthToken,
+            kAuthTokenTtl, kBcryptCost, kPeerCertFile, kPeerKeyFile, kPeerClientCertFile,
+            kPeerClientKeyFile, kPeerTrustedCaFile, kPeerClientCertAuth, kClientCrlFile,
+            kClientCertAllowedCn, kClientCertAllowedHostname, kPeerCrlFile, kPeerCertAllowedCn,
+            kPeerCertAllowedHostname, kRevocationFile, kAutoTls, kPeerAutoTls,
+            kSelfSignedCertValidity, kTlsMinVersion, kTlsMaxVersion, kCipherSuites);
+constexpr auto kGuardFlags =
+    rows_of(kTrustedCaFile, kClientCertAuth, kClientCrlFile, kClientCertAllowedCn,
+            kClientCertAllowedHostname, kPeerTrustedCaFile, kPeerClientCertAuth, kPeerCrlFile,
+            kPeerCertAllowedCn, kPeerCertAllowedHostname);
 constexpr auto kLogFlags = rows_of(kLogLevel, kLogFormat, kLogOutputs);
 constexpr FlagGroup kGroups[] = {{"Member", kMemberFlags},     {"Client port", kClientPortFlags},
                                  {"Cluster", kClusterFlags},   {"Proxy", kProxyFlags},
@@ -180,6 +185,10 @@ bool is_boolean_flag(std::string_view name) {
   const Flag* flag = find_flag(current_name(name));
   const IdleFlag* idle = find_idle_flag(current_name(name));
   return (flag != nullptr && flag->is_boolean()) || (idle != nullptr && idle->is_boolean);
+}
+
+bool is_guard_flag(std::string_view name) {
+  return std::ranges::count(kGuardFlags, name, &Flag::name) > 0;
 }
 
 std::optional<std::string> nearest_flag(std::string_view name) {

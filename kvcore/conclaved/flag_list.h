@@ -101,7 +101,7 @@ constexpr TextFlag kMetrics{
 constexpr BooleanFlag kEnableGrpcGateway{"enable-grpc-gateway", "true",
                                          "serve the API in JSON, below /v3/"};
 constexpr TextFlag kCors{
-    "cors", "ORIGINS", "*",
+    "cors", "ORIGINS", "none",
     "web sites whose pages may send requests; * means all, and none means no site"};
 constexpr TextFlag kHostWhitelist{"host-whitelist", "HOSTS", "*",
                                   "host names that requests without TLS may use for this server; * "
@@ -172,6 +172,10 @@ constexpr TextFlag kProxyCertFile{"proxy-cert-file", "FILE", "",
                                   "certificate shown to the store (PEM); it must name no user"};
 constexpr TextFlag kProxyKeyFile{"proxy-key-file", "FILE", "", "its private key (PEM)"};
 
+constexpr BooleanFlag kTrustNetwork{
+    "trust-network", "false",
+    "let in other machines that have neither a login nor a certificate, as clients and as members. "
+    "Whoever reaches a port may then read and change everything"};
 constexpr TextFlag kCertFile{"cert-file", "FILE", "",
                              "certificate of this server (PEM), for https client URLs"};
 constexpr TextFlag kKeyFile{"key-file", "FILE", "", "its private key (PEM)"};
@@ -273,6 +277,8 @@ std::string_view current_name(std::string_view name);
 // Both take any name that etcd has used for a flag of either table.
 bool is_known_flag(std::string_view name);
 bool is_boolean_flag(std::string_view name);
+// Whether the flag promises to keep out those who lack the right certificate.
+bool is_guard_flag(std::string_view name);
 // Returns the known name that `name` is probably a misspelling of.
 std::optional<std::string> nearest_flag(std::string_view name);
 

@@ -11,6 +11,7 @@
 
 #include <boost/program_options.hpp>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/conclaved/flag_list.h"
@@ -59,8 +60,8 @@ constexpr const char* kShortHelp =
     "  --initial-advertise-peer-urls URLS  where the other members reach this one\n"
     "  --initial-cluster NAME=URL,...      all members of a new cluster\n"
     "  --cert-file FILE, --key-file FILE   the TLS certificate and its key\n"
-    "  --config-file FILE                  read all flags from this file\n"
-    "  --version                           print the version\n\n"
+    "  --trust-network                     let other machines in without a login\n"
+    "  --config-file FILE                  read all flags from this file\n\n"
     "Example:\n"
     "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
     "conclave setup cluster writes the settings for a cluster with TLS.\n"
@@ -73,10 +74,10 @@ std::string help_text() {
           "listens on http://127.0.0.1:2379 and keeps its data in ./default.conclave.\n\n"
           "One server:\n"
           "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
-          "One of three members:\n"
+          "One of three members, on a network where everybody may use the cluster:\n"
           "  ALL=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380\n"
           "  conclaved --name a --listen-client-urls http://10.0.0.1:2379 \\\n"
-          "    --listen-peer-urls http://10.0.0.1:2380 \\\n"
+          "    --trust-network --listen-peer-urls http://10.0.0.1:2380 \\\n"
           "    --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster $ALL\n\n"
           "A proxy in front of a cluster:\n"
           "  conclaved --proxy http://10.0.0.1:2379,http://10.0.0.2:2379\n\n"
@@ -149,13 +150,6 @@ bool read_tls(FlagReader& values, const TlsFlags& flags, const Flag* https_flag,
   const bool is_used = https_flag != nullptr;
   tls.flags = {flags.trusted_ca.name, flags.revoked.name, flags.allowed_names.name,
                flags.allowed_hosts.name};
-  for (const Flag& flag : std::initializer_list<Flag>{
-           flags.certificate, flags.private_key, flags.trusted_ca, flags.require_certificate,
-           flags.revoked, flags.allowed_names, flags.allowed_hosts, flags.makes_own}) {
-    if (is_used || !values.asks_for(flag)) continue;
-    values.note_flag(flag,
-                     std::string("is of no use: no URL in --") + flags.urls.name + " is https");
-  }
   tls.certificate = values.get(flags.certificate);
   tls.private_key = values.get(flags.private_key);
   tls.trusted_ca = values.get(flags.trusted_ca);
@@ -164,6 +158,14 @@ bool read_tls(FlagReader& values, const TlsFlags& flags, const Flag* https_flag,
   tls.revoked = values.get(flags.revoked);
   tls.allowed_names = split_list(values.get(flags.allowed_names));
   tls.allowed_hosts = split_list(values.get(flags.allowed_hosts));
+  for (const Flag& flag : std::initializer_list<Flag>{
+           flags.certificate, flags.private_key, flags.trusted_ca, flags.require_certificate,
+           flags.revoked, flags.allowed_names, flags.allowed_hosts, flags.makes_own}) {
+    if (is_used || !values.asks_for(flag)) continue;
+    const std::string why = std::string("no URL in --") + flags.urls.name + " is https";
+    if (is_guard_flag(flag.name)) values.fail_flag(flag, "keeps nobody out, because " + why);
+    values.note_flag(flag, "is of no use: " + why);
+  }
   if (!is_used) return false;
   const bool makes_own = values.get(flags.makes_own) && tls.certificate.empty();
   if (!makes_own && (tls.certificate.empty() || tls.private_key.empty())) {
@@ -402,6 +404,28 @@ void read_proxy(FlagReader& values, Config& config) {
                .key_file = values.get(kProxyKeyFile)};
 }
 
+// A login does not guard the peer port, where a stranger could pose as the Raft leader.
+void read_trust(FlagReader& values, Config& config) {
+  front::FrontOptions& front = config.front;
+  front.trusts_network = values.get(kTrustNetwork);
+  if (front.trusts_network) return;
+  if (config.proxy) {
+    const auto is_open = [](const Url& url) { return !url.is_local() && !is_loopback(url.host); };
+    config.proxy->follows_login = std::ranges::any_of(front.listen_urls, is_open) ||
+                                  std::ranges::any_of(front.http_urls, is_open);
+    return;
+  }
+  for (const Url& url : values.urls(kListenPeerUrls)) {
+    if (is_loopback(url.host) || (url.is_tls() && !config.node.peer_tls.trusted_ca.empty()))
+      continue;
+    values.fail_flag(
+        kListenPeerUrls,
+        "whoever reaches this port could act as a member. Use https with "
+        "--peer-trusted-ca-file, as `conclave setup cluster` does, or accept that with "
+        "--trust-network (CONCLAVE_TRUST_NETWORK=true)");
+  }
+}
+
 void read_log(FlagReader& values, Config& config) {
   // etcd's levels above error are for messages after which it exits.
   config.log.level = values.one_of<LogLevel>(kLogLevel, {{"debug", LogLevel::debug},
@@ -444,9 +468,9 @@ Result<CommandLine> parse_command_line(const std::vector<std::string>& arguments
   read_accounts(values, config);
   read_proxy(values, config);
   read_log(values, config);
+  read_trust(values, config);
   if (values.error()) return *values.error();
   config.notices = std::move(given->notices);
-  config.misspellings = std::move(given->misspellings);
   std::ranges::move(values.take_notices(), std::back_inserter(config.notices));
   return CommandLine{std::move(config), ""};
 }

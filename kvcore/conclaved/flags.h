@@ -29,9 +29,8 @@ struct Config {
   bool auto_tls = false;
   bool peer_auto_tls = false;
   std::chrono::hours certificate_validity{24 * 365};
-  std::vector<std::string> notices;       // flags and variables that were ignored, for the log
-  std::vector<std::string> misspellings;  // those of the notices that are about a typing error
-  std::string revocation_file;            // empty: there is none
+  std::vector<std::string> notices;  // flags and variables that were ignored, for the log
+  std::string revocation_file;       // empty: there is none
 };
 
 // The outcome of a command line: settings for a server, or a text to print.

@@ -10,6 +10,7 @@
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/invisible.h"
 #include "conclave/base/text/letter_case.h"
+#include "conclave/base/text/spelling.h"
 #include "conclave/base/text/split.h"
 #include "conclave/conclaved/config_file.h"
 #include "conclave/conclaved/data_paths.h"
@@ -166,7 +167,15 @@ Result<std::vector<Argument>> split(const std::vector<std::string>& arguments) {
   return all;
 }
 
-// Variables that do not belong to a flag are accepted: they may belong to another program.
+// Images of etcd have variables of their own, such as ETCD_CONF_FILE, so those get more leeway.
+bool is_misspelt(std::string_view prefix, const std::string& name) {
+  const auto nearest = nearest_flag(name);
+  if (!nearest || find_flag(*nearest) == nullptr) return false;
+  return prefix != kEtcdPrefix || is_guard_flag(*nearest) ||
+         (edit_distance(name, *nearest) == 1 && name != "log-output");
+}
+
+// Variables that resemble no flag are accepted: they may belong to another program.
 Result<void> take_variables(std::string_view prefix, const Environment& environment,
                             Gatherer& gatherer) {
   for (const auto& [variable, text] : environment) {
@@ -178,10 +187,10 @@ Result<void> take_variables(std::string_view prefix, const Environment& environm
     const std::string name = flag_of_variable(suffix);
     if (is_known_flag(name)) {
       if (Result<void> taken = gatherer.take(name, text, variable); !taken) return taken;
-    } else if (prefix == kEtcdPrefix || nearest_flag(name)) {
-      const std::string notice = "ignored: " + unknown(variable, name, "--");
-      gatherer.note(notice);
-      if (nearest_flag(name)) gatherer.flags().misspellings.push_back(notice);
+    } else if (is_misspelt(prefix, name)) {
+      return invalid_flag(unknown(variable, name, "--"));
+    } else if (prefix == kEtcdPrefix) {
+      gatherer.note("ignored: " + unknown(variable, name, "--"));
     }
   }
   return {};
@@ -223,23 +232,30 @@ std::vector<GivenFlag> config_files_of(const std::vector<Argument>& arguments,
 }
 
 // With a configuration file, flags and variables are ignored. Names them in the log, since an
-// operator may expect them to count.
-void note_ignored(const std::string& path, const std::vector<Argument>& arguments,
-                  const Environment& environment, Gatherer& gatherer) {
-  std::set<std::string> ignored;
-  for (const Argument& argument : arguments) {
-    if (argument.name != kConfigFile.name) ignored.insert(argument.origin);
-  }
+// operator may expect them to count. Refuses a guard that the file, which has been taken, lacks.
+Result<void> note_ignored(const std::string& path, std::vector<Argument> settings,
+                          const Environment& environment, Gatherer& gatherer) {
   for (const auto& [variable, text] : environment) {
     for (const std::string_view prefix : {kEtcdPrefix, kOwnPrefix}) {
       if (!variable.starts_with(prefix) || text.empty()) continue;
-      const std::string name = flag_of_variable(std::string_view(variable).substr(prefix.size()));
-      if (name != kConfigFile.name && is_known_flag(name)) ignored.insert(variable);
+      settings.push_back({flag_of_variable(variable.substr(prefix.size())), text, variable});
     }
   }
-  if (ignored.empty()) return;
-  gatherer.note("only what is set in " + path +
-                " counts, as with etcd; ignored: " + joined(ignored, ", "));
+  const std::string rule = "only what is set in " + path + " counts, as with etcd";
+  const auto is_on = [](const std::string& text) {
+    return !text.empty() && parse_bool(text) != false;
+  };
+  std::set<std::string> ignored;
+  for (const auto& [name, text, origin] : settings) {
+    const auto in_file = gatherer.flags().values.find(name);
+    if (is_guard_flag(name) && is_on(text) &&
+        (in_file == gatherer.flags().values.end() || !is_on(in_file->second.text))) {
+      return invalid_flag(origin + " would keep nobody out: " + rule + "; set it there");
+    }
+    if (name != kConfigFile.name && is_known_flag(name)) ignored.insert(origin);
+  }
+  if (!ignored.empty()) gatherer.note(rule + "; ignored: " + joined(ignored, ", "));
+  return {};
 }
 
 Result<void> take_file(const std::string& path, Gatherer& gatherer) {
@@ -277,8 +293,9 @@ Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
       !files.empty() && !files.back().text.empty()) {
     const std::string& path = files.back().text;
     for (std::string& text : conflicts_among(kConfigFile, files)) gatherer.note(std::move(text));
-    note_ignored(path, *split_arguments, environment, gatherer);
-    if (Result<void> taken = take_file(path, gatherer); !taken) return taken.error();
+    Result<void> taken = take_file(path, gatherer);
+    if (taken) taken = note_ignored(path, *split_arguments, environment, gatherer);
+    if (!taken) return taken.error();
     return gatherer.finish();
   }
   for (const std::string_view prefix : {kDefaultPrefix, kEtcdPrefix, kOwnPrefix}) {

@@ -21,8 +21,7 @@ struct GivenFlag {
 // The flags that an operator has set, from all sources, not yet interpreted.
 struct GivenFlags {
   std::map<std::string, GivenFlag, std::less<>> values;  // by the flags' names in flag_list.h
-  std::vector<std::string> notices;       // for the log: which settings were ignored, and why
-  std::vector<std::string> misspellings;  // those of the notices that are about a typing error
+  std::vector<std::string> notices;  // for the log: which settings were ignored, and why
   bool asks_for_help = false;
   bool asks_for_all_flags = false;  // with --help; -h alone asks for one screen
   bool asks_for_version = false;
@@ -41,9 +40,10 @@ struct GivenFlags {
 // BOOL takes its value only after "=". Values lose the invisible characters that cannot be meant,
 // such as the CR of a file that was saved on Windows (base/text/input.h).
 //
-// Errors: Errc::invalid_argument, in one line, for an unknown flag, with the most similar known
-// one; for a missing value; for a flag of etcd's that asks for what this server cannot do.
-// Errc::io: the file cannot be read.
+// Errors: Errc::invalid_argument, in one line, for an unknown flag or a misspelt variable, with the
+// most similar known one; for a missing value; for a flag of etcd's that asks for what this server
+// cannot do; for a guard (is_guard_flag) that the file would turn off. Errc::io: the file cannot be
+// read.
 Result<GivenFlags> gather_flags(const std::vector<std::string>& arguments,
                                 const Environment& environment);
 

@@ -21,7 +21,7 @@
 #include "conclave/api/server_name.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/program_start.h"
-#include "conclave/base/os/resolver.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input_limits.h"
@@ -51,9 +51,7 @@ int complain(const Error& error, ExitStatus status) {
   return status;
 }
 
-// A start that fails logs no notices, but a misspelt variable may be the reason for it.
-int cannot_start(Error error, const Config& config) {
-  for (const std::string& notice : config.misspellings) error.message += " (" + notice + ")";
+int cannot_start(const Error& error) {
   return complain(error, kCannotServe);
 }
 
@@ -181,16 +179,6 @@ std::string peer_urls_of(const Config& config) {
   return joined(config.node.listen_peer_urls, ",");
 }
 
-// Any page that is opened in a browser can send requests to the ports that the browser reaches.
-// --host-whitelist does not stop it from using an address as the name.
-bool is_open_to_web_pages(const front::FrontOptions& front) {
-  const auto is_open = [&front](const Url& url) {
-    return !url.is_local() && !(url.is_tls() && front.tls.require_client_certificate);
-  };
-  return front.access.allows_any_origin() && (std::ranges::any_of(front.listen_urls, is_open) ||
-                                              std::ranges::any_of(front.http_urls, is_open));
-}
-
 // Waits once, for a signal or for `failure_fd`, which may be -1. Returns the name of a signal that
 // ends the program. Looks after the certificates at SIGHUP and at the timeout.
 std::optional<std::string> next_signal(int signal_fd, int failure_fd, int timeout_ms,
@@ -228,11 +216,6 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
   while (true) {
     if (!ready && node.is_ready()) {
       ready = true;
-      if (!node.needs_credentials() && is_open_to_web_pages(config.front)) {
-        log.warn(
-            "authentication is off, so any web page in a browser that reaches this port can read "
-            "and change the store; enable authentication, or name the allowed pages with --cors");
-      }
       manager.tell("READY=1\nSTATUS=serving clients on " + url_list(front.urls()));
       log.info("ready to serve client requests", {{"name", config.node.name},
                                                   {"client_url", url_list(front.urls())},
@@ -258,22 +241,10 @@ std::optional<std::string> wait_for_the_end(Node& node, int signal_fd, FailureMa
   }
 }
 
-std::vector<std::string> own_addresses() {
-  std::vector<std::string> found;
-  const auto all = interface_addresses();
-  if (!all) return found;
-  for (const InterfaceAddress& own : *all) {
-    // kube-proxy keeps the addresses of services, which lead elsewhere, on one that is down.
-    if (!own.is_up) continue;
-    if (const std::string ip = own.address.ip(); !ip.empty()) found.push_back(ip);
-  }
-  return found;
-}
-
 // The flags alone do not say which addresses a wildcard stands for.
 Result<void> check_not_own_store(const std::vector<std::string>& endpoints,
                                  const std::vector<Url>& listeners) {
-  const std::vector<std::string> own = own_addresses();
+  const std::vector<std::string> own = own_ips();
   for (const std::string& endpoint : endpoints) {
     const auto store = client::parse_endpoint(endpoint);
     for (const Url& listener : listeners) {
@@ -291,15 +262,10 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMon
   const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
   if (!apart) return complain(apart.error(), kWrongFlags);
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
-  if (!proxy) return cannot_start(proxy.error(), config);
+  if (!proxy) return cannot_start(proxy.error());
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(config.front, **proxy);
-  if (!front) return cannot_start(front.error(), config);
+  if (!front) return cannot_start(front.error());
   for (const std::string& notice : config.notices) log.warn(notice);
-  if (is_open_to_web_pages(config.front)) {
-    log.warn(
-        "unless the store has authentication on, any web page in a browser that reaches this port "
-        "can read and change it; --cors names the allowed pages");
-  }
   const std::string store = joined(config.proxy->endpoints, ",");
   const std::string urls = url_list((*front)->urls());
   manager.tell("READY=1\nSTATUS=serving clients on " + urls + " from " + store);
@@ -345,8 +311,8 @@ class StartWait {
     return {};
   }
   // Returns the exit status after Node::start() has failed with this error.
-  int give_up(const Error& error, const Config& config) {
-    if (!signal_) return cannot_start(serving_ ? error : serving_.error(), config);
+  int give_up(const Error& error) {
+    if (!signal_) return cannot_start(serving_ ? error : serving_.error());
     manager_.tell("STOPPING=1");
     begin_stopping(*signal_, log_);
     log_.info("stopped");
@@ -375,18 +341,18 @@ void advertise(const std::vector<Url>& listen_urls, NodeOptions& options) {
 
 int serve(Config config, int signal_fd) {
   if (const Result<void> made = make_own_certificates(config); !made) {
-    return cannot_start(made.error(), config);
+    return cannot_start(made.error());
   }
   // gRPC, which connects members, reads this setting only from the environment.
   if (!config.front.tls.cipher_list.empty()) {
     setenv("GRPC_SSL_CIPHER_SUITES", config.front.tls.cipher_list.c_str(), 1);
   }
   Result<std::unique_ptr<Log>> opened = Log::open(config.log);
-  if (!opened) return cannot_start(opened.error(), config);
+  if (!opened) return cannot_start(opened.error());
   Log& log = **opened;
   take_grpc_log(&log);
   RevocationKeeper revocations(config, log);
-  if (Result<void> read = revocations.load(); !read) return cannot_start(read.error(), config);
+  if (Result<void> read = revocations.load(); !read) return cannot_start(read.error());
   CertificateMonitor certificates(config, log);
   certificates.check(std::time(nullptr));
   config.front.hooks =
@@ -403,16 +369,16 @@ int serve(Config config, int signal_fd) {
   std::unique_ptr<Node> node;
   StartWait wait(signal_fd, log, manager, certificates);
   Result<std::unique_ptr<front::Front>> front = front::Front::open(config.front);
-  if (!front) return cannot_start(front.error(), config);
+  if (!front) return cannot_start(front.error());
   if (config.advertises_listen_urls) advertise((*front)->urls(), options);
   options.keeps_waiting = [&](const std::string& why) { return wait.keeps_waiting(why, **front); };
   Result<std::unique_ptr<Node>> started =
       Node::start(std::move(options), [&failure](const Error& error) { failure.post(error); });
-  if (!started) return wait.give_up(started.error(), config);
+  if (!started) return wait.give_up(started.error());
   node = *std::move(started);
   if (Result<void> serving = wait.serve(*node, **front); !serving) {
     node->stop();
-    return cannot_start(serving.error(), config);
+    return cannot_start(serving.error());
   }
 
   // Logged only now, so that a start that fails prints only the reason.

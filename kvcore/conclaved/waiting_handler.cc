@@ -80,6 +80,11 @@ bool WaitingHandler::needs_credentials() const {
   return node == nullptr || node->needs_credentials();
 }
 
+front::Login WaitingHandler::login() const {
+  const front::RequestHandler* node = node_;
+  return node == nullptr ? front::Login::unknown : node->login();
+}
+
 bool WaitingHandler::has_leader() const {
   const front::RequestHandler* node = node_;
   return node != nullptr && node->has_leader();

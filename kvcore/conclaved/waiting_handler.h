@@ -29,6 +29,7 @@ class WaitingHandler final : public front::RequestHandler {
   void collect_metrics(std::function<void(std::string)> done) override;
   std::unique_ptr<front::WatchStream> open_watch(std::shared_ptr<front::WatchSink> sink) override;
   bool needs_credentials() const override;
+  front::Login login() const override;
   bool has_leader() const override;
   bool is_cut_off() const override;
   bool is_learner() const override;

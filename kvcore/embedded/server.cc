@@ -37,7 +37,7 @@ Result<EmbeddedServer> EmbeddedServer::start(EmbeddedOptions options) {
 }
 
 Result<EmbeddedServer> EmbeddedServer::Impl::start(EmbeddedOptions options) {
-  front::FrontOptions front_options;
+  front::FrontOptions front_options{.trusts_network = options.trust_network};
   for (const std::string& text : options.listen_urls) {
     Result<Url> url = parse_client_url(text);
     if (!url) return Error{url.error().code, "listen_urls: " + url.error().message};

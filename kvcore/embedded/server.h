@@ -22,6 +22,9 @@ struct EmbeddedOptions {
   // Zero keeps all.
   std::chrono::seconds history_retention{3600};
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;
+  // While authentication is off, the server serves only this machine. With this option, whoever
+  // reaches `listen_urls` may read and change everything.
+  bool trust_network = false;
 };
 
 // A Conclave server inside your process: for a single node that needs no second daemon, and for

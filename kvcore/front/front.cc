@@ -10,6 +10,7 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/os/acceptor.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/front/connections/connections.h"
 #include "conclave/front/connections/handshakes.h"
@@ -50,7 +51,7 @@ struct Front::Parts {
   };
 
   Result<void> bind(const Url& url, Offer offer, bool also_plain);
-  Service service_for(const PortTraits& port);
+  Service service_for(const Url& url, const PortTraits& port);
   void add(std::unique_ptr<Socket> socket, const Service& service);
   std::vector<Url> urls(std::initializer_list<Offer> offers) const;
 
@@ -66,7 +67,7 @@ struct Front::Parts {
 Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
   Port& port = ports.emplace_back();
   port.traits = {offer, url.is_tls()};
-  port.service = service_for(port.traits);
+  port.service = service_for(url, port.traits);
   if (url.is_tls()) {
     auto context = tls::ServerContext::make(options.tls);
     if (!context) return std::move(context).error();
@@ -75,7 +76,7 @@ Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
         options.tls.on_refused, [this](Cut why) { calls->counts.cut(why); }};
     outcomes.on_too_slow = options.hooks.on_shortage;
     if (also_plain) {
-      port.plain_service = service_for({offer, /*has_tls=*/false});
+      port.plain_service = service_for(url, {offer, /*has_tls=*/false});
       outcomes.on_plain = [this, &port](std::unique_ptr<Socket> socket) {
         add(std::move(socket), *port.plain_service);
       };
@@ -90,7 +91,7 @@ Result<void> Front::Parts::bind(const Url& url, Offer offer, bool also_plain) {
   return {};
 }
 
-Service Front::Parts::service_for(const PortTraits& port) {
+Service Front::Parts::service_for(const Url& url, const PortTraits& port) {
   Service service;
   service.http1.header_bytes_max = options.max_header_bytes;
   service.http2.header_bytes_max = options.max_header_bytes;
@@ -99,6 +100,8 @@ Service Front::Parts::service_for(const PortTraits& port) {
   service.resets_per_second = options.max_resets_per_second;
   service.liveness = {options.ping_interval_min, options.ping_interval, options.ping_timeout};
   service.certificates_name_users = options.certificates_name_users;
+  service.admits_network = options.trusts_network || url.is_local() ||
+                           (port.has_tls && options.tls.require_client_certificate);
   service.extra_connections = port.offer == Offer::pages ? kRoomForMonitoring : 0;
   service.open = [this, port](const Fields& head, const std::string& certificate_name,
                               const std::shared_ptr<Client>& client) {
@@ -111,10 +114,11 @@ Service Front::Parts::service_for(const PortTraits& port) {
 
 // May be called on any thread.
 void Front::Parts::add(std::unique_ptr<Socket> socket, const Service& service) {
-  loop.mailbox()->post(
-      [this, &service, shared = std::make_shared<std::unique_ptr<Socket>>(std::move(socket))] {
-        connections->add(std::move(*shared), service);
-      });
+  const bool needs_login = !service.admits_network && !is_this_machine(peer_ip_of(socket->fd()));
+  loop.mailbox()->post([this, &service, needs_login,
+                        shared = std::make_shared<std::unique_ptr<Socket>>(std::move(socket))] {
+    connections->add(std::move(*shared), service, needs_login);
+  });
 }
 
 std::vector<Url> Front::Parts::urls(std::initializer_list<Offer> offers) const {

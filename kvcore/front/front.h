@@ -24,6 +24,9 @@ struct FrontOptions {
   std::vector<Url> http_urls{};     // without gRPC; listen_urls then serve only gRPC
   std::vector<Url> metrics_urls{};  // only /metrics, /health and similar pages
   WebAccess access{};
+  // Serve other machines even while authentication is off and their port demands no certificate.
+  // Health and metrics are open to them in any case.
+  bool trusts_network = false;
   tls::Files tls{};
   // A client without a token acts as the user whom its certificate names.
   bool certificates_name_users = false;

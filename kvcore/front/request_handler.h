@@ -66,6 +66,9 @@ class SnapshotPieces {
   virtual void next(std::function<void(Piece)> done) = 0;
 };
 
+// Whether the cluster has authentication on. A member that is starting may not know yet.
+enum class Login { unknown, off, on };
+
 // The interface between the node and the fronts that clients talk to. Unary calls are submitted as
 // api::AnyCall, whose list says what each does; watches and snapshots are streams.
 //
@@ -108,8 +111,9 @@ class RequestHandler {
 
   virtual std::unique_ptr<WatchStream> open_watch(std::shared_ptr<WatchSink> sink) = 0;
 
-  // Whether authentication is on. If not, a call needs no credentials.
+  // Whether authentication is on, or may be. If not, a call needs no credentials.
   virtual bool needs_credentials() const { return false; }
+  virtual Login login() const { return Login::off; }
 
   // has_leader(): whether this member knows a leader, or has only just started and looks for its
   // first one. is_cut_off(): whether it has known none for three election timeouts, so that its

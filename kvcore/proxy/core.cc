@@ -69,6 +69,14 @@ bool shows_restore(const api::AnyCall& call, bool writes, std::int64_t revision,
   return (range != nullptr ? !range->request->serializable() : writes) && revision < seen_before;
 }
 
+// A read that costs the store next to nothing, and shows whether it accepts a token.
+std::string trial_read() {
+  etcdserverpb::RangeRequest trial;
+  trial.set_key(std::string(1, '\0'));
+  trial.set_count_only(true);
+  return trial.SerializeAsString();
+}
+
 }  // namespace
 
 // What every call has, so that one function can pass on all of them.
@@ -111,6 +119,7 @@ Core::Core(Executor& executor, std::unique_ptr<client::Endpoints> endpoints,
       upstream_{executor, *endpoints_, dialer_, random_},
       caches_(options.read_age_max, options.secret),
       on_tick_(options.on_tick),
+      on_login_(options.on_login),
       store_(upstream_,
              [this, on_store = options.on_store](bool is_reachable) {
                if (on_store) on_store(is_reachable);
@@ -388,13 +397,10 @@ void Core::choose_token(const std::string& key, const std::string& fresh) {
   const std::optional<std::string> shared = caches_.logins.token_of(key);
   if (!shared || *shared == fresh || !token_clients_.was_used_lately(*shared))
     return end_login(key, {}, fresh);
-  etcdserverpb::RangeRequest trial;
-  trial.set_key(std::string(1, '\0'));
-  trial.set_count_only(true);
   ++calls_;
   token_clients_.get(*shared)->caller.call(
       {.method = api::RangeCall::kPath,
-       .message = trial.SerializeAsString(),
+       .message = trial_read(),
        .deadline = upstream_.executor.now() + kTrialTimeout},
       [this, key, fresh, shared = *shared](const Result<std::string>& reply) {
         const bool is_valid = reply || reply.error().reason == ErrorReason::missing_right;
@@ -471,6 +477,22 @@ void Core::tick() {
   watches_.tick();
   if (on_tick_) on_tick_(watches_.is_cut_off());
   store_.tick();
+  if (on_login_) ask_for_login();
+}
+
+// Tries a read without a user. etcd would write a log entry for each AuthStatus.
+void Core::ask_for_login() {
+  token_clients_.get(nullptr)->caller.call(
+      {.method = api::RangeCall::kPath,
+       .message = trial_read(),
+       .deadline = upstream_.executor.now() + kSendTimeout},
+      [this](const Result<std::string>& reply) {
+        if (reply || reply.error().reason == ErrorReason::authentication_off) {
+          on_login_(false);
+        } else if (reply.error().code == Errc::permission_denied) {
+          on_login_(true);
+        }
+      });
 }
 
 void Core::write_metrics(MetricsText& text) const {

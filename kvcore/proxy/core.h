@@ -33,6 +33,8 @@ struct CoreOptions {
   std::function<void(bool has_store)> on_store{};
   // Called once a second with WatchStreams::is_cut_off().
   std::function<void(bool is_cut_off)> on_tick{};
+  // If set, the core asks the store once a second whether authentication is on.
+  std::function<void(bool is_on)> on_login{};
 };
 
 // Makes all decisions of a proxy. Pure: it runs on an Executor and on channels, and has no thread,
@@ -100,6 +102,7 @@ class Core {
   void open_snapshot(const api::SnapshotRightCall& call, Done done);
   void renew(const api::LeaseKeepAliveCall& call, Done done);
   void tick();
+  void ask_for_login();
   void refuse_waiting_calls();
 
   Random random_;
@@ -114,6 +117,7 @@ class Core {
   std::uint64_t calls_ = 0;     // calls passed on to the store
   std::uint64_t renewals_ = 0;  // renewals passed on to the store
   const std::function<void(bool)> on_tick_;
+  const std::function<void(bool)> on_login_;
   StoreMonitor store_;
   Executor::TimerId tick_timer_ = 0;
   struct Snapshot {

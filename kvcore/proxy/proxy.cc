@@ -45,6 +45,7 @@ struct Proxy::Parts final : WatchStreams::Clients {
   std::atomic<std::size_t> calls{0};
   std::atomic<bool> has_store{true};
   std::atomic<bool> is_cut_off{false};
+  std::atomic<front::Login> login{front::Login::unknown};
   std::atomic<bool> is_stopped{false};
   std::atomic<StreamId> last_stream{0};
 
@@ -135,19 +136,23 @@ Result<std::unique_ptr<Proxy>> Proxy::start(const ProxyOptions& options) {
   if (!channels) return std::move(channels).error();
   parts->channels = *std::move(channels);
   const auto opened = std::make_shared<Reply<Result<void>>>(parts->loop);
-  parts->loop.post([opened, &parts = *parts, endpoints = options.endpoints,
-                    read_age_max = options.read_age_max,
-                    watchers_max = options.watchers_per_stream_max, secret = drawn_secret()] {
-    auto core =
-        Core::open(parts.loop, *parts.channels,
-                   {.endpoints = endpoints,
-                    .seed = std::random_device()(),
-                    .secret = secret,
-                    .read_age_max = read_age_max,
-                    .streams = {.watchers_per_stream_max = watchers_max},
-                    .on_store = [&parts](bool has_store) { parts.has_store = has_store; },
-                    .on_tick = [&parts](bool is_cut_off) { parts.is_cut_off = is_cut_off; }},
-                   parts);
+  parts->loop.post([opened, &parts = *parts, options, secret = drawn_secret()] {
+    std::function<void(bool)> on_login;
+    if (options.follows_login) {
+      on_login = [&parts](bool is_on) {
+        parts.login = is_on ? front::Login::on : front::Login::off;
+      };
+    }
+    auto core = Core::open(parts.loop, *parts.channels,
+                           {.endpoints = options.endpoints,
+                            .seed = std::random_device()(),
+                            .secret = secret,
+                            .read_age_max = options.read_age_max,
+                            .streams = {.watchers_per_stream_max = options.watchers_per_stream_max},
+                            .on_store = [&parts](bool has_store) { parts.has_store = has_store; },
+                            .on_tick = [&parts](bool is_cut_off) { parts.is_cut_off = is_cut_off; },
+                            .on_login = std::move(on_login)},
+                           parts);
     if (core) parts.core = *std::move(core);
     opened->set(core ? Result<void>() : core.error());
   });
@@ -229,6 +234,10 @@ std::unique_ptr<front::WatchStream> Proxy::open_watch(std::shared_ptr<front::Wat
     parts.core->watches().open(id, token);
   });
   return std::make_unique<Stream>(*parts_, id);
+}
+
+front::Login Proxy::login() const {
+  return parts_->login;
 }
 
 bool Proxy::has_leader() const {

@@ -20,6 +20,7 @@ struct ProxyOptions {
   // cache.
   std::chrono::milliseconds read_age_max{std::chrono::seconds(1)};
   std::uint64_t watchers_per_stream_max = 100'000;
+  bool follows_login = false;  // ask the store once a second; otherwise login() stays unknown
 };
 
 // Serves the etcd v3 API by forwarding requests to an upstream Conclave or etcd cluster, called
@@ -57,6 +58,7 @@ class Proxy final : public front::RequestHandler {
   std::unique_ptr<front::WatchStream> open_watch(std::shared_ptr<front::WatchSink> sink) override;
   bool asks_for_room() const override { return false; }
   bool needs_credentials() const override { return true; }
+  front::Login login() const override;
   bool has_leader() const override;
   bool is_cut_off() const override;
 

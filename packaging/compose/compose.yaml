@@ -19,6 +19,8 @@ x-member: &member
     CONCLAVE_DATA_DIR: /var/lib/conclave/data
     CONCLAVE_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
     CONCLAVE_LISTEN_PEER_URLS: http://0.0.0.0:2380
+    # Every container on this network may read and change everything.
+    CONCLAVE_TRUST_NETWORK: "true"
   # /readyz passes when the member has its vote, so that the next member may stop. The image has no curl.
   healthcheck:
     test:

@@ -67,8 +67,9 @@ std::string NamespaceNetwork::host(std::size_t member) const {
 }
 
 std::vector<std::string> NamespaceNetwork::command_prefix(std::size_t member) const {
-  return {"/usr/bin/env", "nsenter", "--net", "--target",
-          std::to_string(holders_.at(member)->pid())};
+  return {"/usr/bin/env", "CONCLAVE_TRUST_NETWORK=true",
+          "nsenter",      "--net",
+          "--target",     std::to_string(holders_.at(member)->pid())};
 }
 
 void NamespaceNetwork::cut(std::size_t from, const std::vector<std::size_t>& to) {

@@ -28,6 +28,8 @@ class HealthCall final : public GrpcCall {
  private:
   using Response = grpc::health::v1::HealthCheckResponse;
 
+  bool is_public() const override { return true; }
+
   void on_message(std::string_view message) override {
     if (std::exchange(is_asked_, true)) return;
     grpc::health::v1::HealthCheckRequest request;

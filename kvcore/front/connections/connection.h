@@ -34,6 +34,7 @@ struct Service {
       open;
   // Whether the common name in a client's certificate is its user name.
   bool certificates_name_users = false;
+  bool admits_network = false;          // other machines need no login
   std::uint64_t extra_connections = 0;  // by which this port may exceed the front's limit
 };
 
@@ -53,6 +54,7 @@ class Connection final : public Pollable,
   void on_ready(std::uint32_t events) override;
   void flush() override;
 
+  void demand_login() { client_->needs_login = true; }
   // Ends the connection if its client is gone or too slow. Call it twice a second.
   void look_after();
   // Asks the client to send new requests to another member; those that still come are served.

@@ -69,12 +69,13 @@ bool Connections::evict(Choice choose) {
   return !chosen.empty();
 }
 
-void Connections::add(std::unique_ptr<Socket> socket, const Service& service) {
+void Connections::add(std::unique_ptr<Socket> socket, const Service& service, bool needs_login) {
   const std::uint64_t open = calls_->counts.open();
   if (open >= open_max_ && open - open_max_ >= service.extra_connections) return turn_away();
   const int fd = socket->fd();
   auto connection = std::make_unique<Connection>(loop_, std::move(socket), service, calls_->counts,
                                                  cut_log_, calls_->budget);
+  if (needs_login) connection->demand_login();
   open_.push_back(*connection);
   loop_.watch(fd, std::move(connection));
 }

@@ -26,7 +26,7 @@ class Connections {
 
   // Begins the regular checks of calls and connections.
   void start();
-  void add(std::unique_ptr<Socket> socket, const Service& service);
+  void add(std::unique_ptr<Socket> socket, const Service& service, bool needs_login);
 
   struct Closed {
     std::function<void()> to_clients;  // called after clients moved; new calls are refused

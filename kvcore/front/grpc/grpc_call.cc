@@ -20,6 +20,12 @@ constexpr HeaderField kContentType{"content-type", "application/grpc"};
 // Decoding a message of this size takes 64 KiB at most, whatever is in it.
 constexpr std::size_t kShortMessageBytes = 1024;
 
+// Clients go by the last words, which are etcd's: they show this text, and ask for no password.
+constexpr const char* kOnlyThisMachine =
+    "this server serves only its own machine. To let others in, run `conclave auth enable` there, "
+    "demand certificates with --trusted-ca-file, or start conclaved with --trust-network. At "
+    "present, authentication is not enabled";
+
 OpenCall::Terms terms_of(const Fields& head, Time now, bool is_endless) {
   OpenCall::Terms terms{.is_endless = is_endless, .wants_leader = head.find("hasleader") == "true"};
   if (const auto timeout = parse_timeout(head.find("grpc-timeout"))) {
@@ -125,7 +131,18 @@ void GrpcCall::on_begin() {
   ++counts_->started;
   if (const auto refusal = calls_->enter(*this)) return end(status_of(*refusal));
   if (client_->share.retains_too_much()) return end(too_much_retained());
-  on_open();
+  if (!turns_away()) on_open();
+}
+
+// Ends the call unless its client is let in. Authentication can be turned off while a call is open,
+// so each request and each message of a stream is checked too.
+bool GrpcCall::turns_away() {
+  if (!client_->needs_login || is_public()) return false;
+  const Login login = calls_->handler.login();
+  if (login == Login::on) return false;
+  end(login == Login::off ? GrpcStatus{api::StatusCode::permission_denied, kOnlyThisMachine}
+                          : status_of(api::Refusal::no_leader));
+  return true;
 }
 
 void GrpcCall::on_body(std::string_view bytes) {
@@ -237,7 +254,7 @@ std::optional<GrpcStatus> GrpcCall::read_request(std::string_view message,
 void GrpcCall::take_messages() {
   while (!is_ended_ && !is_held_back_ && deframer_.has_rest() && may_take_next()) {
     const auto message = deframer_.next();
-    if (!message) break;
+    if (!message || turns_away()) break;
     ++counts_->received;
     counts_->received_bytes += message->bytes.size();
     is_long_request_ = message->is_compressed || message->bytes.size() >= kLongRequestBytes;
@@ -251,7 +268,7 @@ void GrpcCall::take_messages() {
   if (!is_complete_) return;
   if (deframer_.has_rest()) {
     end({api::StatusCode::internal, "grpc: the request ends within a message"});
-  } else {
+  } else if (terms().is_endless || !turns_away()) {
     on_last_message();
   }
 }
@@ -274,7 +291,7 @@ void GrpcCall::take_compressed(std::string_view message) {
 }
 
 void GrpcCall::reply(std::string frame) {
-  if (is_ended_) return;
+  if (is_ended_ || (terms().is_endless && turns_away())) return;
   ++counts_->sent;
   counts_->sent_bytes += frame.size() - kFrameHeadBytes;
   if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
@@ -282,7 +299,7 @@ void GrpcCall::reply(std::string frame) {
 }
 
 void GrpcCall::reply(std::string frame_and_part, std::shared_ptr<const std::string> rest) {
-  if (is_ended_) return;
+  if (is_ended_ || (terms().is_endless && turns_away())) return;
   ++counts_->sent;
   counts_->sent_bytes += frame_and_part.size() + (rest ? rest->size() : 0) - kFrameHeadBytes;
   if (!std::exchange(has_replied_, true)) respond({kStatus, kContentType});
@@ -290,8 +307,8 @@ void GrpcCall::reply(std::string frame_and_part, std::shared_ptr<const std::stri
 }
 
 void GrpcCall::reply(std::vector<std::string> pieces) {
-  if (is_ended_) return;
   reply(std::move(pieces.front()));
+  if (is_ended_) return;
   for (std::size_t i = 1; i < pieces.size(); ++i) {
     counts_->sent_bytes += pieces[i].size();
     send(std::move(pieces[i]));

@@ -74,6 +74,9 @@ class GrpcCall : public Exchange,
   // The call has ended for its client, answered or not.
   virtual void on_over() {}
 
+  // Whether even a client that is not let in gets an answer.
+  virtual bool is_public() const { return false; }
+
   // See admit_response().
   virtual void on_response_admitted() {}
 
@@ -122,6 +125,7 @@ class GrpcCall : public Exchange,
 
   void on_admitted(Resource resource) final;
 
+  bool turns_away();
   void count(api::StatusCode code);
   void go_on();
   bool may_take_next();

@@ -8,8 +8,8 @@ namespace conclave::front {
 
 // Which requests that a browser can send are served. "*" stands for all.
 struct WebAccess {
-  bool has_api = true;                    // the API in JSON; else there are only pages
-  std::vector<std::string> origins{"*"};  // web sites whose pages may send requests
+  bool has_api = true;                 // the API in JSON; else there are only pages
+  std::vector<std::string> origins{};  // web sites whose pages may send requests
   // The host names that requests may use, as a defence against DNS rebinding. The server skips this
   // check over TLS, where the certificate prevents the attack.
   std::vector<std::string> hosts{"*"};

@@ -68,6 +68,7 @@ struct Client {
   BudgetShare share;
   ResponseWindow window;
   std::array<Waiters, 3> waiters;  // by Resource
+  bool needs_login = false;        // it is served only while authentication is on
   bool is_queued = false;          // in Admission
   int translations = 0;            // of JSON, on other threads
   std::atomic<int> pages{0};       // requests for pages that are not over

@@ -97,10 +97,13 @@ void HealthPage::on_end() {
 
 void HealthPage::check_next() {
   while (failures_.size() < checks_.size()) {
+    // /health names only the first failure, and a further check may take seconds.
+    if (path_ == "/health" && !failures_.empty() && !failures_.back().empty()) break;
     const Check check = checks_[failures_.size()];
     if (check == Check::serializable_read) return read(true);
-    if (check == Check::linearizable_read && api::stall_in(status_).empty()) return read(false);
-    failures_.push_back(failure_of(check));
+    std::string failure = failure_of(check);
+    if (check == Check::linearizable_read && failure.empty()) return read(false);
+    failures_.push_back(std::move(failure));
   }
   path_ == "/health" ? answer_health() : answer_probe();
 }
@@ -142,7 +145,8 @@ std::string HealthPage::failure_of(Check check) const {
     case Check::non_learner:
       return status_.islearner() ? "not supported for learner" : "";
     case Check::linearizable_read:
-      return std::string(api::stall_in(status_));
+      if (const auto stall = api::stall_in(status_); !stall.empty()) return std::string(stall);
+      return calls_->handler.has_leader() ? "" : "RANGE ERROR:etcdserver: no leader";
     case Check::cluster_joined:
       return calls_->handler.why_not_joined();
     default:

@@ -20,7 +20,7 @@ class OnStore(Rig):
         self.shell(f"conclave setup cluster a={self.url.removeprefix('https://')} && conclave setup install conclave-ca/a.bundle --root a")
         self.start(self.program, "--listen-client-urls", self.url, "--advertise-client-urls", self.url, "--bcrypt-cost", 4,
                    "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--client-cert-auth", "--trusted-ca-file", "conclave-ca/ca.pem",
-                   "--cert-file", "a/etc/conclave/member.pem", "--key-file", "a/etc/conclave/member.key")
+                   "--cert-file", "a/etc/conclave/member.pem", "--key-file", "a/etc/conclave/member.key", "--cors", "https://other.example")
         self.shell("conclave setup client app --for 'lock deploy' --command-timeout 60s")
 
     def shell(self, line: str, status: int = 0) -> subprocess.CompletedProcess[str]:
@@ -118,7 +118,7 @@ class OnConclaved(OnStore):
         port = self.port()
         url = f"http://127.0.0.1:{port}"
         self.start(self.program, "--proxy", self.url, "--listen-client-urls", url, "--proxy-trusted-ca-file", "conclave-ca/ca.pem",
-                   "--proxy-cert-file", "proxy.pem", "--proxy-key-file", "proxy.key")
+                   "--proxy-cert-file", "proxy.pem", "--proxy-key-file", "proxy.key", "--cors", "https://other.example")
         self.until("a proxy", lambda: get(port, "/health")[0] == 200)
         self.check_json(url)
         line = f"echo new | conclave --endpoints {url} --user ann:secret user passwd %s --interactive=false"

@@ -41,7 +41,7 @@ class Cloud(Rig):
 
     def on(self, machine: int, *words: object, output: str | None = None) -> Process:
         return self.start(shutil.which("nsenter"), "-t", self.pids[machine], "-U", "-n", "-m", "-u", "--preserve-credentials",
-                          f"--wd={self.folder}", "env", f"PATH={os.environ['PATH']}:/usr/sbin", *words, output=output)
+                          f"--wd={self.folder}", "env", f"PATH={os.environ['PATH']}:/usr/sbin", "CONCLAVE_TRUST_NETWORK=true", *words, output=output)
 
     def shell(self, machine: int, line: str) -> None:
         self.assertEqual(self.on(machine, "sh", "-ec", line).wait(), 0, self.recent())

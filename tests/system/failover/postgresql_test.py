@@ -49,7 +49,7 @@ class Cluster(Rig):
         if not self.store_program.exists():
             self.skipTest(f"there is no {self.store_program}: see scripts/setup.sh")
         self.store = self.start(
-            *self.hub, self.store_program, "--data-dir", "store", "--listen-peer-urls", self.peer,
+            *self.hub, "env", "CONCLAVE_TRUST_NETWORK=true", self.store_program, "--data-dir", "store", "--listen-peer-urls", self.peer,
             "--initial-advertise-peer-urls", self.peer, "--initial-cluster", f"default={self.peer}",
             "--listen-client-urls", f"http://{self.endpoints}", "--advertise-client-urls", f"http://{self.endpoints}")
         self.until("a store", lambda: self.conclave("get", "x").wait() == 0)

@@ -61,7 +61,7 @@ class Machines(Rig):
 class VirtualIp(Machines):
     def test_the_address_follows_the_leader(self) -> None:
         hub, endpoint = self.network.hub, f"{self.network.hub.address}:2379"
-        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--listen-client-urls", f"http://{endpoint}")
+        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--trust-network", "--listen-client-urls", f"http://{endpoint}")
         for host in self.network.hosts:
             candidate = self.start(*host.enter, BIN / "conclave", "--endpoints", endpoint, "elect", "web", ADDRESS, "--stay",
                                    "--ttl", 8, "--check-timeout", "10s", "--hooks", HOOKS / "virtual-ip")
@@ -188,7 +188,7 @@ class WithRedis(Machines):
         hub, endpoint = self.network.hub, f"{self.network.hub.address}:2379"
         self.enterContext(mock.patch.dict(os.environ, VIRTUAL_IP=ADDRESS, REDIS_NOTES=str(self.folder), CONCLAVE_ENDPOINTS=endpoint,
                                           PATH=f"{PEERS}:{os.environ['PATH']}"))
-        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--listen-client-urls", f"http://{endpoint}")
+        self.start(*hub.enter, BIN / "conclaved", "--data-dir", "store", "--trust-network", "--listen-client-urls", f"http://{endpoint}")
         for host in self.network.hosts:
             self.start(*host.enter, PEERS / "redis-server", "--replicaof", "127.0.0.1", 0, "--protected-mode", "no", "--save", "",
                        "--dbfilename", f"{host.address}.rdb", "--repl-diskless-sync-delay", 0)

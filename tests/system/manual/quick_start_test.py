@@ -49,7 +49,7 @@ class QuickStart(unittest.TestCase):
         self.assertTrue(has_printed([waiting], output), output)
         turns = [line for line in shown if line != waiting]
         self.assertEqual([line for line in output.splitlines() if line in turns], turns, output)
-        self.assertIn("authentication is off", output)
+        self.assertNotIn("WARN", output.upper())
 
         [(stop, directory)] = re.findall(r"run `(kill [^`]+)`, and delete the directory `([^`]+)`", section)
         self.output_of(f"{stop} && wait")

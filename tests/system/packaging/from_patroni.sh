@@ -21,7 +21,7 @@ starts_as_primary() { on "$1" "cat /var/log/postgresql/* | grep -c 'ready to acc
 
 boot 1 store
 on 1 'systemctl stop postgresql; dpkg -i conclave/conclave{,d}_*.deb > /dev/null
-  sed -i "s/127.0.0.1/10.0.0.1/" /etc/default/conclaved; systemctl restart conclaved'
+  sed -i "s/127.0.0.1/10.0.0.1/" /etc/default/conclaved; echo CONCLAVE_TRUST_NETWORK=true >> /etc/default/conclaved; systemctl restart conclaved'
 for machine in 7 8 9; do
   boot $machine "db-$machine"
   on $machine "dpkg -i conclave/conclave_*.deb > /dev/null; pg_dropcluster --stop $version main

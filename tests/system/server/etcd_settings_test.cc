@@ -106,6 +106,7 @@ TEST_F(EtcdSettings, ACommandLineForContainers) {
              "new",
              "--log-level",
              "info",
+             "--trust-network",
              "--logger",
              "zap",
              "--log-outputs",

@@ -248,7 +248,14 @@ TEST_F(HttpTest, BothVersionsOfHttpHaveTheSame) {
   EXPECT_TRUE(json::parse(range).contains("header"));
 }
 
-TEST_F(HttpTest, ABrowserMayAsk) {
+TEST_F(HttpTest, ABrowserMayAskOnlyIfTheOperatorAllowsIt) {
+  ask("/v3/kv/range", {"-X", "OPTIONS", "-H", "Origin: http://page"});
+  EXPECT_EQ(status_, "403");
+  ASSERT_EQ(stop_server(), 0);
+  std::vector<std::string> words = command(data_dir());
+  words.emplace_back("--cors=*");
+  server_ = std::make_unique<Process>(std::move(words), log_path());
+  ASSERT_TRUE(wait_until([this] { return answers(); }));
   const std::string answer =
       curl({"-i", "-X", "OPTIONS", "-H", "Origin: http://page"}, "/v3/kv/range");
   EXPECT_TRUE(answer.starts_with("HTTP/1.1 200 OK\r\n"));

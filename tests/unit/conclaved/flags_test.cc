@@ -113,6 +113,7 @@ TEST(Flags, EachFlagSetsItsOption) {
                              "--initial-advertise-peer-urls",
                              "http://m1.example:2380",
                              "--listen-peer-urls=http://0.0.0.0:2380",
+                             "--trust-network",
                              "--initial-cluster",
                              "m1=http://m1.example:2380",
                              "--initial-cluster-token=t",
@@ -226,7 +227,7 @@ struct Wrong {
 TEST(Flags, OfTheClientPort) {
   const Config plain = config({});
   EXPECT_TRUE(plain.front.http_urls.empty());
-  EXPECT_EQ(plain.front.access.origins, std::vector<std::string>{"*"});
+  EXPECT_EQ(plain.front.access.origins, std::vector<std::string>{"none"});
   const Config set = config(
       {"--listen-client-http-urls=http://127.0.0.1:1", "--cors=http://a, http://b",
        "--listen-metrics-urls=http://127.0.0.1:2,http://127.0.0.1:3", "--host-whitelist=store",
@@ -376,10 +377,11 @@ INSTANTIATE_TEST_SUITE_P(
               "cluster and this one"}));
 
 TEST(Flags, AClusterOfThreeIsRead) {
-  const Config three = config({"--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380",
-                               "--listen-peer-urls=http://10.0.0.2:2380", "--pre-vote=false",
-                               "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,"
-                               "c=http://10.0.0.3:2380,c=http://10.0.0.4:2380"});
+  const Config three =
+      config({"--name=b", "--initial-advertise-peer-urls=http://10.0.0.2:2380",
+              "--listen-peer-urls=http://10.0.0.2:2380", "--pre-vote=false", "--trust-network",
+              "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,"
+              "c=http://10.0.0.3:2380,c=http://10.0.0.4:2380"});
   ASSERT_EQ(three.node.initial_cluster.size(), 3U);
   EXPECT_EQ(three.node.initial_cluster[2].name, "c");
   EXPECT_EQ(three.node.initial_cluster[2].peer_urls.size(), 2U);
@@ -418,13 +420,44 @@ TEST(Flags, AShortProgressIntervalIsTakenAsEtcdTakesIt) {
   EXPECT_EQ(interval("0s"), std::chrono::minutes(10));
 }
 
-TEST(Flags, CertificatesWithoutHttpsAreNoted) {
-  const Config plain = config({"--cert-file=c", "--client-cert-auth"});
-  EXPECT_EQ(plain.notices, (std::vector<std::string>{
-                               "--cert-file is of no use: no URL in --listen-client-urls is https",
-                               "--client-cert-auth is of no use: no URL in --listen-client-urls is "
-                               "https"}));
-  EXPECT_EQ(config({"--peer-client-cert-auth"}).notices.size(), 1U);
+TEST(Flags, ACertificateWithoutHttpsIsNoted) {
+  EXPECT_EQ(config({"--cert-file=c"}).notices,
+            std::vector<std::string>{
+                "--cert-file is of no use: no URL in --listen-client-urls is https"});
+}
+
+TEST(Flags, AGuardWithoutEffectIsRefused) {
+  for (const std::string flag :
+       {"--client-cert-auth=true", "--trusted-ca-file=ca", "--client-crl-file=r",
+        "--client-cert-allowed-cn=a", "--client-cert-allowed-hostname=h"}) {
+    EXPECT_EQ(refusal({flag}),
+              flag + ": keeps nobody out, because no URL in --listen-client-urls is https");
+  }
+  for (const std::string flag :
+       {"--peer-client-cert-auth=true", "--peer-trusted-ca-file=ca", "--peer-crl-file=r",
+        "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=h"}) {
+    EXPECT_EQ(refusal({flag, "--trust-network"}),
+              flag + ": keeps nobody out, because no URL in --listen-peer-urls is https");
+  }
+  EXPECT_EQ(refusal({"--client-cert-auth=false", "--trusted-ca-file="}), "accepted");
+  EXPECT_EQ(refusal({"--listen-client-urls=http://127.0.0.1:1,https://10.0.0.1:1", "--auto-tls",
+                     "--trusted-ca-file=ca"}),
+            "accepted");
+}
+
+TEST(Flags, APeerPortOnTheNetworkNeedsACaOrTrust) {
+  for (const std::string urls : {"http://0.0.0.0:1", "http://[::]:1", "https://10.0.0.1:1",
+                                 "http://127.0.0.1:1,http://10.0.0.1:1"}) {
+    const std::vector<std::string> flags{"--listen-peer-urls=" + urls, "--peer-auto-tls"};
+    EXPECT_NE(refusal(flags).find("--trust-network"), std::string::npos) << urls;
+    EXPECT_EQ(refusal(flags, {{"CONCLAVE_TRUST_NETWORK", "true"}}), "accepted") << urls;
+  }
+  const auto with_ca = [](const std::string& urls) {
+    return refusal({"--listen-peer-urls=" + urls, "--peer-cert-file=c", "--peer-key-file=k",
+                    "--peer-trusted-ca-file=ca"});
+  };
+  EXPECT_EQ(with_ca("https://0.0.0.0:1,http://[::1]:2,http://localhost:3"), "accepted");
+  EXPECT_NE(with_ca("https://10.0.0.1:1,http://10.0.0.1:2"), "accepted");
 }
 
 TEST(Flags, DataChecksHaveTheFlagNamesOfEachEtcdVersion) {

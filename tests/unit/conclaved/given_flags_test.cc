@@ -165,14 +165,22 @@ TEST(GivenFlags, UnsupportedSecurityFlagsAreNotIgnored) {
 }
 
 TEST(GivenFlags, AVariableWithoutAFlagIsLogged) {
-  const GivenFlags given = gather({}, {{"ETCD_PORT", "tcp://10.0.0.1:2379"},
-                                       {"CONCLAVE_DATADIR", "/d"},
-                                       {"CONCLAVE_ENDPOINTS", "the command's"}});
+  const GivenFlags given =
+      gather({}, {{"ETCD_PORT", "tcp://10.0.0.1:2379"}, {"CONCLAVE_ENDPOINTS", "the command's"}});
   EXPECT_EQ(given.notices,
-            (std::vector<std::string>{
-                "ignored: ETCD_PORT is no flag of conclaved or etcd",
-                "ignored: CONCLAVE_DATADIR is no flag of conclaved or etcd; did you mean "
-                "--data-dir?"}));
+            std::vector<std::string>{"ignored: ETCD_PORT is no flag of conclaved or etcd"});
+}
+
+TEST(GivenFlags, AMisspeltVariableIsRefused) {
+  for (const char* name : {"CONCLAVE_DATADIR", "CONCLAVE_CLIENT_CERT_AUHT", "ETCD_DATADIR",
+                           "ETCD_TRUST_CA_FILE", "CONCLAVE_TRUSTED_NETWORK"}) {
+    EXPECT_FALSE(gather_flags({}, {{name, "true"}})) << name;
+  }
+  for (const char* name :
+       {"CONCLAVE_PORT", "CONCLAVE_SERVICE_HOST", "CONCLAVE_CERT", "CONCLAVE_CACERT",
+        "ETCD_DISCOVERY_PORT", "ETCD_CONF_FILE", "ETCD_LOG_OUTPUT", "ETCD_INITIAL_CLUSTER_SIZE"}) {
+    EXPECT_TRUE(gather_flags({}, {{name, "true"}})) << name;
+  }
 }
 
 class ConfigFile : public ::testing::Test {
@@ -284,6 +292,23 @@ TEST_F(ConfigFile, CountsAlone) {
             std::vector<std::string>{"only what is set in " + path +
                                      " counts, as with etcd; ignored: --data-dir, --name, "
                                      "ETCD_MAX_TXN_OPS"});
+}
+
+TEST_F(ConfigFile, TurnsNoGuardOffInSilence) {
+  const auto is_accepted = [this](const std::string& content, const char* value) {
+    return gather_flags({"--config-file", write(content)}, {{"ETCD_CLIENT_CERT_AUTH", value}})
+        .has_value();
+  };
+  EXPECT_FALSE(is_accepted("name: a\n", "true"));
+  EXPECT_FALSE(is_accepted("client-transport-security: {client-cert-auth: no}\n", "true"));
+  EXPECT_TRUE(is_accepted("client-transport-security: {client-cert-auth: yes}\n", "true"));
+  EXPECT_TRUE(is_accepted("name: a\n", "false"));
+  EXPECT_FALSE(gather_flags({"--config-file", write("name: a\n"), "--trusted-ca-file=ca"}, {}));
+}
+
+TEST_F(ConfigFile, CanTrustTheNetwork) {
+  EXPECT_EQ(text(gather({"--config-file", write("trust-network: yes\n")}), "trust-network"),
+            "true");
 }
 
 TEST_F(ConfigFile, GetsNoDefaultOfAnImage) {

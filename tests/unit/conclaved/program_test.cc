@@ -171,13 +171,13 @@ TEST(Program, ANodeThatCannotStartIsOneLineAndStatus1) {
   EXPECT_EQ(program.exit_status(), 1);
 }
 
-TEST(Program, AStartThatFailsNamesAMisspeltVariable) {
+TEST(Program, AMisspeltVariableIsOneLineAndStatus2) {
   Program program({"--data-dir=locked", "--listen-client-urls=http://127.0.0.1:0"},
                   "CONCLAVE_DATADIR=mine");
   EXPECT_EQ(program.read_all(),
-            "conclaved: locked: another process has it open (ignored: CONCLAVE_DATADIR is no flag "
-            "of conclaved or etcd; did you mean --data-dir?)\n");
-  EXPECT_EQ(program.exit_status(), 1);
+            "conclaved: CONCLAVE_DATADIR is no flag of conclaved or etcd; did you mean "
+            "--data-dir?\n");
+  EXPECT_EQ(program.exit_status(), 2);
 }
 
 TEST(Program, ALogThatCannotBeOpenedIsOneLineAndStatus1) {
