@@ -16,3 +16,6 @@ conclave_python_test(server_data_owner processes data_owner_test)
 conclave_python_test(server_revocation processes revocation_test.OneMember revocation_test.ThreeMembers)
 conclave_python_test(server_root processes root_server_test)
 conclave_python_test(server_forced_holder processes forced_holder_test)
+conclave_python_test(server_access processes access_test)
+set_property(TEST server_access APPEND PROPERTY ENVIRONMENT_MODIFICATION
+             PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/failover)

@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/console/acting/action.h"
 #include "conclave/console/acting/carry_out.h"
 #include "conclave/console/reading/left_drains.h"

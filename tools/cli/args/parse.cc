@@ -4,6 +4,7 @@
 #include <array>
 #include <cctype>
 #include <exception>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -650,7 +651,13 @@ class Parser {
   }
 
   Result<void> read_environment() {
-    for (const Flag& flag : global_flags()) {
+    std::vector<Flag> flags(global_flags().begin(), global_flags().end());
+    // This flag of a verb shares its variable with conclaved.
+    if (arguments_.verb != nullptr) {
+      std::ranges::copy_if(arguments_.verb->flags, std::back_inserter(flags),
+                           [](const Flag& flag) { return flag.name == "trust-network"; });
+    }
+    for (const Flag& flag : flags) {
       if (arguments_.has(flag)) continue;
       const std::string variable = variable_of(flag);
       const auto text = environment_(variable);

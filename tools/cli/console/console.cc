@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
@@ -17,6 +18,7 @@ namespace {
 
 constexpr BooleanFlag kReadOnlyFlag{"read-only"};
 constexpr BooleanFlag kAllowActionsFlag{"allow-actions"};
+constexpr BooleanFlag kTrustNetworkFlag{"trust-network"};
 constexpr ListFlag kOriginFlag{"origin"};
 constexpr TextFlag kTitleFlag{"title"};
 constexpr TextFlag kColorFlag{"color"};
@@ -48,10 +50,12 @@ std::string console_command_line(const std::string& connection,
 }
 
 Result<console::AccessRules> console_access(const Arguments& arguments, const std::string& host) {
-  console::AccessRules rules{.hosts = {host},
-                             .listens_on_loopback = console::is_loopback(host),
-                             .read_only = arguments.get(kReadOnlyFlag),
-                             .allows_anonymous = arguments.get(kAllowActionsFlag)};
+  console::AccessRules rules{
+      .hosts = {host},
+      .listens_on_loopback = is_loopback(host),
+      .admits_network = arguments.get(kTrustNetworkFlag) || arguments.has(kTrustedCaFileFlag),
+      .read_only = arguments.get(kReadOnlyFlag),
+      .allows_anonymous = arguments.get(kAllowActionsFlag)};
   if (!rules.listens_on_loopback) rules.hosts.push_back(HolderInfo::of_this_process("").host);
   for (const std::string& given : arguments.list(kOriginFlag)) {
     Result<std::string> origin = console::normal_origin(given);
@@ -148,6 +152,8 @@ constexpr Flag kConsoleFlags[] = {
     listen_row("127.0.0.1:2390"),
     {kReadOnlyFlag,
      {.help = "let visitors look, but not change anything", .excludes = "allow-actions"}},
+    {kTrustNetworkFlag,
+     {.help = "let other machines look without a login; also CONCLAVE_TRUST_NETWORK=true"}},
     {kAllowActionsFlag,
      {.help = "let visitors act without a login, even if --listen is not a loopback address"}},
     {kOriginFlag,
@@ -177,8 +183,9 @@ constexpr std::string_view kConsoleDetails =
     "\n"
     "If the cluster has authentication enabled, visitors log in as its users and have those "
     "users' rights. Each visitor needs a password, even if the console has a certificate. Without "
-    "authentication, visitors need no login, but can act only if --listen is a loopback address "
-    "or you give --allow-actions.\n"
+    "authentication, the console serves only its own machine, unless you give --trust-network or "
+    "--trusted-ca-file. Visitors can then act only if --listen is a loopback address or you give "
+    "--allow-actions.\n"
     "\n"
     "If the console connects with a client certificate (--cert), visitors without a login see "
     "only Conclave's own keys and the prefixes in --show-keys.\n"

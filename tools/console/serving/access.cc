@@ -45,11 +45,6 @@ Result<std::string> normal_origin(std::string_view url) {
   return (is_tls ? "https://" : "http://") + std::string(authority);
 }
 
-bool is_loopback(const std::string& host) {
-  return host == "localhost" || normalized_host(host) == "::1" ||
-         (host.starts_with("127.") && is_bindable_host(host));
-}
-
 std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
                                                  const http::Request& request) {
   const std::string authority = lower_cased(request.header("host").value_or(""));
@@ -82,7 +77,7 @@ std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
 std::string action_refusal(const AccessRules& rules, bool is_logged_in) {
   if (rules.read_only) return "this console was started with --read-only";
   if (is_logged_in || rules.listens_on_loopback || rules.allows_anonymous) return {};
-  return "this console is open to the network without a login; see --allow-actions";
+  return "this console does not listen on loopback, so actions need a login or --allow-actions";
 }
 
 http::Response with_protections(http::Response response) {

@@ -17,13 +17,13 @@ struct AccessRules {
   // Where browsers find the console behind a proxy, from normal_origin().
   std::vector<std::string> origins{};
   bool listens_on_loopback = true;
+  bool admits_network = false;  // other machines may look without a login
   bool read_only = false;
   bool allows_anonymous = false;  // to act without a login on another address than loopback
 };
 
 // "https://ops.example" from any URL there. Errors: invalid_argument.
 Result<std::string> normal_origin(std::string_view url);
-bool is_loopback(const std::string& host);
 
 // Why the request is refused: another site's page has sent it, or it is for a name that another
 // site may have pointed at this address.

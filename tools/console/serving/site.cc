@@ -11,6 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/metrics.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
@@ -37,6 +38,10 @@ constexpr std::chrono::seconds kLongPoll(5);
 constexpr std::size_t kRenderedMax = 32;
 constexpr const char* kRevocationsUnknown =
     "nothing is shown until a member has told the console which certificates are revoked";
+constexpr const char* kOnlyThisMachine =
+    "this console serves only its own machine, because the cluster has no login. To let other "
+    "machines in, run `conclave auth enable`, demand certificates with --trusted-ca-file, or start "
+    "the console with --trust-network";
 
 // Not a cookie: a browser would send that to every port of the host, and by itself.
 std::string_view token_in(const http::Request& request) {
@@ -308,12 +313,16 @@ class Site {
     if (auto refusal = cross_site_refusal(options_.access, request)) {
       return send_protected(reply, *std::move(refusal));
     }
+    const bool is_stranger = !options_.access.admits_network && !is_this_machine(request.peer_ip);
+    if (is_stranger && !is("GET", "/metrics") && lacks_login()) {
+      return send_protected(reply, http::text_response(403, kOnlyThisMachine));
+    }
     if (is("GET", "/")) return send_protected(reply, file_answer("index.html"));
     if (is("GET", "") && folder.ends_with("/assets/"))
       return send_protected(reply, file_answer(file));
     if (!admits_visitors_) return serve_outage(request, reply);
     if (is("GET", "/metrics")) return serve_metrics(request, reply);
-    if (is("GET", "/api/page")) return serve_page(request, reply);
+    if (is("GET", "/api/page")) return serve_page(request, reply, is_stranger);
     if (is("POST", "/api/login")) return serve_login(request, reply);
     if (is("POST", "/api/logout")) {
       logins_.close_session(token_in(request));
@@ -325,7 +334,7 @@ class Site {
         !is("POST", "/api/act")) {
       return send_protected(reply, http::text_response(404, "the console's address ends in /"));
     }
-    const ViewerPointer viewer = viewer_of(token_in(request));
+    const ViewerPointer viewer = viewer_of(token_in(request), is_stranger);
     if (!viewer) return send_protected(reply, login_request());
     if (file == "key") return serve_key(viewer, request, reply);
     if (file == "task") return serve_task(viewer, request, reply);
@@ -351,6 +360,7 @@ class Site {
   };
   struct Waiter {
     std::string token;
+    bool is_stranger;
     PageQuery query;
     std::string tag;
     http::Reply reply;
@@ -376,10 +386,15 @@ class Site {
     return std::make_shared<Viewer>(*std::move(client), std::move(source));
   }
 
-  // Null: the visitor has to log in.
-  ViewerPointer viewer_of(std::string_view token) {
+  // Whether authentication is known to be off: only then does the anonymous viewer read anything.
+  bool lacks_login() const {
+    return anonymous_->informer.with_model([](const Model& model) { return model.is_loaded; });
+  }
+
+  // Null: the visitor has to log in. A stranger is a visitor whom only a login lets in.
+  ViewerPointer viewer_of(std::string_view token, bool is_stranger) {
     if (ViewerPointer viewer = logins_.by_token(token, BootClock::now())) return viewer;
-    return anonymous_->needs_login() ? nullptr : anonymous_;
+    return is_stranger || anonymous_->needs_login() ? nullptr : anonymous_;
   }
 
   // Calls `then` on the server's thread. `is_scrape`: a password that is in use is not sent to the
@@ -424,10 +439,10 @@ class Site {
     send_protected(reply, std::move(response));
   }
 
-  void serve_page(const http::Request& request, const http::Reply& reply) {
+  void serve_page(const http::Request& request, const http::Reply& reply, bool is_stranger) {
     std::optional<PageQuery> query = PageQuery::of(request);
     if (!query) return send_protected(reply, http::text_response(404, "there is no such page"));
-    Waiter waiter{std::string(token_in(request)), *std::move(query),
+    Waiter waiter{std::string(token_in(request)), is_stranger, *std::move(query),
                   std::string(request.parameter("after").value_or("")), reply};
     if (answer_if_changed(waiter)) return;
     const std::uint64_t number = ++last_waiter_;
@@ -439,7 +454,7 @@ class Site {
   }
 
   bool answer_if_changed(Waiter& waiter) {
-    const ViewerPointer viewer = viewer_of(waiter.token);
+    const ViewerPointer viewer = viewer_of(waiter.token, waiter.is_stranger);
     if (!viewer) {
       if (waiter.tag == "login") return false;
       send_protected(waiter.reply, login_request());
