@@ -2,6 +2,7 @@
 conclave_python_test(packaging_completion processes completion_test)
 conclave_python_test(packaging_files processes files_test)
 conclave_python_test(packaging_units processes units_test)
+conclave_python_test(packaging_preinst processes preinst_test)
 conclave_python_test(packaging_apt_upgrade processes apt_upgrade_test)
 if(NOT CONCLAVE_SANITIZE)
   add_test(NAME packaging_restore_day COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/restore_day.sh ${CMAKE_BINARY_DIR})

@@ -108,6 +108,13 @@ printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(app CXX)' 'find_pa
 cmake -B app . && cmake --build app
 app/app 127.0.0.1:2379
 
+# A start that fails is a failure of the package.
+echo CONCLAVE_CLIENT_CERT_AUTH=true >> /etc/default/conclaved
+if apt_get reinstall ./second/conclaved_*.deb; then false; fi
+sed -i '$d' /etc/default/conclaved
+dpkg --configure conclaved
+says hello conclave get greeting
+
 apt_get remove conclaved
 says inactive systemctl show -P ActiveState conclaved
 apt_get purge conclaved
