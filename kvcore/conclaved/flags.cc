@@ -406,13 +406,12 @@ void read_proxy(FlagReader& values, Config& config) {
 
 // A login does not guard the peer port, where a stranger could pose as the Raft leader.
 void read_trust(FlagReader& values, Config& config) {
-  front::FrontOptions& front = config.front;
-  front.trusts_network = values.get(kTrustNetwork);
-  if (front.trusts_network) return;
+  config.front.trusts_network = values.get(kTrustNetwork);
+  if (config.front.trusts_network) return;
   if (config.proxy) {
     const auto is_open = [](const Url& url) { return !url.is_local() && !is_loopback(url.host); };
-    config.proxy->follows_login = std::ranges::any_of(front.listen_urls, is_open) ||
-                                  std::ranges::any_of(front.http_urls, is_open);
+    config.proxy->follows_login = std::ranges::any_of(config.front.listen_urls, is_open) ||
+                                  std::ranges::any_of(config.front.http_urls, is_open);
     return;
   }
   for (const Url& url : values.urls(kListenPeerUrls)) {

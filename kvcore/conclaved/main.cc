@@ -46,13 +46,9 @@ enum ExitStatus { kStopped = 0, kCannotServe = 1, kWrongFlags = 2 };
 
 constexpr std::chrono::seconds kDrainPatience{5};
 
-int complain(const Error& error, ExitStatus status) {
+int complain(const Error& error, ExitStatus status = kCannotServe) {
   std::fprintf(stderr, "conclaved: %s\n", abridged_message(error.message).c_str());
   return status;
-}
-
-int cannot_start(const Error& error) {
-  return complain(error, kCannotServe);
 }
 
 // Passes the first failure of the node from the node's thread to the main thread.
@@ -262,9 +258,9 @@ int serve_as_proxy(const Config& config, int signal_fd, Log& log, CertificateMon
   const Result<void> apart = check_not_own_store(config.proxy->endpoints, config.front.listen_urls);
   if (!apart) return complain(apart.error(), kWrongFlags);
   Result<std::unique_ptr<proxy::Proxy>> proxy = proxy::Proxy::start(*config.proxy);
-  if (!proxy) return cannot_start(proxy.error());
+  if (!proxy) return complain(proxy.error());
   Result<std::unique_ptr<front::Front>> front = front::Front::listen(config.front, **proxy);
-  if (!front) return cannot_start(front.error());
+  if (!front) return complain(front.error());
   for (const std::string& notice : config.notices) log.warn(notice);
   const std::string store = joined(config.proxy->endpoints, ",");
   const std::string urls = url_list((*front)->urls());
@@ -312,7 +308,7 @@ class StartWait {
   }
   // Returns the exit status after Node::start() has failed with this error.
   int give_up(const Error& error) {
-    if (!signal_) return cannot_start(serving_ ? error : serving_.error());
+    if (!signal_) return complain(serving_ ? error : serving_.error());
     manager_.tell("STOPPING=1");
     begin_stopping(*signal_, log_);
     log_.info("stopped");
@@ -341,18 +337,18 @@ void advertise(const std::vector<Url>& listen_urls, NodeOptions& options) {
 
 int serve(Config config, int signal_fd) {
   if (const Result<void> made = make_own_certificates(config); !made) {
-    return cannot_start(made.error());
+    return complain(made.error());
   }
   // gRPC, which connects members, reads this setting only from the environment.
   if (!config.front.tls.cipher_list.empty()) {
     setenv("GRPC_SSL_CIPHER_SUITES", config.front.tls.cipher_list.c_str(), 1);
   }
   Result<std::unique_ptr<Log>> opened = Log::open(config.log);
-  if (!opened) return cannot_start(opened.error());
+  if (!opened) return complain(opened.error());
   Log& log = **opened;
   take_grpc_log(&log);
   RevocationKeeper revocations(config, log);
-  if (Result<void> read = revocations.load(); !read) return cannot_start(read.error());
+  if (Result<void> read = revocations.load(); !read) return complain(read.error());
   CertificateMonitor certificates(config, log);
   certificates.check(std::time(nullptr));
   config.front.hooks =
@@ -369,7 +365,7 @@ int serve(Config config, int signal_fd) {
   std::unique_ptr<Node> node;
   StartWait wait(signal_fd, log, manager, certificates);
   Result<std::unique_ptr<front::Front>> front = front::Front::open(config.front);
-  if (!front) return cannot_start(front.error());
+  if (!front) return complain(front.error());
   if (config.advertises_listen_urls) advertise((*front)->urls(), options);
   options.keeps_waiting = [&](const std::string& why) { return wait.keeps_waiting(why, **front); };
   Result<std::unique_ptr<Node>> started =
@@ -378,7 +374,7 @@ int serve(Config config, int signal_fd) {
   node = *std::move(started);
   if (Result<void> serving = wait.serve(*node, **front); !serving) {
     node->stop();
-    return cannot_start(serving.error());
+    return complain(serving.error());
   }
 
   // Logged only now, so that a start that fails prints only the reason.

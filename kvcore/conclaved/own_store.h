@@ -4,6 +4,7 @@
 #include <span>
 #include <string>
 
+#include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/url.h"
 #include "conclave/client/endpoint.h"
@@ -29,10 +30,7 @@ inline bool reaches(const client::Endpoint& store, const Url& listener,
   // "::" takes both families, "0.0.0.0" only its own.
   const bool is_ipv6 = target.find(':') != std::string::npos;
   if (!is_wildcard_host(bound) || (is_ipv6 && bound != "::")) return false;
-  const bool is_loopback =
-      target == "::1" ||
-      (target.starts_with("127.") && target.find_first_not_of("0123456789.") == std::string::npos);
-  return is_loopback || std::ranges::count(own, target) > 0;
+  return is_loopback(target) || std::ranges::count(own, target) > 0;
 }
 
 }  // namespace conclave::server

@@ -487,11 +487,8 @@ void Core::ask_for_login() {
        .message = trial_read(),
        .deadline = upstream_.executor.now() + kSendTimeout},
       [this](const Result<std::string>& reply) {
-        if (reply || reply.error().reason == ErrorReason::authentication_off) {
-          on_login_(false);
-        } else if (reply.error().code == Errc::permission_denied) {
-          on_login_(true);
-        }
+        const bool is_off = reply || reply.error().reason == ErrorReason::authentication_off;
+        if (is_off || reply.error().code == Errc::permission_denied) on_login_(!is_off);
       });
 }
 

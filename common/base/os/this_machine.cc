@@ -32,9 +32,7 @@ std::string peer_ip_of(int fd) {
   if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0) return "";
   // A socket for both families shows an IPv4 client as ::ffff:10.0.0.7.
   const std::string ip = peer.ip();
-  return ip.starts_with("::ffff:") && ip.find('.') != std::string::npos
-             ? ip.substr(ip.rfind(':') + 1)
-             : ip;
+  return ip.starts_with("::ffff:") ? ip.substr(ip.rfind(':') + 1) : ip;
 }
 
 bool is_this_machine(const std::string& peer_ip) {
