@@ -33,6 +33,7 @@ class ClientMonitor final : public Monitor {
   void count_hold(Duration held) override;
 
   void count_call(bool has_failed);
+  void count_reconnection() { ++reconnections_; }
   void connected(const std::string& endpoint, bool is_reconnection);
   void disconnected(const std::string& endpoint, std::string_view why);
   void could_not_connect(const std::string& endpoint, const std::string& message);

@@ -73,6 +73,7 @@ class CoreThread final : public Node {
     return watch_sinks_.open(std::move(sink));
   }
   bool needs_credentials() const override { return status_.needs_credentials; }
+  front::Login login() const override { return status_.login; }
   bool has_leader() const override { return status_.has_leader; }
   bool is_cut_off() const override { return status_.is_cut_off; }
   bool is_learner() const override { return status_.is_learner; }

@@ -14,6 +14,10 @@ void MemberStatus::update(const replica::Replica& replica, bool has_failed, Inst
     why_not_joined_ = replica.readiness().obstacle();
   }
   needs_credentials.store(replica.needs_credentials(), std::memory_order_release);
+  // Until the member may serve, it may still have to apply the entry that turns authentication on.
+  const front::Login otherwise = replica.may_serve() ? front::Login::off : front::Login::unknown;
+  login.store(replica.state().accounts().enabled() ? front::Login::on : otherwise,
+              std::memory_order_release);
   const bool awaits_vote = replica.is_learner() && replica::has_late_vote(replica.raft().id());
   is_ready.store(!has_failed && !awaits_vote && replica.may_serve(), std::memory_order_release);
   has_leader.store(replica.accepts_leader_calls(now), std::memory_order_release);

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "conclave/base/metrics.h"
+#include "conclave/front/request_handler.h"
 #include "conclave/replica/replica.h"
 
 namespace conclave::server {
@@ -27,6 +28,7 @@ class MemberStatus {
   // As in Node and RequestHandler.
   std::atomic<bool> is_ready{false};
   std::atomic<bool> needs_credentials{false};
+  std::atomic<front::Login> login{front::Login::unknown};
   std::atomic<bool> has_leader{true};
   std::atomic<bool> is_cut_off{false};
   std::atomic<bool> is_learner{false};

@@ -7,6 +7,7 @@
 
 #include "conclave/auth/accounts.h"
 #include "conclave/base/bytes.h"
+#include "conclave/base/crc32c.h"
 #include "conclave/etcd_snapshot/export.h"
 #include "conclave/etcd_snapshot/records.h"
 #include "conclave/lmdb/store.h"
@@ -159,7 +160,10 @@ Result<void> add_cluster_facts(SnapshotSummary& summary, const replica::Snapshot
   summary.has_authentication = accounts.enabled();
   replica::Membership members;
   if (Result<void> read = members.restore(head.membership()); !read) return read;
+  // A wiped cluster keeps its id, but its members' data directories are new.
+  summary.history = crc32c(hex(head.cluster_id()) + hex(members.lineage()));
   for (const replica::Member& member : members.all()) {
+    summary.history = crc32c(hex(member.data_incarnation), summary.history);
     summary.peer_urls.insert(summary.peer_urls.end(), member.peer_urls.begin(),
                              member.peer_urls.end());
   }

@@ -27,7 +27,8 @@ struct SnapshotSummary {
   std::uint64_t database_bytes = 0;  // without what etcd has reserved, and without its SHA-256
   std::string etcd_version{};        // of the file's schema, from etcd 3.6 on
   std::vector<std::string> warnings{};  // what the operator should know before using the data
-  // inspect_snapshot() gives the next two only for a snapshot of ours.
+  // inspect_snapshot() gives the next three only for a snapshot of ours.
+  std::uint32_t history = 0;  // changes with a wipe, a restore, a force, or another member
   std::optional<bool> has_authentication{};
   std::vector<std::string> peer_urls{};  // of the saved cluster's members
 };

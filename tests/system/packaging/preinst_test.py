@@ -124,6 +124,18 @@ class Console(Upgrade):
         for lines in wide:
             self.assertEqual(self.refusal(cluster + lines), "", lines)
 
+    def test_units_in_use_must_agree_with_the_settings_file(self) -> None:
+        (self.folder / "etc/conclave").mkdir()
+        (self.folder / "etc/conclave/connection.conf").write_text("export CONCLAVE_ENDPOINTS='https://a:1,https://b:1' # ours\nCONCLAVE_NAMESPACE=/x/\n")
+        self.assertEqual(self.refusal(""), "")
+        (self.folder / "etc/systemd/system/multi-user.target.wants/conclave-dns.service").mkdir(parents=True)
+        self.assertIn("differ in CONCLAVE_ENDPOINTS", self.refusal(""))
+        for lines in "CONCLAVE_ENDPOINTS=b:1\n", "CONCLAVE_ENDPOINTS=\nCONCLAVE_NAMESPACE=/y/\n":
+            self.assertIn("differ in CONCLAVE_NAMESPACE", self.refusal(lines), lines)
+        for lines in ("CONCLAVE_SETTINGS_FILE=/dev/null\n", "CONCLAVE_ENDPOINTS=\n", "CONCLAVE_ENDPOINTS=c:1,B:1\nCONCLAVE_NAMESPACE=/x/\n",
+                      "CONCLAVE_ENDPOINTS=b:1\nCONCLAVE_NAMESPACE=\n"):
+            self.assertEqual(self.refusal(lines), "", lines)
+
 
 if __name__ == "__main__":
     unittest.main()

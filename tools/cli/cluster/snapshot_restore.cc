@@ -73,7 +73,7 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
     out.add("records", summary.records).add("leases", summary.leases);
     out.add("bytes", summary.bytes).add("checksum", summary.checksum);
     if (!flags.is_status) return out.line();
-    out.add("hash", summary.checksum).add("totalKey", summary.keys);
+    out.add("hash", summary.checksum).add("totalKey", summary.keys).add("history", summary.history);
     return out.add("totalSize", summary.database_bytes).add("version", summary.etcd_version).line();
   }
   if (format == "fields" && flags.is_status) {
