@@ -34,6 +34,15 @@ bool is_result_of(const Txn& txn, const TxnResult& result) {
                             });
 }
 
+// True if `txn` has no operation at any depth. Sets `key` to a key that it compares, if any.
+bool only_compares(const Txn& txn, std::string& key) {
+  if (!txn.compares.empty()) key = txn.compares.front().key;
+  const auto is_bare = [&key](const Op& op) {
+    return std::holds_alternative<Txn>(op) && only_compares(std::get<Txn>(op), key);
+  };
+  return std::ranges::all_of(txn.success, is_bare) && std::ranges::all_of(txn.failure, is_bare);
+}
+
 // Makes the call, parses the reply as `Reply`, and gives `convert`'s result to `done`.
 template <class Reply, class Done, class Convert>
 void call(StoreCore& core, std::string_view method, std::string request, CallKind kind,
@@ -155,14 +164,20 @@ void StoreCore::erase(Delete erase, Instant deadline, Done<DeleteResult> done) {
 
 void StoreCore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   const CallKind kind = is_read_only(txn) ? CallKind::read : CallKind::write;
+  // A member answers a transaction without operations from its own copy, which may be stale. A read
+  // makes it ask a quorum. Whoever may compare a key may also read it.
+  std::string key;
+  const bool adds_read = kind == CallKind::read && only_compares(txn, key) && !key.empty();
+  if (adds_read) txn.failure.emplace_back(Get{.key = std::move(key), .count_only = true});
   std::string request = encode_request(txn);
+  auto convert = [txn = std::move(txn), kind, adds_read](auto& reply) -> Result<TxnResult> {
+    TxnResult result = from_wire(reply);
+    if (!is_result_of(txn, result)) return malformed_reply(kind);
+    if (adds_read && !result.succeeded) result.results.pop_back();
+    return result;
+  };
   call<etcdserverpb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", std::move(request), kind, deadline,
-                                  std::move(done),
-                                  [txn = std::move(txn), kind](auto& reply) -> Result<TxnResult> {
-                                    TxnResult result = from_wire(reply);
-                                    if (!is_result_of(txn, result)) return malformed_reply(kind);
-                                    return result;
-                                  });
+                                  std::move(done), std::move(convert));
 }
 
 void StoreCore::compact(std::int64_t revision, bool physical, Instant deadline,

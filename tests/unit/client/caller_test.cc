@@ -538,5 +538,26 @@ TEST_F(AuthenticationTest, FailsOverLikeARead) {
   EXPECT_EQ(network_.take_call().endpoint, "b:1");
 }
 
+TEST_F(CallerTest, ATransactionWithoutOperationsAsksAQuorum) {
+  open({"a:1"});
+  const Txn bare{.compares = {exists("k")}};
+  for (const Txn& txn : {bare, Txn{.success = {bare}}}) {
+    std::optional<Result<TxnResult>> result;
+    core_->txn(txn, in(kSecond), into(result));
+    executor_.run();
+    auto call = network_.take_call();
+    etcdserverpb::TxnRequest sent;
+    ASSERT_TRUE(sent.ParseFromString(call.request));
+    ASSERT_EQ(sent.failure_size(), 1);
+    EXPECT_EQ(sent.failure(0).request_range().key(), "k");
+    EXPECT_FALSE(sent.failure(0).request_range().serializable());
+    etcdserverpb::TxnResponse failed;
+    failed.add_responses()->mutable_response_range()->set_count(0);
+    call.answer(failed);
+    executor_.run();
+    EXPECT_TRUE(result.value().value().results.empty()) << "the caller has asked for no read";
+  }
+}
+
 }  // namespace
 }  // namespace conclave::client
