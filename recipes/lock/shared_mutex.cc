@@ -10,7 +10,7 @@
 namespace conclave {
 
 Guard ReadWriteLock::guard() const {
-  return shared_ ? Holding::guard() : Guard::while_unchanged(key(), fence());
+  return shared_ ? Holding::guard() : guard_while_unchanged();
 }
 
 GuardedTxn ReadWriteLock::txn() const {

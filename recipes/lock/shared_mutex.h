@@ -37,7 +37,8 @@ class [[nodiscard]] ReadWriteLock : private Holding {
   bool shared() const { return shared_; }
 
   // A writer's guards and transactions fail once the writer has called downgrade(). This keeps a
-  // delayed write from taking effect while readers hold the lock.
+  // delayed write from taking effect while readers hold the lock. After a commit() has ended with
+  // unknown_outcome, your next write through txn() makes older guards fail too: call guard() again.
   Guard guard() const;
   GuardedTxn txn() const;
 

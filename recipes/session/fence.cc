@@ -1,5 +1,6 @@
 #include "conclave/session/fence.h"
 
+#include <atomic>
 #include <utility>
 #include <variant>
 
@@ -8,7 +9,10 @@
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/key_break.h"
+#include "conclave/session/turn/turn_key.h"
 #include "conclave/store/async_call.h"
+#include "conclave/store/reads.h"
 #include "conclave/store/store.h"
 
 namespace conclave {
@@ -19,7 +23,80 @@ Error nothing_to_release() {
           "commit_and_release() needs the txn() of a lock or a leadership; use commit()"};
 }
 
+void raise_to(std::atomic<std::int64_t>& revision, std::int64_t least) {
+  for (std::int64_t old = revision; old < least && !revision.compare_exchange_weak(old, least);) {
+  }
+}
+
 }  // namespace
+
+// Chooses the requests of one commit, so that a late write cannot replace a newer one. Each request
+// is guarded by the mod revision of the holder's key. If a write got no answer, the next one first
+// rewrites that key, and so makes the late write's guard fail.
+class GuardedTxn::Commit {
+ public:
+  explicit Commit(GuardedTxn txn)
+      : txn_(std::move(txn)), revision_(txn_.claim_ ? txn_.claim_->seen_revision.load() : 0) {
+    // A downgrade must fail a writer's transaction, even if the claim has seen it since.
+    if (is_of_writer()) revision_ = txn_.guard_.compare().number;
+  }
+
+  Txn next_request() {
+    Txn request = txn_.build();
+    if (!txn_.claim_) return request;
+    const std::string& key = txn_.guard_.key();
+    request.compares.front() = modified_at(key, revision_);
+    request.failure.emplace_back(Get{.key = key});
+    rewrites_key_ = is_write_ && revision_ <= txn_.claim_->unanswered_revision;
+    if (rewrites_key_)
+      request.success = {Put{.key = key, .ignore_value = true, .ignore_lease = true}};
+    return request;
+  }
+
+  // Returns false if the commit needs another request.
+  bool ends_with(const Result<TxnResult>& answer) {
+    if (!txn_.claim_) return true;
+    if (!answer && answer.error().code == Errc::unknown_outcome)
+      raise_to(txn_.claim_->unanswered_revision, revision_);
+    if (!answer || (answer->succeeded ? !rewrites_key_ : !was_only_rewritten(key_at(*answer, 0))))
+      return true;
+    revision_ = answer->succeeded ? answer->revision : key_at(*answer, 0).mod_revision;
+    raise_to(txn_.claim_->seen_revision, revision_);
+    return false;
+  }
+
+  static void send(const std::shared_ptr<Commit>& commit, const std::stop_token& stop,
+                   Instant deadline, Handler<TxnResult> done) {
+    Store& store = *commit->txn_.store_;
+    const auto start = [&store, commit, deadline](Handler<TxnResult> finish) {
+      machine::mark_own_thread(store.executor());
+      store.txn(commit->next_request(), deadline, std::move(finish));
+    };
+    const Errc if_under_way = commit->is_write_ ? Errc::unknown_outcome : Errc::cancelled;
+    call_with_handler<TxnResult>(store.executor(), stop, if_under_way, start,
+                                 [=, done = std::move(done)](Result<TxnResult> answer) {
+                                   if (!commit->ends_with(answer))
+                                     return send(commit, stop, deadline, done);
+                                   done(commit->txn_.read(std::move(answer)));
+                                 });
+  }
+
+ private:
+  bool is_of_writer() const {
+    return txn_.guard_.compare().target == Compare::Target::mod_revision;
+  }
+  bool was_only_rewritten(const KeyValue& own) const {
+    if (own.create_revision != txn_.guard_.fence().revision || own.mod_revision == revision_)
+      return false;
+    const bool is_shared = session::is_reader(own.key.substr(0, own.key.rfind('/') + 1), own);
+    return !is_of_writer() || (own.lease != 0 && !is_shared && !session::is_broken(own.value));
+  }
+
+  const GuardedTxn txn_;
+  const bool is_write_ = !is_read_only(txn_.inner_);
+  std::int64_t revision_;
+  bool rewrites_key_ = false;
+};
 
 GuardedTxn& GuardedTxn::when(Compare compare) {
   inner_.compares.push_back(std::move(compare));
@@ -64,26 +141,22 @@ Result<TxnResult> GuardedTxn::read(Result<TxnResult> answer) const {
 }
 
 Result<TxnResult> GuardedTxn::commit(Timeout timeout) const {
-  return read(session::commit(*store_, build(), timeout.length()));
+  const Instant deadline = timeout.deadline_from(store_->executor().now());
+  for (Commit steps(*this);;) {
+    Result<TxnResult> answer =
+        session::commit(*store_, steps.next_request(), deadline - store_->executor().now());
+    if (steps.ends_with(answer)) return read(std::move(answer));
+  }
 }
 
 void GuardedTxn::async_commit(AsyncOptions options, Handler<TxnResult> done) const {
-  Executor& executor = store_->executor();
-  const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
-  const auto start = [self = *this, deadline](Handler<TxnResult> finish) {
-    machine::mark_own_thread(self.store_->executor());
-    self.store_->txn(self.build(), deadline,
-                     [self, finish = std::move(finish)](Result<TxnResult> answer) {
-                       finish(self.read(std::move(answer)));
-                     });
-  };
-  const Errc if_under_way = is_read_only(inner_) ? Errc::cancelled : Errc::unknown_outcome;
-  call_with_handler<TxnResult>(executor, std::move(options.stop), if_under_way, start,
-                               std::move(done));
+  const Instant deadline =
+      options.deadline.value_or(store_->executor().now() + std::chrono::seconds(5));
+  Commit::send(std::make_shared<Commit>(*this), options.stop, deadline, std::move(done));
 }
 
 Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
-  if (!claim_) return nothing_to_release();
+  if (!claim_ || !claim_->allows_last_commit()) return nothing_to_release();
   const Instant deadline = timeout.deadline_from(store_->executor().now());
   if (machine::is_own_thread(store_->executor())) {
     async_commit_and_release({.deadline = deadline}, [](const Result<TxnResult>&) {});
@@ -100,16 +173,16 @@ Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
 void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResult> done) const {
   Executor& executor = store_->executor();
   const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
-  if (claim_) claim_->announce_release();
-  auto start = [&executor, claim = claim_, txn = build(),
-                deadline](Handler<TxnResult> finish) mutable {
+  const auto claim = claim_ && claim_->allows_last_commit() ? claim_ : nullptr;
+  if (claim) claim->announce_release();
+  auto start = [&executor, claim, txn = build(), deadline](Handler<TxnResult> finish) mutable {
     machine::mark_own_thread(executor);
     if (!claim) return finish(nothing_to_release());
     claim->commit_and_release(std::move(txn), deadline, std::move(finish));
   };
-  auto finish = [self = *this, deadline, done = std::move(done)](Result<TxnResult> answer) {
+  auto finish = [self = *this, claim, deadline, done = std::move(done)](Result<TxnResult> answer) {
     const bool is_unsent = !answer && answer.error().code == Errc::cancelled;
-    if (is_unsent && self.claim_) self.claim_->end_hold(deadline, [] {});
+    if (is_unsent && claim) claim->end_hold(deadline, [] {});
     done(self.read(std::move(answer)));
   };
   call_with_handler<TxnResult>(executor, std::move(options.stop), Errc::unknown_outcome,

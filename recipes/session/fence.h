@@ -17,6 +17,7 @@
 namespace conclave {
 
 class Store;
+class Task;
 namespace session {
 class Claim;
 }
@@ -42,22 +43,23 @@ class Guard {
   Guard() = default;
   Guard(std::string key, Fence fence) : key_(std::move(key)), fence_(fence) {}
   // A guard that also fails once the key has been written again, as by a downgrade.
-  static Guard while_unchanged(std::string key, Fence fence) {
+  static Guard while_unchanged(std::string key, Fence fence, std::int64_t mod_revision = 0) {
     Guard guard(std::move(key), fence);
-    guard.unchanged_ = true;
+    guard.mod_revision_ = mod_revision != 0 ? mod_revision : fence.revision;
     return guard;
   }
 
   const std::string& key() const CONCLAVE_LIFETIME_BOUND { return key_; }
   Fence fence() const { return fence_; }
   Compare compare() const {
-    return unchanged_ ? modified_at(key_, fence_.revision) : created_at(key_, fence_.revision);
+    return mod_revision_ != 0 ? modified_at(key_, mod_revision_)
+                              : created_at(key_, fence_.revision);
   }
 
  private:
   std::string key_;
   Fence fence_;
-  bool unchanged_ = false;
+  std::int64_t mod_revision_ = 0;
 };
 
 // A transaction of a holder. The store carries out neither branch unless the name is still held at
@@ -87,9 +89,9 @@ class GuardedTxn {
   //
   // Errors: not_held: the name is not held any more; nothing was written, and no later transaction
   // under this fence will succeed. mismatch: a when() failed and there was no otherwise(); nothing
-  // was written. unavailable: nothing was written. unknown_outcome: it was sent and not answered,
-  // so read before you write again; it was not carried out unless the name was still held. Others
-  // as in conclave/base/error.h.
+  // was written. unavailable: nothing was written. unknown_outcome: it was sent and not answered.
+  // It may still be carried out while the name is held, but not after your next write through the
+  // txn() of the same lock, leadership, permit or task. Others as in conclave/base/error.h.
   Result<TxnResult> commit(Timeout timeout = std::chrono::seconds(5)) const;
   // The same with a handler; see handler.h. Without a deadline it waits 5 s. A stop after the
   // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
@@ -118,12 +120,14 @@ class GuardedTxn {
 
  private:
   friend class Holding;
+  friend class Task;
+  class Commit;
 
   Store* store_;
   Guard guard_;
   std::vector<Guard> others_;
   Txn inner_;
-  std::shared_ptr<session::Claim> claim_;  // null if commit_and_release() is not possible
+  std::shared_ptr<session::Claim> claim_;  // null unless it comes from a handle's txn()
 };
 
 }  // namespace conclave

@@ -82,13 +82,17 @@ Guard Holding::guard() const {
   return claim_->guard();
 }
 
+Guard Holding::guard_while_unchanged() const {
+  return Guard::while_unchanged(key(), fence(), claim_->seen_revision);
+}
+
 GuardedTxn Holding::txn() const {
   CONCLAVE_CHECK(claim_, "txn() of a handle that was moved from");
   return attach({claim_->store(), claim_->guard()});
 }
 
 GuardedTxn Holding::attach(GuardedTxn txn) const {
-  if (claim_->allows_last_commit()) txn.claim_ = claim_;
+  txn.claim_ = claim_;
   return txn;
 }
 

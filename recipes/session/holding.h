@@ -84,7 +84,8 @@ class Holding {
   Holding& operator=(Holding&&) noexcept;
   ~Holding();
 
-  // Returns `txn`, whose commit_and_release() then releases this handle.
+  Guard guard_while_unchanged() const;
+  // Returns `txn`, which then belongs to this handle for commit() and commit_and_release().
   GuardedTxn attach(GuardedTxn txn) const;
   Result<void> give_back(Timeout timeout);
   // heartbeat() with a task that runs on the executor just before the name is lost.

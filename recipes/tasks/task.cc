@@ -162,7 +162,9 @@ Guard Task::guard() const {
   return checked(attempt_).claim()->guard();
 }
 GuardedTxn Task::txn() const {
-  return {checked(attempt_).claim()->store(), guard()};
+  GuardedTxn txn(checked(attempt_).claim()->store(), guard());
+  txn.claim_ = attempt_->claim();
+  return txn;
 }
 
 Result<void> Task::save_checkpoint(std::string bytes, Timeout timeout) const {

@@ -263,6 +263,7 @@ void Claim::report(const Waiting& waiting) {
 void Claim::report(const Granted& granted) {
   set_need(RenewalNeed::full);
   fence_ = granted.fence;
+  seen_revision = fence_.revision;
   held_ = true;
   finish_wait({});
 }

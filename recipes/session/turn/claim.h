@@ -94,6 +94,10 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   Fence fence() const { return fence_; }
   Guard guard() const { return {key_, fence_}; }
 
+  // Mod revisions of key(), with which fence.cc keeps the holder's writes in order. Both only grow.
+  std::atomic<std::int64_t> seen_revision = 0;        // the latest that is known
+  std::atomic<std::int64_t> unanswered_revision = 0;  // the latest that an unanswered write needs
+
  private:
   friend Driver;
   ClaimMachine& machine() { return *machine_; }

@@ -12,6 +12,7 @@
 #include "conclave/registry/entries.h"
 #include "conclave/registry/registry_core.h"
 #include "conclave/semaphore/permit_machine.h"
+#include "conclave/session/holding.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/write_order.h"
 
@@ -23,6 +24,12 @@ namespace conclave::sim {
 namespace {
 
 using namespace std::chrono_literals;
+
+// A handle that leaves its claim held, because a simulated process cannot block in a destructor.
+struct BorrowedHandle final : Holding {
+  explicit BorrowedHandle(std::shared_ptr<session::Claim> claim) : Holding(std::move(claim)) {}
+  ~BorrowedHandle() { let_go(); }
+};
 
 // Holds a permit and saves checkpoints, or leads and proclaims. Its values are rising numbers.
 class NumberWriter final : public RecipeProcess {
@@ -46,7 +53,7 @@ class NumberWriter final : public RecipeProcess {
  private:
   void act_later() {
     executor_.run_at(executor_.now() + world_.between(1ms, 400ms), [this] {
-      if (claim_ && claim_->valid()) return write(++last_);
+      if (claim_ && claim_->valid()) return leads_ ? proclaim(++last_) : save(++last_);
       has_session() ? acquire() : act_later();
     });
   }
@@ -71,17 +78,31 @@ class NumberWriter final : public RecipeProcess {
     claim_->start(ended, nullptr);
   }
 
-  void write(std::int64_t number) {
+  void save(std::int64_t number) {
+    GuardedTxn put = BorrowedHandle(claim_).txn().then(Put{key_, std::to_string(number)});
+    put.async_commit({.deadline = executor_.now() + 1s},
+                     [this, number](const Result<TxnResult>& saved) {
+                       if (saved) {
+                         simulation_.count("saved");
+                         acknowledged_ = number;
+                       } else if (saved.error().code == Errc::unknown_outcome) {
+                         simulation_.count("unanswered");
+                       }
+                       act_later();
+                     });
+  }
+
+  void proclaim(std::int64_t number) {
     GuardedTxn put(client_, claim_->guard());
-    put.then(Put{key_, std::to_string(number), leads_ ? claim_->session().lease() : 0});
+    put.then(Put{key_, std::to_string(number), claim_->session().lease()});
     const Txn sent = order_.ordered(put.build(), key_);
     client_.txn(sent, executor_.now() + 1s, [this, put, sent, number](Result<TxnResult> answer) {
       if (answer && order_.needs_repeat(sent, *answer)) {
         simulation_.count("repeated");
-        return write(number);
+        return proclaim(number);
       }
       if (put.read(std::move(answer))) {
-        simulation_.count(leads_ ? "proclaimed" : "saved");
+        simulation_.count("proclaimed");
         acknowledged_ = number;
       }
       act_later();
@@ -197,13 +218,15 @@ SimReport run_late_writes(std::uint64_t seed) {
 }
 
 TEST(LateWritesSimulation, HoldsUnderFaults) {
-  expect_no_violation(100, run_late_writes,
-                      {"saved", "proclaimed", "registered", "repeated", "sessions lost"});
+  expect_no_violation(
+      100, run_late_writes,
+      {"saved", "unanswered", "proclaimed", "registered", "repeated", "sessions lost"});
 }
 
 TEST(LateWritesSimulation, FindsEachPlantedBug) {
   expect_bugs_found(200, run_late_writes,
                     {{PLANTED_BUG(session, overwrite_in_any_order), "went back"},
+                     {PLANTED_BUG(session, forget_unanswered_write), "went back"},
                      {PLANTED_BUG(registry, forget_late_requests), "has come back"},
                      {PLANTED_BUG(registry, overlook_late_write), "an instance went back"},
                      {PLANTED_BUG(registry, overlook_write_under_way), "an instance went back"}});

@@ -175,7 +175,7 @@ void ModelStore::put(const Put& put) {
   KeyValue& kv = keys_[put.key];
   kv.key = put.key;
   if (!put.ignore_value) kv.value = put.value;
-  kv.lease = put.lease;
+  if (!put.ignore_lease) kv.lease = put.lease;
   kv.mod_revision = revision_ + 1;
   if (kv.version++ == 0) kv.create_revision = kv.mod_revision;
   pending_.push_back({Event::Type::put, kv, {}});
