@@ -88,11 +88,11 @@ class Mutex {
   // Blocks until we hold the lock. During a store outage it keeps waiting for as long as the
   // session lives. After an error nothing is held and no key is left. Errors: cancelled: `stop` was
   // requested. session_lost: the session ended first. not_held: an operator deleted our key while
-  // we waited. timed_out: the deadline passed. unavailable: it passed, and the store had not
-  // responded for a second or more. permission_denied, resource_exhausted, refused: the store's
-  // error, with its message. If the store does not answer, a deadline or a stop takes effect up to
-  // half a second late, because the call first tries to remove its key. On a lasting
-  // session (session.h), the wait goes on after the loss of its session or its key.
+  // we waited. timed_out: the deadline passed. unavailable: a time-out of a second or more passed
+  // without a response. permission_denied, resource_exhausted, refused: the store's error. However
+  // near the deadline is, the store has a second to grant a free lock. If it does not answer, the
+  // call takes up to half a second more, also after a stop, because it tries to remove its key. On
+  // a lasting session (session.h), the wait goes on after the loss of its session or its key.
   Result<Lock> acquire(std::stop_token stop = {});
   Result<Lock> acquire(const AcquireOptions& options);
   // The same with a handler instead of a waiting thread; see session/handler.h.

@@ -53,6 +53,7 @@ class PermitMachine final : public session::ClaimMachine {
     CONCLAVE_CHECK(phase_ == Phase::idle, "a permit is asked for once");
     if (!moment.session_valid()) return leave({Errc::session_lost, "the session is lost"});
     phase_ = Phase::entering;
+    begin_first_attempt(moment.now);
     if (!config_.only_if_free) watches_.begin_wait(moment.now);
     ask(moment.now, quick_entry_.first_request());
   }
@@ -131,6 +132,11 @@ class PermitMachine final : public session::ClaimMachine {
     if (watches_.has_event_after(seen.revision)) return read(now);
     recheck_at_ = obstacle.recheck_at;
     if (config_.only_if_free) return watches_.watch_ahead(seen, obstacle);
+    // Older waiters may only be on their way in. At the deadline, a survey shows if we fit too.
+    const bool is_full =
+        asked_.is_survey && seen.limit && !bypass_.has_room_after_waiters(seen, *seen.limit);
+    if (is_full || obstacle.kind != Obstacle::Kind::older_waiter) end_first_attempt();
+    if (may_outlast_deadline() && !asked_.is_survey) recheck_at_ = deadline();
     watches_.watch_all(now, seen, obstacle, own_keys_.may_appear_at_gate());
     if (std::exchange(reported_key_, obstacle.key) != obstacle.key) {
       const bool far = obstacle.kind != Obstacle::Kind::limit;
@@ -269,7 +275,7 @@ class PermitMachine final : public session::ClaimMachine {
 
   void on_timer(Moment moment) override {
     if (!is_active()) return;
-    if (underway() && moment.now >= config_.deadline) {
+    if (underway() && has_timed_out(moment.now)) {
       const bool is_full = config_.terms->store_full && machine::is_store_full(last_error_);
       return leave(is_full ? last_error_ : timeout_error());
     }
@@ -280,6 +286,7 @@ class PermitMachine final : public session::ClaimMachine {
     }
     if (pending_) return;
     if (moment.now >= recheck_at_) bypass_.survey_if_near();
+    if (moment.now >= recheck_at_ && may_outlast_deadline()) requests_.set_surveying(true);
     if (moment.now >= std::min(retry_at_, recheck_at_)) read(moment.now);
   }
 

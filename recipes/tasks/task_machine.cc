@@ -85,6 +85,7 @@ void TaskMachine::start(Moment moment) {
     return on_started(moment, outcome->reads);
   }
   if (!moment.session_valid()) return leave({Errc::session_lost, "the session is lost"});
+  begin_first_attempt(moment.now);
   look_at_ = next_look(moment.now);
   lock_.start(for_lock(moment));
   follow_lock(moment);
@@ -169,6 +170,7 @@ void TaskMachine::search(Moment moment) {
 void TaskMachine::on_searched(Moment moment, const TxnResult& answer) {
   SearchResult found = search_.read(answer, moment.wall_clock_ms, moment.now);
   if (found.kind == Kind::read_again) return search(moment);
+  if (found.kind != Kind::start && found.kind != Kind::tidy) end_first_attempt();
   if (leaves_without_task(found) || step_ == Step::lock) return;
   if (key_at(answer, answer.results.size() - 1).create_revision != lock_fence_.revision) {
     return take_again({Errc::not_held, "the queue's lock was lost"});
@@ -312,10 +314,10 @@ void TaskMachine::on_started(Moment moment, const TxnResult& answer) {
   actions_.emplace_back(session::Granted{state_->fence});
 }
 
-// An idle worker can hold the lock forever while it waits for a task. try_take() and `until_empty`
-// must still return if there is no task, so they poll the queue while they wait for the lock.
+// An idle worker can hold the lock forever while it waits for a task. A try, a short time-out and
+// `until_empty` must still end if there is no task, so they poll while they wait for the lock.
 Instant TaskMachine::next_look(Instant now) const {
-  if (take_.only_if_free) return now + kLookOfTry;
+  if (take_.only_if_free || may_outlast_deadline()) return now + kLookOfTry;
   return take_.until_empty ? now + kLookUntilEmpty : Instant::max();
 }
 
@@ -344,7 +346,7 @@ void TaskMachine::on_timer(Moment moment) {
     return send(moment.now, {.success = {Get{claim_key_}}});
   }
   if (!underway()) return;
-  if (moment.now >= take_.deadline) return leave(timeout_error());
+  if (has_timed_out(moment.now)) return leave(timeout_error());
   if (step_ == Step::lock) {
     lock_.on_timer(for_lock(moment));
     follow_lock(moment);

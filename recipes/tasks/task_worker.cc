@@ -1,5 +1,6 @@
 #include "conclave/tasks/task_worker.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/base/os/stop.h"
@@ -90,7 +91,10 @@ Result<Task> TaskWorker::take(const TakeOptions& options) {
   WaitLimit limit{.stop = options.stop,
                   .slack = session::Claim::kRemovalGrace + Patience::kUsualSlack};
   if (const Instant now = executor.now(); options.deadline) {
-    limit.deadline = *options.deadline <= now ? now + session::kTryTimeout : *options.deadline;
+    // Registering the worker and the first search may each outlast a short time-out.
+    limit.deadline = *options.deadline <= now
+                         ? now + session::kTryTimeout
+                         : std::max(*options.deadline, now + 2 * session::kFirstAttemptTime);
   }
   const auto reply = std::make_shared<Reply<Result<std::shared_ptr<tasks::Attempt>>>>();
   reply->begin();

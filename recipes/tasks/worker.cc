@@ -25,6 +25,8 @@ Error cancelled() {
 
 struct Worker::Take {
   bool leads_group() const { return claim && !config.only_if_free; }
+  Instant first_attempt_end() const { return began_at + session::kFirstAttemptTime; }
+  Duration timeout() const { return config.deadline - began_at; }
 
   Core session;
   TakeConfig config;
@@ -71,9 +73,11 @@ void Worker::take(const Core& session, TakeConfig config, const std::stop_token&
                                             cancel(one);
                                           })] { executor.post(task); });
   if (config.deadline != Instant::max()) {
-    // This timer enforces the deadline until start() runs. After that, the TaskMachine enforces it.
-    take->deadline_timer =
-        executor.run_at(config.deadline, with_take([this](const auto&) { advance(); }));
+    // These timers enforce the deadline until start() runs. After that, the TaskMachine does.
+    const auto check = with_take([this](const auto&) { advance(); });
+    take->deadline_timer = executor.run_at(config.deadline, check);
+    if (config.deadline < take->first_attempt_end())
+      executor.run_at(take->first_attempt_end(), check);
   }
   advance();
 }
@@ -109,17 +113,18 @@ void Worker::advance() {
   std::size_t group_size = 0;
   for (const std::shared_ptr<Take>& take : takes) {
     if (take->claim || !take->done) continue;
+    const bool is_late = now >= take->config.deadline;
     if (const std::optional<Error> loss = take->session->why_lost()) {
       finish(take, *loss);
-    } else if (now >= take->config.deadline) {
+    } else if (is_late && (now >= take->first_attempt_end() || pause_timer_ != 0)) {
       const bool is_in_group = config_.options.group_starts && is_registered_ && pause_timer_ == 0;
       finish(take, is_in_group ? timeout_of(*take)
-                               : session::error_of_wait(last_error_, now - take->began_at));
+                               : session::error_of_wait(last_error_, take->timeout()));
     } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
       // Wait. While an attempt is being returned to the queue, the queue may wrongly look empty.
     } else if (!lock_session_) {
       open_lock_session();
-    } else if (has_leader[take->config.until_empty] && !take->config.only_if_free) {
+    } else if (has_leader[take->config.until_empty] && !take->config.only_if_free && !is_late) {
       group_size = std::min(group_size + 1, kLargestGroup - 1);
     } else if (is_registered_) {
       start(take);
@@ -137,7 +142,7 @@ Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
   return session::error_of_wait({Errc::unavailable, outage->message, outage->reason},
-                                store_.executor().now() - take.began_at);
+                                take.timeout());
 }
 
 // Hands an already started task to a waiting take() call. If no call waits, requeues the task.

@@ -9,10 +9,6 @@
 namespace conclave::session {
 namespace {
 
-// A healthy store may take this long to answer. If a shorter wait gets no answer, we report
-// timed_out instead of unavailable.
-constexpr Duration kLongestRoundTrip = std::chrono::seconds(1);
-
 Error overdue_error() {
   return {Errc::not_held, "no heartbeat came in time"};
 }
@@ -37,7 +33,7 @@ struct LastCommit {
 }  // namespace
 
 Error error_of_wait(Error error, Duration waited) {
-  if (error.code != Errc::unavailable || waited >= kLongestRoundTrip) return error;
+  if (error.code != Errc::unavailable || waited >= kFirstAttemptTime) return error;
   return {Errc::timed_out, "the wait timed out before the cluster had answered"};
 }
 
@@ -269,7 +265,8 @@ void Claim::report(const Granted& granted) {
 }
 
 void Claim::report(Ended ended) {
-  ended_ = error_of_wait(std::move(ended.error), executor().now() - started_at_);
+  const Instant end = std::clamp(machine_->deadline(), started_at_, executor().now());
+  ended_ = error_of_wait(std::move(ended.error), end - started_at_);
   const auto give_up = [this] {
     grace_timer_ = 0;
     if (ended_) finish_wait(take_error(ended_));

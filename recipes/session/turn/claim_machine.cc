@@ -36,8 +36,8 @@ void ClaimMachine::cancel() {
   if (underway()) leave({Errc::cancelled, "the wait for " + name_ + " was cancelled"});
 }
 
-Error ClaimMachine::timeout_error() const {
-  if (answered_) return {Errc::timed_out, "the wait for " + name_ + " timed out"};
+Error ClaimMachine::timeout_error(const std::string& note) const {
+  if (answered_) return {Errc::timed_out, "the wait for " + name_ + " timed out" + note};
   return {Errc::unavailable, last_error_.message, last_error_.reason};
 }
 
@@ -47,7 +47,7 @@ Instant ClaimMachine::timer() const {
   CONCLAVE_CHECK(phase_ != Phase::entering || pending_ || retry_at_ != Instant::max(),
                  "a contender that enters has a request under way, or will send one");
   CONCLAVE_CHECK(phase_ != Phase::abandoned || pending_, "an abandoned wait awaits a response");
-  if (underway()) return std::min(retry_at_, deadline_);
+  if (underway()) return std::min(retry_at_, ends_at_);
   return phase_ == Phase::holding ? retry_at_ : Instant::max();
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <set>
@@ -59,6 +60,9 @@ struct RemoveKey {
 // than a short wait or hold. It leaves the fast path, and opens them, after these times.
 constexpr Duration kFastPathWait = std::chrono::seconds(1);
 constexpr Duration kFastPathHold = std::chrono::milliseconds(25);
+
+// A healthy store may need this long. So a shorter time-out limits only the wait for others.
+constexpr Duration kFirstAttemptTime = std::chrono::seconds(1);
 
 // Asks for the events after a revision, from a watch that the session keeps (kept_watches.h), in
 // place of the one followed so far. Its notices have the id kFollowed.
@@ -128,6 +132,7 @@ class ClaimMachine {
   virtual Instant timer() const;  // Instant::max(): none
 
   Phase phase() const { return phase_; }
+  Instant deadline() const { return deadline_; }
   // The key that exists as long as the claim is held: guards compare its create revision.
   virtual const std::string& key() const = 0;
   virtual void list_keys(KeySet& keys) const { keys.insert(key()); }  // as in SessionMember
@@ -148,10 +153,15 @@ class ClaimMachine {
   virtual void leave(Error error) = 0;
 
   bool underway() const { return phase_ == Phase::entering || phase_ == Phase::waiting; }
+  // The first attempt may outlast the deadline. End it once the store shows that we have to wait.
+  void begin_first_attempt(Instant now) { ends_at_ = std::max(deadline_, now + kFirstAttemptTime); }
+  void end_first_attempt() { ends_at_ = deadline_; }
+  bool may_outlast_deadline() const { return ends_at_ > deadline_; }
+  bool has_timed_out(Instant now) const { return now >= ends_at_; }
   void send(Instant now, Txn txn, std::string queue = {});  // as in SendTxn
   void retry(Instant now, const Error& error);
   // The error of a wait that has reached its deadline.
-  Error timeout_error() const;
+  Error timeout_error(const std::string& note = {}) const;
 
   Phase phase_ = Phase::idle;
   bool pending_ = false;   // the answer to the latest request has not come yet
@@ -165,6 +175,7 @@ class ClaimMachine {
  private:
   std::string name_;
   Instant deadline_;
+  Instant ends_at_ = deadline_;
   std::uint64_t request_ = 0;  // the id of the latest request
 };
 

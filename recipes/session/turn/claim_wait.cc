@@ -25,7 +25,8 @@ class AsyncWait : public std::enable_shared_from_this<AsyncWait> {
     const auto task = machine::if_alive(*this, [this] { cancel(); });
     on_stop_.emplace(options.stop, [task, &executor = executor_] { executor.post(task); });
     if (options.deadline) {
-      timer_ = executor_.run_at(*options.deadline, [self = shared_from_this()] {
+      const Instant end = std::max(*options.deadline, executor_.now() + kFirstAttemptTime);
+      timer_ = executor_.run_at(end, [self = shared_from_this()] {
         self->finish(Error{Errc::timed_out, "the wait timed out"});
       });
     }
@@ -138,9 +139,10 @@ class BlockingWait {
   Result<void> wait(bool reports_status) {
     // Allow extra time, because a failed acquisition deletes its keys before it reports the error.
     Patience patience(executor_, Claim::kRemovalGrace + Patience::kUsualSlack);
+    const Instant end =
+        std::max(options_.deadline.value_or(Instant::max()), started_ + kFirstAttemptTime);
     while (!shared_->is_answered()) {
-      const Instant deadline =
-          std::min(options_.deadline.value_or(Instant::max()), claim_->session().valid_until());
+      const Instant deadline = std::min(end, claim_->session().valid_until());
       std::optional<Duration> length =
           patience.next_wait(is_cancelled_ ? Instant::min() : deadline);
       if (!length) return give_up();

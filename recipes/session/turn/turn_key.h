@@ -43,6 +43,18 @@ inline bool is_contender(std::string_view prefix, std::string_view key, LeaseId 
   return is_directly_below(prefix, key) && lease != 0;
 }
 
+// Returns the end of a time-out's message if one of `keys` (KeyValue or Contender) counts as a
+// contender, although neither this library nor etcd's clients name a key like that. Otherwise "".
+template <class Keys>
+std::string note_of_attached_key(std::string_view prefix, const Keys& keys) {
+  for (const auto& one : keys) {
+    if (!is_contender(prefix, one.key, one.lease) || has_our_tag(prefix, one.key)) continue;
+    if (one.key.ends_with(hex(static_cast<std::uint64_t>(one.lease)))) continue;
+    return "; the key " + one.key + " counts as a holder, because it is attached to a lease";
+  }
+  return {};
+}
+
 // Whether somebody has overwritten a key of this library without its lease, or copied one. Its
 // holder may still be at work, with a guard that compares this key, so the key must be removed
 // before another contender gets the turn.

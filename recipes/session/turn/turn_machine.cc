@@ -28,6 +28,14 @@
 #include "conclave/store/reads.h"
 
 namespace conclave::session {
+namespace {
+
+Error taken_error(const Predecessor& ahead) {
+  const std::string note = note_of_attached_key(ahead.own.prefix, ahead.older_keys.kvs);
+  return {Errc::would_block, ahead.own.name + " is taken" + note};
+}
+
+}  // namespace
 
 // Step 1: create the key. The same transaction reads the queue, so a free lock costs one request.
 void TurnMachine::start(Moment moment) {
@@ -35,6 +43,7 @@ void TurnMachine::start(Moment moment) {
   if (const Result<void> valid = keys_.check_names(); !valid) return end(valid.error());
   if (!moment.session_valid()) return end({Errc::session_lost, "the session is lost"});
   phase_ = Phase::entering;
+  begin_first_attempt(moment.now);
   fast_path_.start(moment.now);
   create_key(moment.now);
 }
@@ -81,7 +90,9 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
 
 // Step 3: watch the predecessor until it is deleted.
 void TurnMachine::wait_behind(Instant now, const Predecessor& predecessor) {
-  if (config_.only_if_free) return leave({Errc::would_block, predecessor.own.name + " is taken"});
+  if (config_.only_if_free) return leave(taken_error(predecessor));
+  end_first_attempt();
+  attached_key_note_ = note_of_attached_key(predecessor.own.prefix, predecessor.older_keys.kvs);
   const bool is_new = std::exchange(predecessor_, predecessor.key) != predecessor.key;
   if (!fast_path_.is_on()) {
     watch_predecessor();
@@ -208,9 +219,7 @@ void TurnMachine::on_key_not_created(Instant now, const TxnResult& answer) {
     if (config_.enters_with.empty()) return leave(malformed_answer());
     return leave({Errc::mismatch, config_.enters_with + " is gone"});
   }
-  if (const auto predecessor = keys_.find_predecessor(queues)) {
-    return leave({Errc::would_block, predecessor->own.name + " is taken"});
-  }
+  if (const auto ahead = keys_.find_predecessor(queues)) return leave(taken_error(*ahead));
   // The queue has only keys of nested locks or other readers, which do not block us. So join it.
   needs_empty_queue_ = false;
   create_key(now);
@@ -307,7 +316,7 @@ Instant TurnMachine::timer() const {
 
 void TurnMachine::on_timer(Moment moment) {
   if (!underway() && phase_ != Phase::holding) return;
-  if (underway() && moment.now >= config_.deadline) return leave(timeout_error());
+  if (underway() && has_timed_out(moment.now)) return leave(timeout_error(attached_key_note_));
   if (moment.now >= fast_path_.ends_at()) leave_fast_path(moment.now);
   if (moment.now < retry_at_) return;
   if (phase_ == Phase::entering) return create_key(moment.now);

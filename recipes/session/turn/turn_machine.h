@@ -67,6 +67,7 @@ class TurnMachine final : public ClaimMachine {
   FastPath fast_path_{config_, keys_, actions_};
   bool needs_empty_queue_ = config_.only_if_free;
   std::string predecessor_;
+  std::string attached_key_note_;
   std::size_t checked_names_ = 0;   // how many lock names check_for_election() has checked
   bool checks_election_ = false;    // true if check_for_election() sent the latest request
   std::int64_t read_revision_ = 0;  // the revision of the last response that showed our keys

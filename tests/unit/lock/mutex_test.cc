@@ -14,9 +14,11 @@
 
 #include "conclave/lock/detached_lock.h"
 #include "conclave/lock/shared_mutex.h"
+#include "conclave/session/store_calls.h"
 #include "conclave/session/turn/key_break.h"
 
 #include "tests/support/completion.h"
+#include "tests/support/forgetful_store.h"
 #include "tests/support/local_store.h"
 
 namespace conclave {
@@ -353,6 +355,95 @@ TEST(Mutex, ALastCommitThatFailsStillReleases) {
       {.stop = stop.get_token()}, [&](Result<TxnResult> result) { done.set(std::move(result)); });
   EXPECT_EQ(done.wait().error().code, Errc::cancelled);
   EXPECT_TRUE(mutex.try_acquire_for(60s));
+}
+
+TEST(Mutex, AShortTimeOutGetsAFreeLockAndEndsInAnOutage) {
+  test::LocalStore store;
+  Session session = open(store);
+  store.executor().post([] { std::this_thread::sleep_for(30ms); });
+  EXPECT_TRUE(Mutex(session, "n").try_acquire_for(5ms));
+  store.executor().post([] { std::this_thread::sleep_for(30ms); });
+  test::Completion<bool> granted;
+  Mutex(session, "m")
+      .async_acquire({.deadline = BootClock::now() + 5ms},
+                     [&](const Result<Lock>& lock) { granted.set(lock.has_value()); });
+  EXPECT_TRUE(granted.wait());
+  store.set_away(true);
+  const Instant began = BootClock::now();
+  EXPECT_EQ(Mutex(session, "o").try_acquire_for(5ms).error().code, Errc::timed_out);
+  EXPECT_LT(BootClock::now() - began, 4s);
+  store.set_away(false);
+}
+
+class LateWriteTest : public ::testing::Test {
+ protected:
+  template <class Handle>
+  void write_without_answer(const Handle& handle) {
+    lossy_.delay_next("k");
+    EXPECT_EQ(handle.txn().then(Put{"k", "late"}).commit().error().code, Errc::unknown_outcome);
+  }
+  std::string value_after_delivery() {
+    lossy_.deliver_delayed();
+    const GetResult read = session::read(store_, {.key = "k"}).value();
+    return read.kvs.empty() ? "none" : read.kvs.front().value;
+  }
+
+  test::LocalStore store_;
+  test::ForgetfulStore lossy_{store_};
+  Session session_ = open(lossy_);
+};
+
+TEST_F(LateWriteTest, ItUndoesNeitherALaterDeleteNorALaterPut) {
+  Lock lock = Mutex(session_, "n").acquire().value();
+  write_without_answer(lock);
+  ASSERT_TRUE(lock.txn().then(Delete{"k"}).commit());
+  EXPECT_EQ(value_after_delivery(), "none");
+
+  write_without_answer(lock);
+  test::Completion<bool> written;
+  lock.txn().then(Put{"k", "new"}).async_commit({}, [&](const Result<TxnResult>& answer) {
+    written.set(answer.has_value());
+  });
+  ASSERT_TRUE(written.wait());
+  EXPECT_EQ(value_after_delivery(), "new");
+
+  const int sent = lossy_.writes_sent();
+  EXPECT_TRUE(lock.txn().then(Put{"k", "next"}).commit());
+  EXPECT_EQ(lossy_.writes_sent(), sent + 1)
+      << "only the first write after a lost answer costs more";
+  EXPECT_TRUE(lock.release());
+}
+
+TEST_F(LateWriteTest, TheOrderSurvivesALateRewriteOfTheHoldersKey) {
+  const Lock lock = Mutex(session_, "n").acquire().value();
+  write_without_answer(lock);
+  lossy_.lose_answers("n/");
+  EXPECT_FALSE(lock.txn().then(Put{"k", "unsent"}).commit());
+  EXPECT_EQ(lock.txn().when(exists("k")).then(Put{"k"}).commit().error().code, Errc::mismatch);
+  ASSERT_TRUE(lock.txn().then(Put{"k", "new"}).commit());
+  lossy_.deliver_delayed();
+  EXPECT_EQ(session::read(store_, {.key = "k"}).value().kvs.at(0).value, "new");
+}
+
+TEST_F(LateWriteTest, AWriterKeepsWritingUntilItsDowngrade) {
+  ReadWriteLock lock = SharedMutex(session_, "n").acquire().value();
+  const GuardedTxn prepared = lock.txn().then(Put{"other"});
+  write_without_answer(lock);
+  ASSERT_TRUE(lock.txn().then(Put{"k", "new"}).commit());
+  EXPECT_EQ(value_after_delivery(), "new");
+  EXPECT_TRUE(prepared.commit());
+  EXPECT_TRUE(session::commit(store_, {.compares = {lock.guard().compare()}}).value().succeeded);
+  ASSERT_TRUE(lock.downgrade());
+  EXPECT_TRUE(lock.txn().then(Get{"k"}).commit());
+  EXPECT_EQ(prepared.commit().error().code, Errc::not_held);
+}
+
+TEST_F(LateWriteTest, AWritersLastCommitFollowsIt) {
+  const ReadWriteLock lock = SharedMutex(session_, "n").acquire().value();
+  write_without_answer(lock);
+  ASSERT_TRUE(lock.txn().then(Put{"k", "new"}).commit());
+  ASSERT_TRUE(lock.txn().then(Put{"k", "last"}).commit_and_release());
+  EXPECT_EQ(value_after_delivery(), "last");
 }
 
 }  // namespace

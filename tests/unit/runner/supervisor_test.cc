@@ -67,5 +67,11 @@ TEST(WaitMachine, AWaitThatEndsNamesItsCause) {
       << "the last request had no time for an answer";
 }
 
+TEST(WaitMachine, AShortTimeOutLeavesASecondToOpenASession) {
+  EXPECT_EQ(WaitMachine("the lock l", 4s, kStart, 10ms).open_timeout(kStart, 5s), 1s);
+  EXPECT_EQ(WaitMachine("the lock l", 4s, kStart, 3s).open_timeout(kStart, 5s), 3s);
+  EXPECT_EQ(WaitMachine("the lock l", 4s, kStart, 0s).open_timeout(kStart, 5s), 5s);
+}
+
 }  // namespace
 }  // namespace conclave::runner

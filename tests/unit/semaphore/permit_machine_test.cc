@@ -671,5 +671,40 @@ TEST_F(BatchTest, ASessionReadsManyHoldersOnlyOnce) {
   EXPECT_EQ(contenders_.back().slot(), 0);
 }
 
+TEST_F(PermitMachineTest, AShortTimeOutGetsAFreePermitAndWaitsForNoRelease) {
+  set_limit(1);
+  for (const bool is_free : {true, false}) {
+    Contender hurried(store_, {.deadline = Instant(1h) + 10ms});
+    hurried.moment.now += 60ms;
+    hurried.machine().on_timer(hurried.moment);
+    hurried.run();
+    hurried.machine().on_timer(hurried.moment);
+    EXPECT_EQ(hurried.holds(), is_free);
+    EXPECT_EQ(hurried.ended(), is_free ? std::nullopt : std::optional(Errc::timed_out));
+  }
+}
+
+TEST_F(PermitMachineTest, AShortTimeOutWaitsForOlderWaitersOnlyIfAllFit) {
+  set_limit(2);
+  // A durable permit is admitted only from the queue, so this contender stays there.
+  Contender slow(store_, durable("slow"));
+  for (int i = 0; i < 2; ++i) {
+    const SendTxn request = slow.request().value();
+    slow.answer(request, store_.txn(request.txn));
+  }
+  Contender fits(store_, {.deadline = Instant(1h) + 10ms});
+  fits.run();
+  Contender too_many(store_, {.deadline = Instant(1h) + 10ms});
+  for (Contender* each : {&fits, &too_many}) {
+    each->moment.now += 60ms;
+    for (int i = 0; i < 2; ++i) {
+      each->run();
+      each->machine().on_timer(each->moment);
+    }
+  }
+  EXPECT_EQ(too_many.ended(), Errc::timed_out);
+  EXPECT_EQ(fits.ended(), std::nullopt);
+}
+
 }  // namespace
 }  // namespace conclave::semaphore

@@ -519,5 +519,43 @@ TEST_F(TurnMachineTest, ANameIsNeeded) {
   EXPECT_EQ(std::get<Ended>(actions.back()).error.code, Errc::invalid_argument);
 }
 
+TEST_F(TurnMachineTest, AShortTimeOutWaitsASecondForTheFirstAnswer) {
+  start({.name = {}, .value = {}, .deadline = kStart + 10ms});
+  EXPECT_EQ(machine_->timer(), kStart + 1s);
+  now_ += 900ms;
+  machine_->on_timer(now());
+  answer(entered({}));
+  EXPECT_TRUE(last<Granted>());
+}
+
+TEST_F(TurnMachineTest, AShortTimeOutDoesNotWaitForAHolder) {
+  start({.name = {}, .value = {}, .deadline = kStart + 10ms});
+  now_ += 60ms;
+  answer(entered({{.key = "n/9", .create_revision = 5, .lease = 9}}));
+  EXPECT_LE(machine_->timer(), now_);
+  machine_->on_timer(now());
+  collect();
+  EXPECT_EQ(last<Ended>().value().error, (Error{Errc::timed_out, "the wait for n timed out"}));
+  EXPECT_TRUE(last<RemoveKey>());
+}
+
+TEST_F(TurnMachineTest, ATimeOutAndATryNameAnAttachedKey) {
+  const std::vector<KeyValue> ahead{{.key = "n/9+lock-1", .create_revision = 7, .lease = 9},
+                                    {.key = "n/other/key", .create_revision = 6, .lease = 9},
+                                    {.key = "n/progress", .create_revision = 5, .lease = 9}};
+  const std::string note =
+      "; the key n/progress counts as a holder, because it is attached to a lease";
+  start({.name = {}, .value = {}, .deadline = kStart + 2s});
+  answer(entered(ahead));
+  now_ += 2s;
+  machine_->on_timer(now());
+  collect();
+  EXPECT_EQ(last<Ended>().value().error.message, "the wait for n timed out" + note);
+
+  start({.name = {}, .value = {}, .only_if_free = true});
+  answer(TxnResult{10, false, {page({}), page(ahead)}});
+  EXPECT_EQ(last<Ended>().value().error.message, "n is taken" + note);
+}
+
 }  // namespace
 }  // namespace conclave::session

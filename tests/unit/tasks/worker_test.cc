@@ -1,6 +1,7 @@
 #include <future>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -286,6 +287,31 @@ TEST_F(Work, BadOptionsAndTokensAreRefused) {
             Errc::invalid_argument);
   EXPECT_EQ(task.txn().commit_and_release().error().code, Errc::invalid_argument);
   EXPECT_TRUE(task.valid());
+}
+
+TEST_F(Work, AShortTimeOutGetsAWaitingTask) {
+  for (const bool group_starts : {false, true}) {
+    ASSERT_TRUE(queue_.add(group_starts ? "a" : "b", ""));
+    test::TaskHost host(store_, {.group_starts = group_starts});
+    store_.executor().post([] { std::this_thread::sleep_for(30ms); });
+    Result<Task> task = host.worker.take({.deadline = BootClock::now() + 5ms});
+    ASSERT_TRUE(task) << task.error().message;
+    EXPECT_TRUE(task->finish());
+    EXPECT_EQ(host.worker.take({.deadline = BootClock::now() + 5ms}).error().code, Errc::timed_out);
+  }
+}
+
+TEST_F(Work, ALateWriteOfATaskDoesNotUndoALaterOne) {
+  add(numbered(1));
+  test::TaskHost host(lossy_);
+  Task task = host.take();
+  lossy_.delay_next("k");
+  EXPECT_FALSE(task.txn().then(Put{"k", "late"}).commit());
+  ASSERT_TRUE(task.txn().then(Put{"k", "new"}).commit());
+  lossy_.deliver_delayed();
+  EXPECT_EQ(read("k").kvs.at(0).value, "new");
+  EXPECT_EQ(task.txn().commit_and_release().error().code, Errc::invalid_argument);
+  EXPECT_TRUE(task.finish());
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ std::string obstacle_of_reader(Store& store, const std::string& name, const std:
   if (!queue) return {};
   const auto writer = std::ranges::find(queue->contenders, false, &Contender::shared);
   if (writer == queue->contenders.end()) return {};
-  if (writer->holds) return what + " is " + holder_text(*writer);
+  if (writer->holds) return obstacle_in_queue(store, name, what);
   return what + " is held by readers, and a writer waits: " + contender_text(*writer);
 }
 

@@ -8,6 +8,7 @@
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/session/turn/key_break.h"
+#include "conclave/session/turn/turn_key.h"
 
 namespace conclave::runner {
 
@@ -76,7 +77,8 @@ std::string waiting_text(const std::string& name, const WaitStatus& status) {
 std::string obstacle_in_queue(Store& store, const std::string& name, const std::string& what) {
   const auto queue = Mutex::list(store, name);
   if (!queue || queue->contenders.empty()) return {};
-  return what + " is " + holder_text(queue->contenders.front());
+  return what + " is " + holder_text(queue->contenders.front()) +
+         printable(session::note_of_attached_key(name + "/", queue->contenders));
 }
 
 }  // namespace conclave::runner

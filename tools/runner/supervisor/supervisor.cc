@@ -157,6 +157,7 @@ Supervisor::Waited Supervisor::wait(const std::string& what, const Attempt& atte
       failed = attempt_once(machine, attempt, stop);
       if (!failed) return std::nullopt;
       if (!stop.stop_requested()) tell(failed->notice);
+      if (session_ && !session_->valid()) lost_lease_ = session_->lease();
       session_.reset();
       return failed->pause;
     });
@@ -172,6 +173,9 @@ std::optional<WaitMachine::Step> Supervisor::attempt_once(WaitMachine& machine,
   Result<Session> opened = Session::open(client(), options, stop);
   if (!opened) return machine.on_no_session(BootClock::now(), opened.error());
   Session& session = session_.emplace(*std::move(opened));
+  // An outage gives our former key in the queue a whole new TTL, and we would wait behind it.
+  if (lost_lease_ != 0)
+    static_cast<void>(client().revoke(std::exchange(lost_lease_, 0), {.stop = stop}));
   session.core()->relax_while_waiting();
   const WaitOptions waiting = wait_options(machine, stop);
   const WaitMachine::Step step = machine.on_session(waiting.opened_at);

@@ -197,6 +197,7 @@ class Supervisor {
   std::optional<Signals> signals_;
   std::optional<Client> client_;
   std::optional<Session> session_;
+  LeaseId lost_lease_ = 0;
 };
 
 // Supervisor::fork_guardian(), and then Supervisor::run().

@@ -5,6 +5,7 @@
 
 #include "conclave/machine/actions.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/session/turn/claim_machine.h"
 
 namespace conclave::runner {
 namespace {
@@ -24,12 +25,13 @@ WaitMachine::WaitMachine(std::string what, Duration ttl, Instant now,
                          std::optional<Duration> timeout)
     : what_(std::move(what)), ttl_(ttl), tries_once_(timeout && *timeout <= Duration(0)) {
   if (timeout) deadline_ = now + *timeout;
+  if (timeout && !tries_once_) open_by_ = now + std::max(*timeout, session::kFirstAttemptTime);
 }
 
 std::chrono::milliseconds WaitMachine::open_timeout(Instant now,
                                                     std::chrono::milliseconds usual) const {
-  if (!deadline_ || tries_once_) return usual;
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(*deadline_ - now);
+  if (!open_by_) return usual;
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(*open_by_ - now);
   return std::min(usual, std::max(left, std::chrono::milliseconds(1)));
 }
 

@@ -38,6 +38,8 @@ class WaitMachine {
   bool is_over(Instant now) const { return deadline_ && now >= *deadline_; }
   bool tries_once() const { return tries_once_; }
   const std::optional<Instant>& deadline() const { return deadline_; }
+  // When to stop waiting for a session. Even a short time-out leaves time to open one.
+  const std::optional<Instant>& open_by() const { return open_by_; }
   bool is_after_outage() const { return is_after_outage_; }
 
  private:
@@ -47,6 +49,7 @@ class WaitMachine {
   Duration ttl_;
   bool tries_once_;
   std::optional<Instant> deadline_;
+  std::optional<Instant> open_by_;
   std::optional<Error> full_;  // the store's last answer, if that said that it is full
   bool is_after_outage_ = false;
   bool has_lost_place_ = false;
