@@ -71,6 +71,7 @@ void OwnKeys::remove_holder(RunEnd run_end) {
     removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
   }
   const PermitTerms& terms = *config_.terms;
+  if (terms.id_lock) removal.with.emplace_back(Delete{.key = terms.id_lock->key()});
   const std::string timer = requests_.keys().timer(config_.demand.id);
   // The store may have a record of our run even without `has_run`: saving a checkpoint creates it.
   const bool may_have_run = terms.has_run || !terms.checkpoint_key.empty();

@@ -8,6 +8,7 @@
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/claim.h"
+#include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/write_order.h"
 
 namespace conclave {
@@ -38,7 +39,9 @@ GuardedTxn with_checkpoint(GuardedTxn txn, const std::string& key, std::string b
 
 Permit::Permit(std::shared_ptr<session::Claim> claim, std::shared_ptr<semaphore::PermitTerms> terms)
     : Holding(std::move(claim)), terms_(std::move(terms)) {
-  terms_->checkpoints.note_revision(revision());
+  if (!terms_->id_lock) return;
+  // The handler also runs after a release. So a lost handle does not keep its own successor out.
+  async_lost({}, [lock = terms_->id_lock](const Result<void>&) { session::release_quietly(lock); });
 }
 
 Permit& Permit::operator=(Permit&& other) noexcept {
@@ -59,7 +62,9 @@ void Permit::leave_unfinished() {
   static_cast<void>(keep_run_if_lost());
   // No later holder can resume a run that has no id.
   if (!terms_->checkpoint_key.empty()) terms_->run_end = RunEnd::unfinished;
-  if (valid() && terms_->demand.durable) let_go();
+  if (!valid() || !terms_->demand.durable) return;
+  let_go();
+  session::release_quietly(terms_->id_lock);
 }
 
 // The loss may be why the holder has stopped. Its key can still exist, so the guard does not help.
@@ -124,7 +129,7 @@ void Permit::async_release_paused(Handler<void> done) {
 
 Result<void> Permit::release_unused(Timeout timeout) {
   if (valid() && terms_->taken_over_from) {
-    let_go();
+    leave_unfinished();
     return {};
   }
   if (valid()) terms_->run_end = RunEnd::unused;
@@ -161,10 +166,8 @@ Result<void> Permit::save_checkpoint(std::string bytes) {
   if (Result<void> good = semaphore::check_checkpoint(bytes); !good) return good;
   std::optional<HolderInfo> transient_holder;
   if (!terms_->own.transient_limit.empty()) transient_holder = terms_->demand.info;
-  const std::string& key = terms_->checkpoint_key;
-  const GuardedTxn put = with_checkpoint(txn(), key, std::move(bytes), transient_holder);
   const Result<TxnResult> written =
-      put.read(terms_->checkpoints.commit(store(), put.build(), key, std::chrono::seconds(5)));
+      with_checkpoint(txn(), terms_->checkpoint_key, std::move(bytes), transient_holder).commit();
   return written ? Result<void>() : written.error();
 }
 

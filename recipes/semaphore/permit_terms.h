@@ -9,7 +9,7 @@
 #include "conclave/base/clock.h"
 #include "conclave/semaphore/admission.h"
 #include "conclave/semaphore/session_cache.h"
-#include "conclave/session/write_order.h"
+#include "conclave/session/turn/claim.h"
 
 namespace conclave::semaphore {
 
@@ -39,7 +39,8 @@ struct PermitTerms {
   std::atomic<std::int64_t> ticket_revision = 0;  // see ticket(); 0: none is drawn yet
   std::atomic<bool> store_full = false;           // only a full store delays the admission
   std::atomic<RunEnd> run_end = RunEnd::finished;
-  session::WriteOrder checkpoints{};  // only the handle uses it
+  std::shared_ptr<session::Claim>
+      id_lock{};  // see Keys::user_lock(); set before the machine starts
 
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {

@@ -13,6 +13,7 @@
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/turn.h"
 
 namespace conclave {
 namespace {
@@ -63,10 +64,21 @@ Result<void> check(const std::string& name, const SemaphoreOptions& semaphore,
   return {};
 }
 
+// The store gives a durable permit to whoever names its id, so a live holder also locks that id.
+void add_id_lock(const std::shared_ptr<session::SessionCore>& core, const PermitConfig& config) {
+  const semaphore::Demand& demand = config.terms->demand = config.demand;
+  session::TurnConfig lock = session::lock_config(
+      {semaphore::Keys(demand.name).user_lock(demand.id)}, demand.info.label, /*shared=*/false);
+  lock.only_if_free = config.only_if_free;
+  lock.deadline = config.deadline;
+  lock.needs_new_key = true;  // the permit's release deletes the key, perhaps late
+  config.terms->id_lock = session::make_turn(core, std::move(lock));
+}
+
 int position_of(const SemaphoreState& state, const std::string& ticket_end) {
   const auto own = std::ranges::find_if(
       state.queue, [&](const PermitWaiter& waiter) { return waiter.key.ends_with(ticket_end); });
-  return own == state.queue.end() ? 0 : own->position;
+  return own == state.queue.end() || ticket_end.empty() ? 0 : own->position;
 }
 
 // What a waiter has read, and how many keys the store has walked for it.
@@ -179,13 +191,11 @@ Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>
   config->only_if_free = only_if_free;
   config->limit_has_matched = std::move(has_matched);
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
+  if (options.durable && options.locks_id) add_id_lock(core, *config);
   const auto claim = semaphore::make_permit(core, *std::move(config));
   session::ClaimWait wait{.stop = options.stop,
                           .deadline = options.deadline,
                           .status_interval = options.status_interval};
-  wait.give_back_unused = [claim, terms] {
-    static_cast<void>(Permit(claim, terms).release_unused());
-  };
   Place place;
   Duration told_after{};
   if (options.on_wait) {
@@ -208,9 +218,19 @@ Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>
       return place.keys;
     };
   }
-  const Result<void> granted = session::wait_for(claim, wait);
-  if (!granted) return granted.error();
-  return Permit(claim, terms);
+  Result<void> granted = terms->id_lock ? session::wait_for(terms->id_lock, wait) : Result<void>();
+  wait.give_back_unused = [claim, terms] {
+    static_cast<void>(Permit(claim, terms).release_unused());
+  };
+  try {
+    if (granted) granted = session::wait_for(claim, wait);
+  } catch (...) {
+    session::release_quietly(terms->id_lock);
+    throw;
+  }
+  if (granted) return Permit(claim, terms);
+  session::release_quietly(terms->id_lock);
+  return granted.error();
 }
 
 void Semaphore::async_acquire(PermitOptions options, Handler<Permit> done) {
@@ -237,20 +257,21 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
   }
   config->limit_has_matched = std::move(has_matched);
   const std::shared_ptr<semaphore::PermitTerms> terms = config->terms;
+  if (options.durable && options.locks_id) add_id_lock(core, *config);
   const auto claim = semaphore::make_permit(core, *std::move(config));
   const AsyncOptions wait{.stop = options.stop, .deadline = options.deadline};
-  session::async_wait_for(claim, wait,
-                          [self = *this, core, claim, terms, options = std::move(options),
-                           done = std::move(done)](const Result<void>& granted) mutable {
-                            if (granted) return done(Permit(claim, terms));
-                            if (granted.error().code != Errc::would_block) {
-                              return done(granted.error());
-                            }
-                            // The wait needs a new contender, as in acquire().
-                            self.async_acquire_on(core, std::move(options),
-                                                  std::make_shared<std::atomic<bool>>(),
-                                                  std::move(done));
-                          });
+  const auto ended = [self = *this, core, claim, terms, options = std::move(options),
+                      done = std::move(done)](const Result<void>& granted) {
+    if (granted) return done(Permit(claim, terms));
+    session::release_quietly(terms->id_lock);
+    if (granted.error().code != Errc::would_block) return done(granted.error());
+    // The wait needs a new contender, as in acquire().
+    self.async_acquire_on(core, options, std::make_shared<std::atomic<bool>>(), done);
+  };
+  if (!terms->id_lock) return session::async_wait_for(claim, wait, ended);
+  session::async_wait_for(terms->id_lock, wait, [claim, wait, ended](const Result<void>& locked) {
+    locked ? session::async_wait_for(claim, wait, ended) : ended(locked);
+  });
 }
 
 }  // namespace conclave

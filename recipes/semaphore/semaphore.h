@@ -55,7 +55,7 @@ struct PermitOptions {
   // checkpoints possible, and only one holder at a time has the same id.
   std::string id{};
   // A durable permit stays held when its holder dies or reboots, and the next contender with the
-  // same id takes it over. Requires an id.
+  // same id takes it over, once the holder's handle or session has ended. Requires an id.
   bool durable = false;
   // The time, restarts included, after which a durable permit is overdue: status() says so, and it
   // counts as a failure. It is not released by itself. The store measures the time, so a wrong
@@ -78,6 +78,8 @@ struct PermitOptions {
   // sets `take_over`. Others are refused.
   PermitPin pin{};
   bool take_over = false;
+  // False: takes a durable permit even from a live holder, and lets others take it from this one.
+  bool locks_id = true;
 };
 
 // Admits a limited number of holders at once, across all machines. Within each zone it admits

@@ -6,6 +6,7 @@
 #include <latch>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
@@ -410,6 +411,43 @@ TEST_F(SemaphoreTest, NamesTheFieldThatIsWrong) {
   EXPECT_EQ(Semaphore(session_, "s", limit_of(0)).acquire().error().message,
             "limit must be from 1 to 1000000000, not 0");
   EXPECT_EQ(Semaphore::status(store_, "s").error().code, Errc::not_found) << "nothing was stored";
+}
+
+TEST_F(SemaphoreTest, ADurablePermitIsNotTakenFromALiveHolder) {
+  const PermitOptions durable{.id = "job", .durable = true};
+  Session first = open(store_);
+  const Permit held = Semaphore(first, "s", limit_of(2)).acquire(durable).value();
+  Semaphore semaphore(session_, "s");
+  EXPECT_EQ(semaphore.try_acquire(durable).error().code, Errc::would_block);
+  PermitOptions brief = durable;
+  brief.deadline = BootClock::now() + 20ms;
+  EXPECT_EQ(semaphore.acquire(brief).error().code, Errc::timed_out);
+  EXPECT_FALSE(Mutex(session_, "+sem/s/a/job").try_acquire()) << "the command waits for this lock";
+
+  std::promise<Result<Permit>> next;
+  semaphore.async_acquire(durable, [&](Result<Permit> got) { next.set_value(std::move(got)); });
+  while (Mutex::list(store_, "+sem/s/a/job").value().contenders.size() < 2)
+    std::this_thread::sleep_for(1ms);
+  EXPECT_TRUE(held.txn().then(Put{"k"}).commit());
+  ASSERT_TRUE(first.close());
+  Permit taken = next.get_future().get().value();
+  EXPECT_TRUE(taken.taken_over_from());
+  EXPECT_TRUE(taken.release());
+  EXPECT_EQ(keys_left(), std::vector<std::string>{});
+}
+
+TEST_F(SemaphoreTest, NeitherAFailedWaitNorALostPermitKeepsItsIdLocked) {
+  const PermitOptions durable{.id = "job", .durable = true};
+  Semaphore semaphore(session_, "s", limit_of(1));
+  Permit other = semaphore.acquire().value();
+  EXPECT_EQ(semaphore.try_acquire(durable).error().code, Errc::would_block);
+  PermitOptions throwing = durable;
+  throwing.on_wait = [](const PermitWait&) { throw std::runtime_error("the log is full"); };
+  EXPECT_THROW(static_cast<void>(semaphore.acquire(throwing)), std::runtime_error);
+  ASSERT_TRUE(other.release());
+  const Permit lost = semaphore.try_acquire(durable).value();
+  ASSERT_TRUE(Semaphore::release_holder(store_, "s", "job"));
+  EXPECT_TRUE(semaphore.acquire(durable).value().release());
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ TEST_F(SemaphoreTroubleTest, OnlyUnfreezeEndsAFreezeCausedByAnOverdueHolder) {
        }},
       {"no deadline",
        [&](const auto& name, Permit&) {
-         const PermitOptions again{.zone = "a", .id = "web", .durable = true};
+         const PermitOptions again{.zone = "a", .id = "web", .durable = true, .locks_id = false};
          EXPECT_TRUE(Semaphore(session_, name).acquire(again).value().release());
        }},
       {"larger budget",

@@ -44,10 +44,9 @@ struct SemaphoreHostOptions {
 // exit status after the command. Pure. Each input returns the next step, and the caller reports the
 // end of that step by the input beside it. In between, a PinnedHost keeps a pinned permit.
 //
-// The store gives a durable permit to every process that names its id, even while an earlier one
-// still uses it. So the command of a durable permit also runs under the lock of its id, which the
-// next process gets only when the session of the earlier one has ended. A pinned command outlasts
-// its session, so its process also locks the permit's token in the state directory.
+// The command of a durable permit runs under the lock of its id (Keys::user_lock()). This machine
+// takes that lock in place of the library, because it chooses the run under it. A pinned command
+// outlasts its session, so its process also locks the permit's token in the state directory.
 class SemaphoreHostMachine {
  public:
   enum class Step : std::uint8_t {

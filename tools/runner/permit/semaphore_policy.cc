@@ -126,6 +126,7 @@ class SemaphorePolicy {
     (options_.limit_is_initial ? named.initial_limit : named.limit) = machine_.first_limit();
     Semaphore semaphore(session, options_.name, named);
     PermitOptions asked = machine_.permit_options();
+    asked.locks_id = false;  // Step::lock_id has, because that lock must outlast a lost permit
     asked.stop = waiting.stop;
     asked.deadline = waiting.deadline;
     if (waiting.tell) {
