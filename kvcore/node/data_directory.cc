@@ -8,11 +8,11 @@
 
 #include <errno.h>
 #include <linux/capability.h>
-#include <linux/securebits.h>
 #include <pwd.h>
 #include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "conclave/api/revision_bump.h"
@@ -95,15 +95,56 @@ bool surely_has_no_segment(const std::string& log) {
   return !error;
 }
 
-// A link to nothing counts too, and so does a directory that cannot be searched to its end.
-bool may_contain_link(const std::string& path) {
+using FileStatus = struct stat;
+constexpr gid_t kNoGroup = 65534;
+
+// The first part of `path` that is not root's; with `is_link`, the first such link.
+std::optional<FileStatus> foreign_part_of(const fs::path& path, bool is_link) {
+  fs::path way;
+  for (const fs::path& part : path) {
+    FileStatus found{};
+    if (::lstat((way /= part).c_str(), &found) != 0 || found.st_uid == 0) continue;
+    if (!is_link || S_ISLNK(found.st_mode)) return found;
+  }
+  return std::nullopt;
+}
+
+// A directory that cannot be searched to its end counts too.
+bool may_contain_foreign_link(const std::string& path) {
   std::error_code error;
-  if (fs::symlink_status(path, error).type() == fs::file_type::not_found) return false;
   for (fs::recursive_directory_iterator entry(path, error); !error; entry.increment(error)) {
     if (entry == fs::recursive_directory_iterator()) return false;
-    if (entry->is_symlink(error) || error) break;
+    if (foreign_part_of(entry->path(), /*is_link=*/true)) break;
   }
   return true;
+}
+
+// See AsDataOwner.
+std::optional<FileStatus> owner_to_act_as(const std::string& path, bool is_repair) {
+  if (const auto link = foreign_part_of(path, /*is_link=*/true)) return link;
+  FileStatus found{};
+  const bool is_there = ::stat(path.c_str(), &found) == 0;
+  if (!is_there) ::stat(fs::path(path + "/..").lexically_normal().c_str(), &found);
+  FileStatus member{};
+  const bool has_data = ::lstat((path + "/member").c_str(), &member) == 0;
+  if (member.st_uid != 0) return member;
+  if (found.st_uid == 0) return std::nullopt;
+  const passwd* service = ::getpwnam("conclave");  // NOLINT(concurrency-mt-unsafe): at the start
+  const bool is_meant = (is_there && is_repair) || (service && found.st_uid == service->pw_uid);
+  if ((is_meant && !has_data) || (is_there && may_contain_foreign_link(path))) return found;
+  return std::nullopt;
+}
+
+// Sets whether this thread uses a capability, if it may have it. Returns whether it did before.
+bool use_capability(int capability, bool is_used) {
+  __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, 2> sets{};
+  if (::syscall(SYS_capget, &header, sets.data()) != 0) return false;
+  const std::uint32_t bit = sets[0].permitted & CAP_TO_MASK(capability);
+  const std::uint32_t before = sets[0].effective;
+  sets[0].effective = is_used ? before | bit : before & ~bit;
+  if (sets[0].effective != before) ::syscall(SYS_capset, &header, sets.data());
+  return (before & bit) != 0;
 }
 
 Error gone_under_member(const std::string& path) {
@@ -190,14 +231,19 @@ Result<void> DataDirectory::place_log(const std::string& elsewhere) const {
   const fs::path target = fs::absolute(elsewhere, error);
   if (error) return failed("cannot look at " + elsewhere, error);
   wal::PosixDisk disk;
-  if (Result<void> made = disk.make_directory(target); !made) return made;
+  // Under AsDataOwner, root uses its own rights for a path in which no other user has a say.
+  const bool had_rights = use_capability(CAP_DAC_OVERRIDE, true);
+  if (foreign_part_of(target, /*is_link=*/false)) use_capability(CAP_DAC_OVERRIDE, had_rights);
+  const Result<void> made = disk.make_directory(target);
   // Takes the first free name. Other directories may belong to another member, to a log that was
   // put aside, or to a start that failed.
   fs::path place;
-  for (int number = 1;; ++number) {
+  for (int number = 1; made; ++number) {
     place = target / ("log-" + std::to_string(number));
     if (fs::create_directory(place, error) || error) break;
   }
+  use_capability(CAP_DAC_OVERRIDE, had_rights);
+  if (!made) return made.error();
   if (error) return failed("cannot make " + place.string(), error);
   if (Result<void> named = write_synced(place / kOwnerFile, full_path(path_)); !named) return named;
   if (Result<void> synced = disk.sync_directory(target); !synced) return synced;
@@ -395,34 +441,35 @@ Result<std::string> DataDirectory::put_aside() const {
   return aside;
 }
 
+Result<void> check_links_to(const std::string& path) {
+  const auto link = foreign_part_of(path, /*is_link=*/true);
+  FileStatus end{};
+  if (!link || ::stat(path.c_str(), &end) != 0 || end.st_uid == link->st_uid) return {};
+  return Error{Errc::refused, path + " leads through a link of user " +
+                                  std::to_string(link->st_uid) +
+                                  " to another user's files; name the directory itself"};
+}
+
 AsDataOwner::AsDataOwner(const std::string& path, bool is_repair) {
-  if (::geteuid() != 0 || ::prctl(PR_CAPBSET_READ, CAP_DAC_OVERRIDE) != 1) return;
-  struct stat found {};
-  const bool is_there =
-      ::stat((path + "/member").c_str(), &found) == 0 || ::stat(path.c_str(), &found) == 0;
-  if (!is_there && ::stat(fs::path(path + "/..").lexically_normal().c_str(), &found) != 0) return;
-  if (found.st_uid == 0) return;
-  // A new directory also goes to its parent's owner only if that is the user of the systemd unit.
-  const passwd* service = ::getpwnam("conclave");  // NOLINT(concurrency-mt-unsafe): at the start
-  if (!(is_there && is_repair) && (!service || found.st_uid != service->pw_uid)) return;
-  // Through a link, the owner could have root make a file anywhere, and would then own that file.
-  if (may_contain_link(path)) return;
-  // Without this bit, root would lose its right to read keys and snapshots that only root may read.
-  const int bits = ::prctl(PR_GET_SECUREBITS);
-  if (::prctl(PR_SET_SECUREBITS, bits | SECBIT_NO_SETUID_FIXUP) != 0) return;
-  former_securebits_ = bits;
+  const auto owner = ::geteuid() == 0 ? owner_to_act_as(path, is_repair) : std::nullopt;
+  if (!owner) return;
+  std::vector<gid_t>& groups = former_groups_.emplace(::getgroups(0, nullptr));
+  if (::getgroups(static_cast<int>(groups.size()), groups.data()) < 0) groups.clear();
   int parent_death_signal = 0;  // the kernel clears this signal when the ids change
   ::prctl(PR_GET_PDEATHSIG, &parent_death_signal);
-  ::setfsgid(found.st_gid);
-  ::setfsuid(found.st_uid);
+  ::syscall(SYS_setgroups, 0, nullptr);  // the library's function would change all threads
+  // The owner need not be in the file's group, and must not get the rights of root's group.
+  ::setfsgid(owner->st_gid != 0 ? owner->st_gid : kNoGroup);
+  ::setfsuid(owner->st_uid);  // this drops root's rights to files
+  use_capability(CAP_DAC_READ_SEARCH, true);
   ::prctl(PR_SET_PDEATHSIG, parent_death_signal);
 }
 
 AsDataOwner::~AsDataOwner() {
-  if (former_securebits_ < 0) return;
+  if (!former_groups_) return;
   ::setfsuid(0);
   ::setfsgid(::getegid());
-  ::prctl(PR_SET_SECUREBITS, former_securebits_);
+  ::syscall(SYS_setgroups, former_groups_->size(), former_groups_->data());
 }
 
 }  // namespace conclave::server

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include <sys/types.h>
+
 #include "conclave/base/result.h"
 #include "conclave/raft/log.h"
 
@@ -123,10 +125,16 @@ class DataDirectory {
   const std::string path_;
 };
 
-// While this object lives, the files that root makes in this thread and in new ones belong to the
-// owner of the data at `path`, whose server must open them later. Root keeps its rights. It does
-// nothing for other users, where the system forbids it, or if it finds a symbolic link in `path`.
-// Unless `is_repair` (a force or a restore), it acts only if the owner is the systemd unit's user.
+// Errc::refused if `path` passes a link of another user than root, and ends at what is not theirs.
+Result<void> check_links_to(const std::string& path);
+
+// While this object lives, root has only the write rights of the user who owns the data at `path`,
+// or a link on the way, in this thread and in new ones. So new files belong to that user, whose
+// links lead to nothing that they could not change themselves. Root can still read its keys.
+//
+// It does nothing for other users, or where the system forbids it. Unless the user has put a link
+// there, root also stays root if the data are root's, or if there are none yet and neither
+// `is_repair` (a force or a restore) nor the user is that of the systemd unit.
 class AsDataOwner {
  public:
   AsDataOwner(const std::string& path, bool is_repair);
@@ -134,7 +142,7 @@ class AsDataOwner {
   ~AsDataOwner();
 
  private:
-  int former_securebits_ = -1;  // -1: nothing was changed
+  std::optional<std::vector<gid_t>> former_groups_;  // empty: nothing was changed
 };
 
 }  // namespace conclave::server

@@ -193,20 +193,15 @@ Identity recovered_identity(const replica::EmptyStart& start) {
           .made_at = kOwnLevel};
 }
 
-void warn_if_alone(const NodeOptions& options, const Identity& identity,
-                   const replica::Membership& members) {
-  const bool is_alone = members.all().size() == 1 && members.find(identity.member_id) != nullptr;
-  const bool was_forced = identity.given_up != 0;
-  if (!is_alone || was_forced || options.initial_cluster.size() < 2 || !options.notice) return;
-  if (options.is_state_auto) {
-    return options.notice(
-        "this member is a cluster of one; the others of --initial-cluster wait until you add "
-        "them with conclave member add");
-  }
-  options.notice("--initial-cluster names " + std::to_string(options.initial_cluster.size()) +
-                 " members, but the data in " + options.data_dir +
-                 " are of a cluster of one, which shares no key or lock with the others. To found "
-                 "that cluster, move the data away, or restore with the same --initial-cluster");
+Result<void> check_not_alone(const NodeOptions& options, const replica::Membership& members) {
+  if (options.initial_cluster.size() < 2 || members.empty() || members.has_had_others()) return {};
+  return Error{
+      Errc::refused,
+      "--initial-cluster names " + std::to_string(options.initial_cluster.size()) +
+          " members, but the data in " + options.data_dir +
+          " are of a cluster of one, which shares no key or lock with the others. To found "
+          "that cluster, move the data away, or restore with the same --initial-cluster. "
+          "To keep this one, start without the flag, and grow it with conclave member add"};
 }
 
 Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,

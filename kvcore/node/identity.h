@@ -76,9 +76,8 @@ Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory
 // a text that is not UTF-8. Errors: Errc::invalid_argument, with the text.
 Result<void> check_member_texts(const NodeOptions& options);
 
-// Data outrank --initial-cluster. Members that were first started or restored without it would each
-// serve alone, and look healthy.
-void warn_if_alone(const NodeOptions& options, const Identity& identity,
-                   const replica::Membership& members);
+// Errc::refused if the options name several members, and the data have only ever had this one.
+// Members that were first started or restored without --initial-cluster would each serve alone.
+Result<void> check_not_alone(const NodeOptions& options, const replica::Membership& members);
 
 }  // namespace conclave::server

@@ -162,7 +162,6 @@ Result<OpenedMember> Start::run() {
   if (Result<void> accepted = recover_again_if_refused(); !accepted) return accepted.error();
   if (Result<void> found = find_others(); !found) return found.error();
   directory_.record_revision(member_.replica->state().store().current_revision());
-  warn_if_alone(options_, member_.identity, member_.replica->state().membership());
   return std::move(member_);
 }
 
@@ -230,7 +229,10 @@ Result<void> Start::open_all() {
     if (auto wrote = directory_.write_member(encode(member_.identity)); !wrote) return wrote;
     written_ = member_.identity;
   }
-  return make_replica();
+  // The store may not have the entry yet that adds a second member.
+  const bool may_grow = changes_members_after(0, member_.recovered.entries);
+  if (Result<void> made = make_replica(); !made || may_grow) return made;
+  return check_not_alone(options_, member_.replica->state().membership());
 }
 
 // Opens store and log, and checks that they fit together. Makes neither before it is certain that

@@ -1,11 +1,13 @@
 #include "conclave/node/node.h"
 
+#include <chrono>
 #include <filesystem>
 #include <system_error>
 #include <thread>
 #include <utility>
 
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/display.h"
 #include "conclave/node/core_thread.h"
 #include "conclave/node/member_start.h"
 #include "conclave/node/peer_survey.h"
@@ -24,6 +26,10 @@ replica::Options replica_options(const NodeOptions& options, const Identity& ide
   result.initial_members = initial_members(options);
   if (result.initial_members.size() == 1) result.initial_members = {result.self};
   result.joins = identity.joined;
+  result.initial_auth = options.initial_auth;
+  result.microseconds_since_1970 = [] {
+    return std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds(1);
+  };
   result.pre_vote = options.pre_vote;
   result.strict_reconfig_check = options.strict_reconfig_check;
   result.max_learners = options.max_learners;
@@ -121,6 +127,11 @@ Result<std::unique_ptr<Node>> Node::start(NodeOptions options, OnFailure on_fail
   note_unused_wal_dir(options, directory);
   const Identity identity = found->identity;
   const replica::Membership& members = found->replica->state().membership();
+  if (const auto urls = outlasting_peers(members, identity.member_id, options.peer_tls);
+      !urls.empty()) {
+    return Error{Errc::refused, "this member was restored, but a former cluster still serves at " +
+                                    conclave::joined(urls, ", ") + "; stop or restore it first"};
+  }
   const std::uint64_t lineage = (members.empty() ? found->others : members).lineage();
   const bool has_others = members.all().size() != 1;
   const bool listens =

@@ -54,6 +54,7 @@ struct NodeOptions {
   // A member without data asks the others whether to found the cluster, to recover or to wait; see
   // replica/membership/empty_start.h. Needs `pre_vote`.
   bool is_state_auto = false;
+  bool initial_auth = false;  // see replica::Options
   // Why a new member cannot start with these options. A member that has data ignores it.
   std::optional<Error> bootstrap_error;
   // The other members are lost for good, so this one continues as a cluster of one with its data.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "conclave/node/identity.h"
+#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::server {
 namespace {
@@ -154,6 +155,25 @@ void PeerSurvey::report_failures() {
 Result<replica::EmptyStart> survey_peers(const NodeOptions& options,
                                          const transport::Options& links) {
   return PeerSurvey(options).run(links);
+}
+
+std::vector<std::string> outlasting_peers(const replica::Membership& restored, std::uint64_t self,
+                                          const tls::Files& files) {
+  const replica::Member* const own = restored.find(self);
+  if (own == nullptr || restored.dating() == replica::Dating::done) return {};
+  std::vector<std::string> urls;
+  for (const replica::Member& each : restored.all()) {
+    if (each.id != self) urls.insert(urls.end(), each.peer_urls.begin(), each.peer_urls.end());
+  }
+  std::vector<std::string> found;
+  const auto take = [&](std::size_t url, const Result<std::string>& bytes) {
+    const auto told = decode_description(bytes.value_or(""));
+    if (told && outlasts_restore(told->membership, restored, *own)) found.push_back(urls[url]);
+    return false;
+  };
+  // A member that does not answer is usually lost.
+  (void)transport::ask_for_descriptions(urls, files, std::chrono::seconds(2), take, {});
+  return found;
 }
 
 }  // namespace conclave::server

@@ -1,5 +1,9 @@
 #pragma once
 
+#include <cstdint>
+#include <string>
+#include <vector>
+
 #include "conclave/base/result.h"
 #include "conclave/node/node.h"
 #include "conclave/replica/membership/empty_start.h"
@@ -15,5 +19,10 @@ namespace conclave::server {
 // with the reason; those of transport::Links::start().
 Result<replica::EmptyStart> survey_peers(const NodeOptions& options,
                                          const transport::Options& links);
+
+// For a restored cluster that has not served yet: the peer URLs of its other members at which a
+// former cluster answers that replica::outlasts_restore(). Blocks for up to two seconds.
+std::vector<std::string> outlasting_peers(const replica::Membership& restored, std::uint64_t self,
+                                          const tls::Files& files);
 
 }  // namespace conclave::server

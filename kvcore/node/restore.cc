@@ -14,6 +14,7 @@
 #include "conclave/node/data_directory.h"
 #include "conclave/node/identity.h"
 #include "conclave/node/snapshot_input.h"
+#include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/snapshots/snapshot.h"
 #include "conclave/wal/log.h"
 
@@ -22,8 +23,28 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Returns the bump for a snapshot that has this revision.
-using BumpRule = std::function<std::int64_t(std::int64_t revision)>;
+using Time = std::chrono::system_clock::time_point;
+
+// A machine that has lost its time begins in 1970 or in 2000.
+constexpr std::chrono::sys_days kEarliest = std::chrono::year(2025) / 1 / 1;
+
+std::int64_t microseconds_of(Time time) {
+  return std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
+}
+
+bool can_follow_clock(std::int64_t revision, Time time) {
+  return time >= kEarliest && microseconds_of(time) > revision;
+}
+
+std::pair<std::int64_t, replica::Dating> bump_for(std::int64_t revision,
+                                                  const FirstRevision& first) {
+  if (first.bump) return {*first.bump, replica::Dating::done};
+  // The fixed bump would put a revision that follows the clock twelve days ahead of it.
+  if (revision >= microseconds_of(kEarliest) && !can_follow_clock(revision, first.time)) {
+    return {1, replica::Dating::required};
+  }
+  return {bump_to_time(revision, first.time), replica::Dating::wanted};
+}
 
 // Joins the reader's commits of a MiB each, since every commit waits for the disk.
 class BatchedCommits final : public etcd_snapshot::NullStorage {
@@ -70,24 +91,31 @@ std::string token_of(const std::string& token, const replica::SnapshotReader& re
   return token + " restored " + hex(reader.checksum()) + " " + std::to_string(revision_bump);
 }
 
-Result<SnapshotSummary> restore_into(const DataDirectory& directory, const std::string& file,
-                                     NodeOptions options, const BumpRule& bump_for,
-                                     const ReadOptions& reading) {
+Result<SnapshotSummary> restore_into(const DataDirectory& directory, SnapshotInput& input,
+                                     NodeOptions options, const FirstRevision& first) {
   if (Result<void> marked = directory.set(Mark::restoring); !marked) return marked.error();
-  Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_once, reading);
-  if (!input) return input.error();
   auto store = lmdb::Store::open(directory.store());
   if (!store) return store.error();
   BatchedCommits commits(**store);
   replica::SnapshotReader reader(&commits);
-  if (Result<void> read = input->feed(reader, "restoring"); !read) return read.error();
+  if (Result<void> read = input.feed(reader, "restoring"); !read) return read.error();
   // A file without a head fails in finish().
-  const std::int64_t revision_bump = reader.head() ? bump_for(reader.head()->revision()) : 0;
+  const std::int64_t saved = reader.head() ? reader.head()->revision() : 0;
+  const auto [revision_bump, dating] = bump_for(saved, first);
+  // Two restores must be different clusters even if the clock does not decide their bump.
+  if (first.time != Time())
+    options.cluster_token += " at " + std::to_string(microseconds_of(first.time));
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
-  const replica::Membership members(initial_members(options));
+  replica::Membership members(initial_members(options));
+  members.set_dating(dating);
   const replica::NewBeginning beginning{members.encode(), revision_bump};
-  Result<SnapshotSummary> summary = input->finish(reader, &beginning);
+  Result<SnapshotSummary> summary = input.finish(reader, &beginning);
   if (!summary) return summary;
+  if (!first.bump && !can_follow_clock(saved, std::chrono::system_clock::now())) {
+    summary->warnings.emplace_back(
+        "the clock is wrong, or the snapshot's revision is ahead of it, so another restore may "
+        "repeat the fences of this one");
+  }
   const Result<Identity> identity = new_identity(options);
   if (!identity) return identity.error();
   if (!options.wal_dir.empty()) {
@@ -130,28 +158,6 @@ void remove_what_was_made(const DataDirectory& directory, const std::vector<fs::
   }
 }
 
-Result<SnapshotSummary> restore_with(const std::string& file, const NodeOptions& options,
-                                     const BumpRule& bump_for, const ReadOptions& reading) {
-  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
-  const AsDataOwner as_owner(options.data_dir, /*is_repair=*/true);
-  const DataDirectory directory(options.data_dir);
-  std::error_code error;
-  std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
-  for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
-  if (Result<void> made = directory.make(); !made) return made.error();
-  // Two restores could both find it empty, and the one that fails would remove the other's files.
-  const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
-  if (!lock) return Error{Errc::refused, lock.error().message};
-  if (!entries_of(options.data_dir, error).empty() || error) {
-    return Error{Errc::refused,
-                 options.data_dir + " is not empty; choose a directory that does not exist"};
-  }
-  const Result<SnapshotSummary> restored =
-      restore_into(directory, file, options, bump_for, reading);
-  if (!restored) remove_what_was_made(directory, missing);
-  return restored;
-}
-
 Result<void> add_cluster_facts(SnapshotSummary& summary, const replica::SnapshotHead& head) {
   auth::Accounts accounts;
   if (!head.accounts().empty()) {
@@ -168,16 +174,6 @@ Result<void> add_cluster_facts(SnapshotSummary& summary, const replica::Snapshot
                              member.peer_urls.end());
   }
   return {};
-}
-
-std::int64_t microseconds_of(std::chrono::system_clock::time_point time) {
-  return std::chrono::duration_cast<std::chrono::microseconds>(time.time_since_epoch()).count();
-}
-
-bool can_follow_clock(std::int64_t revision, std::chrono::system_clock::time_point time) {
-  // A machine that has lost its time begins in 1970 or in 2000.
-  constexpr std::chrono::sys_days kEarliest = std::chrono::year(2025) / 1 / 1;
-  return time >= kEarliest && microseconds_of(time) > revision;
 }
 
 }  // namespace
@@ -216,29 +212,26 @@ Result<SnapshotSummary> export_snapshot(const std::string& file,
 }
 
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
-                                         std::int64_t revision_bump, const ReadOptions& reading) {
-  return restore_with(
-      file, options, [&](std::int64_t /*revision*/) { return revision_bump; }, reading);
-}
-
-Result<SnapshotSummary> restore_snapshot_at(const std::string& file, const NodeOptions& options,
-                                            std::chrono::system_clock::time_point time,
-                                            const ReadOptions& reading) {
-  // Two restores must be different clusters even if the clock does not decide their bump.
-  NodeOptions dated = options;
-  dated.cluster_token += " at " + std::to_string(microseconds_of(time));
-  std::int64_t saved = 0;
-  const auto bump_for = [&](std::int64_t revision) {
-    saved = revision;
-    return bump_to_time(revision, time);
-  };
-  Result<SnapshotSummary> summary = restore_with(file, dated, bump_for, reading);
-  if (summary && !can_follow_clock(saved, time)) {
-    summary->warnings.emplace_back(
-        "the clock is wrong, or the snapshot's revision is ahead of it, so another restore may "
-        "repeat the fences of this one");
+                                         const FirstRevision& first, const ReadOptions& reading) {
+  if (Result<void> readable = check_member_texts(options); !readable) return readable.error();
+  Result<SnapshotInput> input = SnapshotInput::open(file, SnapshotInput::Use::feed_once, reading);
+  if (!input) return input.error();
+  const AsDataOwner as_owner(options.data_dir, /*is_repair=*/true);
+  const DataDirectory directory(options.data_dir);
+  std::error_code error;
+  std::vector<fs::path> missing = missing_on_the_way(options.wal_dir);
+  for (fs::path& each : missing_on_the_way(options.data_dir)) missing.push_back(std::move(each));
+  if (Result<void> made = directory.make(); !made) return made.error();
+  // Two restores could both find it empty, and the one that fails would remove the other's files.
+  const auto lock = wal::PosixDisk().lock_directory(options.data_dir);
+  if (!lock) return Error{Errc::refused, lock.error().message};
+  if (!entries_of(options.data_dir, error).empty() || error) {
+    return Error{Errc::refused,
+                 options.data_dir + " is not empty; choose a directory that does not exist"};
   }
-  return summary;
+  const Result<SnapshotSummary> restored = restore_into(directory, *input, options, first);
+  if (!restored) remove_what_was_made(directory, missing);
+  return restored;
 }
 
 std::int64_t bump_to_time(std::int64_t revision, std::chrono::system_clock::time_point time) {

@@ -11,7 +11,6 @@
 
 #include "conclave/base/result.h"
 #include "conclave/node/node.h"
-#include "conclave/replica/membership/cluster_start.h"
 
 namespace conclave::server {
 
@@ -54,30 +53,29 @@ Result<SnapshotSummary> export_snapshot(const std::string& file,
                                         const std::function<Result<void>(std::string_view)>& write,
                                         const ReadOptions& reading = {});
 
+struct FirstRevision {
+  // Just this far above the snapshot's, and no leader raises it. 0 also preserves the history.
+  std::optional<std::int64_t> bump{};
+  // Unless it is zero, the data are at this time already, for servers that cannot raise them.
+  std::chrono::system_clock::time_point time{};
+};
+
 // Makes the data directory of a member of a new cluster, which begins with the keys and leases in
 // the file. Leases keep the time that they had left. Call it for every member with the same file
 // and the member's own name, and then start all with the same flags.
 //
-// The new cluster starts `revision_bump` above the snapshot's revision and treats all older
-// revisions as compacted. Fencing tokens therefore keep increasing, and a watcher that resumes from
-// the old cluster gets an error. A bump of 0 preserves revisions and history, so the new cluster
-// reuses revisions that the old one issued after the snapshot. Members restored from different
-// files, or with different bumps, do not join each other.
+// The new cluster's first leader raises the revision to its clock, and treats all older revisions
+// as compacted. Fencing tokens therefore keep increasing, and a watcher that resumes from the old
+// cluster gets an error. Members restored from different files, or with a different `first`, do
+// not join each other.
 //
 // Uses these options: name, data_dir, wal_dir, peer_urls, initial_cluster, cluster_token. The
 // directory must be absent or empty, and is so again after an error. Errors: as of
 // inspect_snapshot(); Errc::refused: the directory is not empty; Errc::invalid_argument: the bump
 // is too large.
 Result<SnapshotSummary> restore_snapshot(const std::string& file, const NodeOptions& options,
-                                         std::int64_t revision_bump = replica::kRevisionBump,
+                                         const FirstRevision& first = {},
                                          const ReadOptions& reading = {});
-
-// The same, with the bump that bump_to_time() gives. A fixed bump repeats fences if a snapshot is
-// restored twice, and lowers them if an older snapshot follows a newer one. This function does
-// neither, as long as each restore has a later `time`. All members need the same `time`.
-Result<SnapshotSummary> restore_snapshot_at(const std::string& file, const NodeOptions& options,
-                                            std::chrono::system_clock::time_point time,
-                                            const ReadOptions& reading = {});
 
 // Returns the bump that takes `revision` to the number of microseconds between 1970 and `time`. No
 // cluster makes a million revisions a second, so that number is above every revision of every

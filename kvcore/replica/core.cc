@@ -1,5 +1,6 @@
 #include "conclave/replica/core.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "conclave/replica/membership/cluster_start.h"
@@ -50,10 +51,25 @@ bool Core::is_grouped() const {
 // A founder that starts late knows the members, but lacks all that the others have written. It has
 // that once it has applied a snapshot, or the entry with which it has published itself.
 bool Core::has_data() const {
+  if (is_undated() || awaits_auth()) return false;
   const Member* self = state.membership().find(options.self.id);
   if (self != nullptr && self->data_incarnation == options.self.data_incarnation) return true;
   const raft::Index base = raft.log().compacted().index;
   return !is_grouped() || (base > kFounding.index && base <= state.applied_index());
+}
+
+// Members publish themselves after the first leader's own entries. So this wait also ends under a
+// leader that lacks the option, and never begins again. A member that is alone has no need to
+// publish itself, but `auth disable` takes its accounts beyond the revisions of those entries.
+bool Core::awaits_auth() const {
+  constexpr std::uint64_t kFirstAccountsRevision = 4;
+  const auth::Accounts& accounts = state.accounts();
+  const Membership& members = state.membership();
+  if (!options.initial_auth || accounts.enabled() || state.store().current_revision() > 1) {
+    return false;
+  }
+  return members.has_had_others() ? std::ranges::none_of(members.all(), &Member::data_incarnation)
+                                  : accounts.revision() <= kFirstAccountsRevision;
 }
 
 void Core::fill_header(etcdserverpb::ResponseHeader* header) const {

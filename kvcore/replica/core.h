@@ -45,6 +45,9 @@ struct Core {
   bool is_grouped() const;
   // Whether the state has ever had the cluster's keys and users. Until then it must answer nothing.
   bool has_data() const;
+  bool is_undated() const { return state.membership().dating() != Dating::done; }
+  // Whether the cluster is new, and Options::initial_auth has still to be carried out.
+  bool awaits_auth() const;
   // This member knows a leader, and has applied an entry of that leader's term.
   bool is_ready() const { return has_leader() && state.applied_term() == raft.term(); }
   // Whether this member can propose now: it knows a leader and, if it is the leader itself, is not

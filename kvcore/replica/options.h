@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -31,6 +32,8 @@ struct Options {
   // This member's data was damaged and has been moved aside. The member does not vote until it has
   // caught up with the others; see recovery.h.
   bool repairs = false;
+  bool initial_auth = false;  // a new cluster begins with the user root, and with authentication on
+  std::function<std::int64_t()> microseconds_since_1970 = [] { return 0; };
   Level level = kOwnLevel;        // lower only in tests, to play a member before its upgrade
   std::uint64_t incarnation = 0;  // of this run of the process; drawn by the driver
   bool pre_vote = true;

@@ -302,6 +302,9 @@ void Replica::notice_leader(Instant now) {
     members_.contacts().start_leading(now);
     proposals_.begin_to_lead();
     leases_.begin_to_lead(now);
+    for (Proposal& first : first_proposals(core_, histories_.has_peer_without_dating())) {
+      proposals_.propose_own(std::move(first), now);
+    }
   }
 }
 
@@ -371,6 +374,7 @@ Result<void> Replica::apply(const raft::Entry& entry, Instant now) {
     callers_.applied(proposal, entry.index);
     if (!proposal.has_login()) watch_access_.check_watchers();
   }
+  if (proposal.revision_bump() > 0) watches_.store_replaced();
   if (ours) quota_.settled(proposal.sequence());
   if (!ours && !outcome->refusal) queue_writes_.applied(proposal);
   for (const mvcc::SharedEvents& events : outcome->events) {

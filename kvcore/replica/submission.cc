@@ -397,6 +397,8 @@ std::optional<Refusal> Submissions::refuse_for_role(const api::AnyCall& call) co
   // Nothing was proposed, so clients of a cluster may ask another member.
   if (parts_.core.draining) return parts_.core.is_grouped() ? Refusal::no_leader : Refusal::stopped;
   if (parts_.corruption.holds_back()) return Refusal::no_leader;
+  // The entry would name no user, and be refused for that when it is applied.
+  if (parts_.core.awaits_auth() && api::writes(call)) return Refusal::no_leader;
   const raft::ConfigState& config = parts_.core.state.membership().config();
   if (config.is_voter(parts_.core.options.self.id)) {
     // A stalled member could forward these calls, but would never learn their outcome.

@@ -72,6 +72,8 @@ class Cluster:
 
     def set_up_member(self, host: Host) -> None:
         self.add_server(host)
+        if self.etcd or any(member.is_behind_nat for member in self.members):
+            host.do("mkdir -p /etc/default; echo CONCLAVE_INITIAL_CLUSTER_STATE=new >> /etc/default/conclaved")
         self.install(host, host.name[-1])
 
     def set_up_client(self, host: Host) -> None:
@@ -104,8 +106,8 @@ class Cluster:
 
     def wipe(self) -> None:
         with self.maintenance:
-            # Members that were restored would refuse to found an empty cluster.
-            self.replace_data("sed -i /^CONCLAVE_INITIAL_CLUSTER_STATE=existing/d /etc/default/conclaved; systemctl start conclaved")
+            # Members that were restored would refuse to found an empty cluster, and the others would wait for one that is cut off.
+            self.replace_data("sed -i /^CONCLAVE_INITIAL_CLUSTER_STATE=/d /etc/default/conclaved; systemctl start conclaved")
         self.enable_authentication()
 
     def restore(self) -> None:

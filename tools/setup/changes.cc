@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 #include <system_error>
 
 #include <fcntl.h>
@@ -15,6 +16,7 @@
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/saved_text.h"
+#include "conclave/node/data_directory.h"
 #include "conclave/wal/disk.h"
 
 namespace conclave::setup {
@@ -23,7 +25,7 @@ namespace {
 Error failure_of(const std::string& what, int number) {
   const bool is_denied = number == EACCES || number == EPERM;
   return {Errc::io, "cannot " + what + ": " + std::generic_category().message(number) +
-                        (is_denied ? "; run this as root" : "")};
+                        (is_denied && ::geteuid() != 0 ? "; run this as root" : "")};
 }
 
 // The file is private until it has its group.
@@ -135,6 +137,13 @@ Result<void> make(RunProgram program, bool is_dry_run) {
   return {};
 }
 
+std::string path_of(const Change& change) {
+  if (const auto* file = std::get_if<WriteFile>(&change)) return file->path;
+  if (const auto* move = std::get_if<MoveFile>(&change)) return move->from;
+  if (const auto* removal = std::get_if<RemovePath>(&change)) return removal->path;
+  return "";
+}
+
 }  // namespace
 
 void tell(bool is_dry_run, const std::string& step) {
@@ -147,8 +156,12 @@ bool changes_anything(const std::vector<Change>& changes) {
   });
 }
 
-Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run) {
+Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run,
+                       const std::filesystem::path& data) {
   for (const Change& change : changes) {
+    std::optional<server::AsDataOwner> as_owner;
+    if (!data.empty() && path_of(change).starts_with((data / "").string()))
+      as_owner.emplace(data, /*is_repair=*/false);
     Result<void> done = std::visit([&](const auto& one) { return make(one, is_dry_run); }, change);
     if (!done) return done;
   }

@@ -27,6 +27,10 @@ struct WriteFile {
   // Set this when the new text leaves out a key, of which the target may have the only copy.
   bool replaces_link = false;
 };
+// For a file in a member's data directory, whose owner may have put a link in its place.
+inline WriteFile data_file(const std::filesystem::path& path, const std::string& text) {
+  return {.path = path, .text = text, .replaces_link = true};
+}
 // Makes the directory for `to`. Fails if `to` itself is a directory that is not empty.
 struct MoveFile {
   std::filesystem::path from;
@@ -52,7 +56,9 @@ void tell(bool is_dry_run, const std::string& step);
 // Whether carry_out() would find anything to do.
 bool changes_anything(const std::vector<Change>& changes);
 // Tells each change, and makes it durably before the next. Errors: io; the earlier changes stay.
-Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run);
+// Below the directory `data`, root acts with the rights of its owner; see server::AsDataOwner.
+Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run,
+                       const std::filesystem::path& data = {});
 // Without a byte order mark or CRs; empty if there is no such file. Errors: io.
 Result<std::string> text_of_file(const std::filesystem::path& path);
 

@@ -96,22 +96,19 @@ Result<void> try_member(const Bundle& bundle, std::time_t began) {
   if (!probe("tcp://" + own.peer_url().address(), kStartTime)) return not_started(began);
   const std::vector<std::string> closed = closed_ports(bundle.site, &Member::peer_url);
   for (const std::string& line : closed) tell(false, line);
+  // Empty members found a cluster only when all of them run, so a long wait would be in vain.
+  const Duration patience = closed.empty() || bundle.site.has_changed ? kStartTime : kProbeTimeout;
   if (leaves_majority(bundle.site, closed) &&
-      probe(own.metrics_url().text() + "/health", kStartTime)) {
+      probe(own.metrics_url().text() + "/health", patience)) {
     tell(false, "The member " + own.name + " is healthy.");
     return {};
   }
   if (!is_open(own.peer_url())) return not_started(began);
-  if (!leaves_majority(bundle.site, closed)) {
-    tell(false, "The member " + own.name + " runs, and waits for a majority.");
-    return {};
-  }
-  print_server_log(began);
-  // Empty members of a changed cluster found it only when all of them run.
-  if (bundle.site.has_changed && !closed.empty()) {
+  if (!closed.empty()) {
     tell(false, "The member " + own.name + " runs, and waits for the other members.");
     return {};
   }
+  print_server_log(began);
   return Error{Errc::unavailable,
                std::string("the server runs, but has not joined the cluster: ") + kOtherCauses};
 }

@@ -194,7 +194,9 @@ Result<void> install(const InstallOptions& options) {
   if (!changes) return refused(changes.error());
   const bool is_needed = changes_anything(*changes);
   if (!is_needed) tell(false, "Nothing to do: " + path + " is installed already.");
-  if (Result<void> done = carry_out(*changes, is_dry_run); !done || is_dry_run) return done;
+  if (Result<void> done = carry_out(*changes, is_dry_run, machine->data_directory());
+      !done || is_dry_run)
+    return done;
   tell(false, "The bundle has a private key, so delete " + path + " when you are done.");
   if (!is_member) {
     const char* const stem = bundle->kind == Bundle::Kind::client ? "client" : kAdministratorName;

@@ -110,12 +110,14 @@ void add_client(std::vector<Change>& changes, const Bundle& bundle, const Machin
   changes.emplace_back(RunProgram{{"systemctl", "daemon-reload"}, /*is_quiet=*/true});
 }
 
-// For a member of a cluster whose members have changed. With `auto`, a fresh machine joins the
-// others if they run, and founds the cluster with them if all are fresh. A machine that has been
-// this member before gets `existing`, so that the loss of its data never founds a cluster.
-const char* cluster_state_for(const Member& own, const MachineFacts& machine) {
-  const bool is_auto = machine.server_setting("INITIAL_CLUSTER_STATE") == "auto";
-  return is_auto || !is_configured_as(own, machine) ? "auto" : "existing";
+// With `auto`, a fresh machine joins the others if they run, and founds the cluster only if all are
+// fresh. A machine that has been a member of a changed cluster never founds one.
+const char* cluster_state_for(const Site& site, const Member& own, const MachineFacts& machine) {
+  const std::string present =
+      settings_in(machine.server_settings)["CONCLAVE_INITIAL_CLUSTER_STATE"];
+  if (present == "new" && !site.has_changed) return "new";  // for a founder behind NAT
+  if (present == "auto" || !is_configured_as(own, machine)) return "auto";
+  return site.has_changed || present == "existing" ? "existing" : "auto";
 }
 
 // The CA's file and the units, which every kind of bundle needs.
@@ -166,7 +168,7 @@ Result<std::vector<Change>> plan_member(const Bundle& bundle, const MachineFacts
   }
   if (!is_configured && machine.store == LocalStore::unused) {
     changes.emplace_back(
-        WriteFile{machine.unused_mark(), "conclave setup has found this store unused.\n"});
+        data_file(machine.unused_mark(), "conclave setup has found this store unused.\n"));
     add_systemctl(changes, machine, {"stop", "conclaved"});
     changes.emplace_back(
         MoveFile{machine.data_directory(),
@@ -200,9 +202,9 @@ Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
   peers.reserve(site.members.size());
   for (const Member& member : site.members)
     peers.push_back(member.name + "=" + member.peer_url().text());
-  Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")}};
-  if (site.has_changed)
-    settings["CONCLAVE_INITIAL_CLUSTER_STATE"] = cluster_state_for(own, machine);
+  Settings settings{{"CONCLAVE_INITIAL_CLUSTER", joined(peers, ",")},
+                    {"CONCLAVE_INITIAL_CLUSTER_STATE", cluster_state_for(site, own, machine)}};
+  if (machine.server_setting("INITIAL_AUTH").empty()) settings["CONCLAVE_INITIAL_AUTH"] = "true";
   if (!bundle.revocations.entries().empty() && machine.server_setting("REVOCATION_FILE").empty())
     settings["CONCLAVE_REVOCATION_FILE"] = machine.revocations_path();
   // A renewal keeps what the operator has changed.
@@ -212,7 +214,6 @@ Settings member_settings(const Bundle& bundle, const MachineFacts& machine) {
     listener.host = machine.member_has_ipv6 ? "::" : "0.0.0.0";
   settings.insert({{"CONCLAVE_NAME", own.name},
                    {"CONCLAVE_DATA_DIR", machine.data_directory()},
-                   {"CONCLAVE_INITIAL_CLUSTER_STATE", ""},
                    {"CONCLAVE_LISTEN_CLIENT_URLS", listener.client_url().text()},
                    {"CONCLAVE_ADVERTISE_CLIENT_URLS", own.client_url().text()},
                    {"CONCLAVE_LISTEN_PEER_URLS", listener.peer_url().text()},

@@ -6,13 +6,14 @@
 #include <utility>
 #include <vector>
 
-#include <sys/stat.h>
-
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/lmdb/store.h"
+#include "conclave/node/data_directory.h"
+#include "conclave/node/identity.h"
 #include "conclave/node/peer_links.h"
+#include "conclave/node/peer_survey.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
 #include "conclave/setup/install.h"
@@ -29,6 +30,10 @@ Error with_nothing_changed(const Error& error) {
 Result<void> list_data_directory(RestoreFacts& facts, const RestoreTarget& target) {
   facts.entries.clear();
   const std::filesystem::path data = target.machine.data_directory();
+  // The restore gives both directories to the server's user.
+  for (const std::string& path : {data.string(), target.member.wal_dir}) {
+    if (Result<void> checked = server::check_links_to(path); !checked) return checked;
+  }
   std::error_code error;
   if (!std::filesystem::exists(data, error) && !error) return {};
   wal::PosixDisk disk;
@@ -49,7 +54,7 @@ bool is_in_use(const RestoreTarget& target) {
 
 // Settings and snapshots may be out of date, so this asks the data. The members that run are asked
 // too, because this member's store may be in use, behind, damaged or gone.
-RestoreFacts::Names former_peer_urls(const MachineFacts& former) {
+RestoreFacts::Names former_peer_urls(const MachineFacts& former, const tls::Files& files) {
   RestoreFacts::Names urls;
   const auto add = [&urls](const replica::Membership& members) {
     for (const replica::Member& one : members.all())
@@ -58,14 +63,12 @@ RestoreFacts::Names former_peer_urls(const MachineFacts& former) {
   const std::filesystem::path directory = former.data_directory() / "store";
   // Opening a store that is not there would make one.
   if (std::error_code absent; std::filesystem::exists(directory / "data.mdb", absent)) {
+    const server::AsDataOwner as_owner(former.data_directory(), /*is_repair=*/false);
     const auto store = lmdb::Store::open(directory);
     const auto members = store ? replica::StateMachine::stored_membership(**store) : store.error();
     if (members) add(*members);
   }
   const RestoreFacts::Names peers = configured_peer_urls(former);
-  const tls::Files files{.certificate = former.server_setting("PEER_CERT_FILE"),
-                         .private_key = former.server_setting("PEER_KEY_FILE"),
-                         .trusted_ca = former.server_setting("PEER_TRUSTED_CA_FILE")};
   const auto take = [&add](const std::string& answer) {
     if (const auto cluster = server::decode_description(answer)) add(cluster->membership);
     return false;
@@ -87,14 +90,16 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const M
     if (!text) return text.error();
     *id = trimmed(*text);
   }
-  struct stat alone {};
-  if (::stat((target.machine.data_directory() / "alone").c_str(), &alone) == 0)
-    facts.forced_at = alone.st_mtime;
-  // A start without the flag removes `alone`. A damaged file must not prevent the restore.
+  // A damaged file must not prevent the restore.
   const auto revision = text_of_file(target.machine.data_directory() / "revision").value_or("");
-  const std::time_t time = parse_integer<std::int64_t>(trimmed(revision)).value_or(0) / 1'000'000;
-  facts.forced_at = std::max(facts.forced_at, time);
-  if (!former.server_settings.empty()) facts.former_peer_urls = former_peer_urls(former);
+  facts.forced_at = parse_integer<std::int64_t>(trimmed(revision)).value_or(0) / 1'000'000;
+  const server::NodeOptions& member = target.member;
+  if (!former.server_settings.empty())
+    facts.former_peer_urls = former_peer_urls(former, member.peer_tls);
+  replica::Membership members(server::initial_members(member));
+  members.set_dating(replica::Dating::wanted);
+  facts.running_outsiders = server::outlasting_peers(
+      members, server::founder_id(member, member.peer_urls), member.peer_tls);
   for (const Url& url : left_out_members(target, former, facts)) {
     if (is_open(url)) facts.running_outsiders.push_back(url.address());
   }
@@ -123,13 +128,18 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
 // The former server still runs, so a full disk or a file that has changed does it no harm.
 Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
                     const RestoreFacts& facts) {
+  const std::filesystem::path data = target.machine.data_directory();
   const std::vector<Change> tidy{RemovePath{target.unpacked()}};
-  if (Result<void> done = carry_out(tidy, options.is_dry_run); !done) return done;
+  if (Result<void> done = carry_out(tidy, options.is_dry_run, data); !done) return done;
   tell(options.is_dry_run,
        "unpack " + options.snapshot_path + " into " + target.unpacked().string());
   if (options.is_dry_run) return {};
+  {
+    const server::AsDataOwner as_owner(data, /*is_repair=*/false);
+    if (auto made = server::DataDirectory(target.unpacked()).make(); !made) return made;
+  }
   const auto time = std::chrono::system_clock::from_time_t(time_of_restore(options.id).value_or(0));
-  const auto made = server::restore_snapshot_at(options.snapshot_path, target.member, time);
+  const auto made = server::restore_snapshot(options.snapshot_path, target.member, {.time = time});
   if (!made) return made.error();
   if (made->checksum != facts.snapshot.checksum)
     return refusal(options.snapshot_path + " has changed since it was checked");
@@ -139,11 +149,12 @@ Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
 
 Result<void> replace_data(const RestoreOptions& options, const RestoreTarget& target,
                           RestoreFacts facts, const RestorePlan& plan) {
-  if (Result<void> done = carry_out(plan.stop, options.is_dry_run); !done) return done;
+  const std::filesystem::path data = target.machine.data_directory();
+  if (Result<void> done = carry_out(plan.stop, options.is_dry_run, data); !done) return done;
   if (options.is_dry_run) return carry_out(plan.exchange, true);
   if (is_in_use(target)) return refusal("conclaved is still running; stop it");
   if (Result<void> listed = list_data_directory(facts, target); !listed) return listed;
-  return carry_out(plan_exchange(options.id, target, facts), false);
+  return carry_out(plan_exchange(options.id, target, facts), false, data);
 }
 
 // The first URL of a setting, as this machine can reach it.

@@ -27,6 +27,9 @@ Result<server::NodeOptions> configured_member(const MachineFacts& machine) {
   server::NodeOptions member;
   member.name = setting_or(machine, "NAME", machine.host_name);
   member.wal_dir = machine.server_setting("WAL_DIR");
+  member.peer_tls = {.certificate = machine.server_setting("PEER_CERT_FILE"),
+                     .private_key = machine.server_setting("PEER_KEY_FILE"),
+                     .trusted_ca = machine.server_setting("PEER_TRUSTED_CA_FILE")};
   const auto own =
       parse_urls(setting_or(machine, "INITIAL_ADVERTISE_PEER_URLS", "http://localhost:2380"));
   if (!own) return refusal(file + ": " + own.error().message);
@@ -232,7 +235,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   std::vector<Change> changes;
   // This comes first, or a server that starts in between would blame the permissions of its log.
   if (machine.is_live()) {
-    RunProgram chown{{"chown", "-RH", std::string(kServerUser) + ":", data}};
+    RunProgram chown{{"chown", "-RHh", std::string(kServerUser) + ":", data}};
     if (!target.member.wal_dir.empty()) chown.words.push_back(target.member.wal_dir);
     changes.emplace_back(std::move(chown));
   }
@@ -244,7 +247,7 @@ std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& ta
   changes.emplace_back(RemovePath{target.unpacked()});
   // A log on another disk names its data directory, so that the server notices if that is missing.
   if (!target.member.wal_dir.empty())
-    changes.emplace_back(WriteFile{data / "log/data-directory", data});
+    changes.emplace_back(data_file(data / "log/data-directory", data));
   changes.emplace_back(WriteFile{machine.server_settings_path(), machine.server_settings});
   changes.emplace_back(WriteFile{target.record(), id + "\n"});
   changes.emplace_back(RemovePath{target.mark()});
@@ -287,7 +290,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
   }
   if (facts.is_server_running && !machine.has_systemctl)
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
-  plan.stop.emplace_back(WriteFile{target.mark(), id + "\n"});
+  plan.stop.emplace_back(data_file(target.mark(), id + "\n"));
   // With the tarball, these files include the unit that is stopped next.
   plan.stop.insert(plan.stop.end(), target.files.begin(), target.files.end());
   add_systemctl(plan.stop, machine, {"stop", "conclaved"});

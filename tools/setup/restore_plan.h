@@ -64,7 +64,7 @@ struct RestoreFacts {
   std::time_t forced_at = 0;
   bool is_server_running = false;
   Names former_peer_urls{};  // as the data that are replaced name them; empty: unknown
-  std::vector<std::string> running_outsiders{};  // the addresses of left_out_members() that answer
+  std::vector<std::string> running_outsiders{};  // that could serve beside the restored cluster
 };
 
 // The members in the snapshot, the former data or the former settings that the new cluster lacks.

@@ -3,7 +3,9 @@
 #include <string>
 
 #include "conclave/base/check.h"
+#include "conclave/replica/core.h"
 #include "conclave/replica/membership/cluster_level.h"
+#include "conclave/replica/membership/empty_start.h"
 #include "conclave/replica/writes/proposal.h"
 #include "conclave/replica/writes/state_machine.h"
 
@@ -85,6 +87,36 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
   state.begin(Membership(founders), kFounding.index, kFounding.term);
   if (Result<void> applied = apply_log(state, log, committed); !applied) return applied.error();
   return state.take_batch();
+}
+
+std::vector<Proposal> first_proposals(const Core& core, bool has_peer_without_dating) {
+  if (core.awaits_auth()) {
+    std::vector<Proposal> steps(4);
+    steps[0].mutable_role_add()->set_name("root");
+    steps[1].mutable_user_add()->set_name("root");
+    steps[1].mutable_user_add()->mutable_options()->set_no_password(true);
+    steps[2].mutable_user_grant_role()->set_user("root");
+    steps[2].mutable_user_grant_role()->set_role("root");
+    steps[3].mutable_auth_enable();
+    return steps;
+  }
+  if (!core.is_undated() || has_peer_without_dating) return {};
+  const raft::Log& log = core.raft.log();
+  for (raft::Index index = core.state.applied_index() + 1; index <= log.last_index(); ++index) {
+    if (!log.at(index).payload.empty()) return {};  // an earlier leader has decided
+  }
+  const std::int64_t lag =
+      core.options.microseconds_since_1970() - core.state.store().current_revision();
+  if (lag <= 0 && core.state.membership().dating() != Dating::required) return {};
+  Proposal raise;
+  raise.set_revision_bump(lag > 0 ? lag : kRevisionBump);
+  return {raise};
+}
+
+bool outlasts_restore(const Membership& running, const Membership& restored, const Member& self) {
+  const auto majority = [](const Membership& one) { return one.config().voters.size() / 2 + 1; };
+  return !running.empty() && find_by_peer_urls(running, self.peer_urls) == nullptr &&
+         majority(running) + majority(restored) <= restored.config().voters.size();
 }
 
 // All members, which is this one, have its level. The entry's version also keeps older programs

@@ -15,6 +15,7 @@
 
 namespace conclave::replica {
 
+struct Core;
 class StateMachine;
 
 // How a cluster begins, or begins anew, before its member runs. The caller must commit and sync the
@@ -33,6 +34,13 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
                                                          const std::vector<Member>& founders,
                                                          std::span<const raft::Entry> log,
                                                          raft::Index committed);
+
+// What a member proposes before all else when it begins to lead; see BEGINNINGS.md.
+std::vector<Proposal> first_proposals(const Core& core, bool has_peer_without_dating);
+
+// Whether the `running` cluster could go on serving beside a majority of the `restored` one, which
+// has `self`. A cluster that lists `self` has lost a member by that restore.
+bool outlasts_restore(const Membership& running, const Membership& restored, const Member& self);
 
 // The entry with which `self` goes on alone, when the other members are lost for good. The member
 // keeps all entries before it, whether the lost members had committed them or not: some may have

@@ -17,6 +17,10 @@ constexpr std::uint64_t kLineagesBegin = std::uint64_t{0xc0c1a7e} << 36;
 constexpr std::uint64_t kLineagesEnd = kLineagesBegin + (std::uint64_t{1} << 36);
 constexpr std::uint64_t kLineageStepMax = 1 << 26;
 
+constexpr std::uint32_t version_offset(Dating dating) {
+  return dating == Dating::required ? 1000 : 0;
+}
+
 std::vector<std::string> texts(const google::protobuf::RepeatedPtrField<std::string>& field) {
   return {field.begin(), field.end()};
 }
@@ -72,6 +76,10 @@ void Membership::raise_level(Level level) {
   if (level <= level_) return;
   level_ = level;
   changed();
+}
+
+void Membership::set_dating(Dating dating) {
+  if (std::exchange(dating_, dating) != dating) changed();
 }
 
 std::uint64_t Membership::lineage() const {
@@ -178,7 +186,8 @@ void Membership::take_over(Membership&& other) {
 std::string Membership::encode() const {
   CONCLAVE_COSTLY_CHECK(is_consistent(), "the members and raft agree on who is a learner");
   MembershipRecord record;
-  record.set_version(format_version(level_));
+  record.set_version(format_version(level_) + version_offset(dating_));
+  record.set_dating(static_cast<std::uint32_t>(dating_));
   if (level_ > kFirstLevel) record.set_level(level_);
   replica::encode(config_, *record.mutable_config());
   for (const auto& [id, member] : members_) *record.add_members() = record_of(member);
@@ -196,7 +205,8 @@ Result<void> Membership::restore(std::string_view stored) {
   if (!record.ParseFromArray(stored.data(), static_cast<int>(stored.size()))) {
     return Error{Errc::corrupt, "the stored membership cannot be read"};
   }
-  if (!is_known_format(record.version())) {
+  dating_ = static_cast<Dating>(record.dating());
+  if (!is_known_format(record.version() - version_offset(dating_))) {
     return Error{Errc::refused, "the membership is stored in version " +
                                     std::to_string(record.version()) +
                                     ", which this program does not know: use a later release"};

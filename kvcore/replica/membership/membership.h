@@ -30,6 +30,13 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
+// Whether the first leader of a restored cluster has still to raise the revision to its clock.
+enum class Dating : std::uint8_t {
+  done,
+  wanted,    // the restore has skipped revisions too, so a program that cannot do it may serve
+  required,  // the stored membership has a version that such a program refuses
+};
+
 void show(const Member& member, etcdserverpb::Member& shown);
 MemberRecord record_of(const Member& member);
 Member member_of_record(const MemberRecord& record);
@@ -59,6 +66,10 @@ class Membership {
   // The level of the cluster, as far as an entry has recorded it; see LEVELS.md. It never falls.
   Level level() const { return level_; }
   void raise_level(Level level);
+  Dating dating() const { return dating_; }
+  void set_dating(Dating dating);
+  // Whether there has ever been a second member, or a --force-new-cluster.
+  bool has_had_others() const { return members_.size() > 1 || !removed_.empty(); }
   // Each --force-new-cluster begins a new lineage, and nothing passes between two of them, although
   // they have the same cluster id. 0: the cluster was never forced, or only by release 0.8 or
   // earlier. The number is kept among the ids of removed members, which every release hands on.
@@ -100,6 +111,7 @@ class Membership {
   std::set<std::uint64_t> removed_;
   raft::ConfigState config_;
   Level level_ = kFirstLevel;
+  Dating dating_ = Dating::done;
   std::uint64_t version_ = 0;
   bool unsaved_ = false;
 };

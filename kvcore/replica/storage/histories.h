@@ -23,12 +23,15 @@ class Histories {
                const StateMachine* arrived = nullptr);
   std::string describe() const;                        // for the operator of a halted member
   bool has_lost_log() const { return has_lost_log_; }  // a peer remembers a longer one
+  // Whether a peer was seen that would serve this restored state without dating it.
+  bool has_peer_without_dating() const { return has_peer_without_dating_; }
 
  private:
   Core& core_;
   std::map<raft::NodeId, Landmark> landmarks_;  // the last that each peer has shown
   std::map<raft::NodeId, raft::Index> kept_;    // its log reaches this far for good
   bool has_lost_log_ = false;
+  bool has_peer_without_dating_ = false;
 };
 
 }  // namespace conclave::replica

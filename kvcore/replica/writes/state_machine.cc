@@ -138,6 +138,7 @@ Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                                     ", which this program does not know"};
   }
   membership_.raise_level(proposal.level());
+  membership_.set_dating(Dating::done);  // by this entry, or never
   // The cluster time never runs backwards along the log.
   cluster_time_ms_ = std::max(cluster_time_ms_, proposal.cluster_time_ms());
   Result<Outcome> outcome = apply_request(proposal, response);
@@ -179,7 +180,11 @@ void StateMachine::keep_only(const Member& self, std::int64_t revision_bump,
     if (member.id != self.id) alarms_.forget(member.id);
   }
   membership_.keep_only(self, lineage);
-  store_->skip_revisions(revision_bump);
+  skip_revisions(revision_bump);
+}
+
+void StateMachine::skip_revisions(std::int64_t count) {
+  store_->skip_revisions(count);
   revision_times_.forget_before(store_->compact_revision());
 }
 
@@ -188,6 +193,10 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
   if (EntryWalk::is_needed_for(proposal)) return finish_walk(proposal, response);
   if (const auto refusal = refusal_of(proposal)) return Outcome{refusal};
   if (concerns_accounts(proposal)) return apply_to_accounts(proposal, response);
+  if (proposal.revision_bump() > 0) {
+    skip_revisions(proposal.revision_bump());
+    return Outcome{};
+  }
   switch (proposal.request_case()) {
     case Proposal::kPut:
       return apply_put(proposal.put(), response);

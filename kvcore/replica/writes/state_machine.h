@@ -119,6 +119,7 @@ class StateMachine {
 
  private:
   Result<void> load_position();
+  void skip_revisions(std::int64_t count);
   template <class Part>
   Result<void> load_part(std::string_view key, Part& part);
   Result<Outcome> apply_request(const Proposal& proposal, google::protobuf::Message* response);

@@ -263,14 +263,17 @@ class Files(Servers):
         fcntl.flock(held, fcntl.LOCK_EX)
         self.assertIn("new is in use", self.refused("restore", SAMPLE, "--data-dir", "new"))
 
-    def test_a_member_that_was_restored_alone_says_so(self) -> None:
+    def test_a_member_that_was_restored_alone_is_refused_as_one_of_several(self) -> None:
         self.do("snapshot", "restore", SAMPLE, "--data-dir", "new")
         server = self.serve(BIN / "conclaved", "new", self.public)
         server.terminate()
         server.wait()
         self.assertNotIn("cluster of one", self.recent())
         self.member[-1] += f",other=http://127.0.0.1:{self.port()}"
-        self.serve(BIN / "conclaved", "new", self.public)
+        for state in "new", "auto":
+            server = self.start(BIN / "conclaved", "--data-dir", "new", "--listen-peer-urls", self.peer, *self.member,
+                                "--listen-client-urls", f"http://127.0.0.1:{self.public}", "--initial-cluster-state", state)
+            self.assertEqual(server.wait(), 1)
         self.assertIn("names 2 members, but the data in new are of a cluster of one", self.recent())
 
     def test_a_damaged_file_leaves_nothing(self) -> None:

@@ -85,6 +85,62 @@ class Restore(SetupRig):
             self.assertIn("gone on alone", self.restore("backup", "a", early_id, 1))
         self.assertEqual(fences, sorted(set(fences)))
 
+    def restore_by_hand(self, file: str, name: str) -> None:
+        self.run_line(f". {name}/etc/default/conclaved; rm -r $CONCLAVE_DATA_DIR; conclave snapshot restore {file} --name {name} "
+                      "--data-dir $CONCLAVE_DATA_DIR --initial-cluster $CONCLAVE_INITIAL_CLUSTER "
+                      "--initial-advertise-peer-urls $CONCLAVE_INITIAL_ADVERTISE_PEER_URLS")
+
+    def test_fences_rise_through_restores_without_a_time(self) -> None:
+        self.make_site("abc")
+        self.save("older")
+        fences = [self.fence()]
+        for file in "older", "older", "newer", "newer", "older":
+            if file == "older":
+                self.save("newer")
+            self.stop("abc")
+            for name in "abc":
+                self.restore_by_hand(file, name)
+                self.serve(name)
+            fences.append(self.fence())
+        self.assertEqual(fences, sorted(set(fences)))
+        self.assertLess(fences[-1], time.time() * 10**6)
+
+    def test_members_that_missed_a_force(self) -> None:
+        self.make_site("abc")
+        self.save("backup")
+        self.stop("abc")
+        early_id = self.new_id("backup")
+        self.run_line("echo CONCLAVE_FORCE_NEW_CLUSTER=true >> a/etc/default/conclaved")
+        self.serve("a")
+        highest = self.fence()
+        address = f"https://127.0.0.1:{self.ports['a'] + 1}"
+        self.assertIn(f"still run at {address}", self.restore("backup", "b", early_id, 1))
+        self.restore("backup --force", "b", early_id)
+        self.assertEqual(self.serve("b").wait(), 1)
+        self.assertIn(f"a former cluster still serves at {address}", self.recent())
+        self.stop("a")
+        self.restore("backup", "c", early_id)
+        for name in "bc":
+            self.serve(name)
+        self.assertGreater(self.fence(), highest)
+
+    def test_root_follows_no_link_of_the_datas_owner(self) -> None:
+        if os.geteuid() != 0:
+            self.skipTest("this needs root")
+        self.make_site()
+        self.save("backup")
+        self.stop("a")
+        data = "a/var/lib/conclave/data"
+        self.run_line("mkdir private; echo precious > private/file")
+        before = self.files("private")
+        for link, target, status in ("restoring", "file", 0), ("store/data.mdb-lock", "new", 0), ("before-restore-9", "", 1):
+            with self.subTest(link):
+                self.run_line(f"ln -sf $PWD/private/{target} {data}/{link}; chown -hR 65534:65534 {data}")
+                self.restore("backup", "a", self.new_id("backup"), status)
+                self.assertEqual(self.files("private"), before)
+        self.run_line(f"rm -r {data}; ln -s $PWD/private {data}; chown -h 65534 {data}")
+        self.assertIn("through a link of user 65534", self.check("a", 1))
+
     def test_a_refusal_changes_nothing(self) -> None:
         self.make_site()
         self.save("other")
@@ -282,7 +338,7 @@ class Restore(SetupRig):
         line = ("conclave snapshot restore backup -w json --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.1:2 "
                 "--name a --initial-advertise-peer-urls http://127.0.0.1:1")
         self.assertEqual(json.loads(self.run_line(f"{line} --time {now - 600}"))["revision"], (now - 600) * 10**6)
-        self.assertIn("--time", self.run_line(f"{line} --data-dir undated"))
+        self.assertNotIn("warning", self.run_line(f"{line} --data-dir undated"))
         for flags in f"--time {now - 4000}", f"--time {now + 4000}", f"--time {now} --keep-revisions":
             self.run_line(f"{line} --data-dir wrong {flags}", 123)
         revisions = [json.loads(self.run_line(f"conclave snapshot restore backup -w json --data-dir {name}"))["revision"] for name in "xy"]

@@ -33,7 +33,7 @@ class SetupRig(Rig):
         self.install(name)
         settings = (self.folder / name / "etc/default/conclaved").read_text().replace("0.0.0.0", "127.0.0.1").replace("[::]", "127.0.0.1")
         if program.name != "conclaved":
-            settings = settings.replace("CONCLAVE_CORS", "#").replace("CONCLAVE_", "ETCD_")
+            settings = settings.replace("CONCLAVE_CORS", "#").replace("STATE=auto", "STATE=new").replace("CONCLAVE_", "ETCD_")
         return self.start("/bin/sh", "-ac", f"{settings}\nexec {program}")
 
     def make_site(self, names: str = "a", host: str = "127.0.0.1", program: pathlib.Path = BIN / "conclaved", flags: str = "") -> None:
@@ -95,6 +95,30 @@ class Setup(SetupRig):
         self.assertFalse((self.folder / "conclave-ca/other.bundle").exists())
         self.run_line(line + " --enable-auth")
         self.install("other", flags="--force")
+
+    def lose_data(self, names: str) -> None:
+        for member in self.members.values():
+            member.kill()
+            member.wait()
+        self.run_line(f"rm -r {' '.join(f'{name}/var/lib/conclave/data' for name in names)}")
+
+    def test_a_wiped_cluster_admits_only_the_administrator(self) -> None:
+        for names in "a", "xyz":
+            self.run_line("rm -rf conclave-ca app")
+            self.make_site(names)
+            self.lose_data(names)
+            for name in names:
+                self.start_member(name)
+            self.run_line(". conclave-ca/admin.env; conclave --command-timeout 60s put deploy/secret x")
+            self.assertIn("permission denied", self.run_line("conclave --command-timeout 60s get deploy/secret", 1, "app"))
+
+    def test_two_empty_members_found_nothing(self) -> None:
+        self.make_site("abc")
+        self.lose_data("bc")
+        for name in "bc":
+            self.start_member(name)
+        self.until("the wait of both", lambda: self.recent().count("no answer from a;") >= 2)
+        self.assertFalse(any(is_ready(self.ports[name] + 2) for name in "bc"))
 
     def test_a_lock_outlasts_a_renewal_and_a_replaced_member(self) -> None:
         self.make_site("abc")

@@ -102,7 +102,7 @@ class ClusterRestore : public ::testing::Test {
                                       "snapshot", "save", snapshot_.string()});
     ASSERT_EQ(ended.status, 0) << ended.output;
   }
-  // `revision` is the first revision of the new cluster.
+  // `revision` is that of the restored directories.
   void restore(const std::vector<std::string>& flags, std::int64_t revision) {
     for (std::size_t i = 0; i < new_.size(); ++i) {
       std::vector<std::string> words{"snapshot",
@@ -121,9 +121,7 @@ class ClusterRestore : public ::testing::Test {
       words.insert(words.end(), flags.begin(), flags.end());
       const Ended ended = command_.run(words);
       ASSERT_EQ(ended.status, 0) << ended.output;
-      // Without flags, a warning about repeated restores comes first.
-      EXPECT_EQ(ended.output.find("revision " + std::to_string(revision) + ", "),
-                flags.empty() ? ended.output.find('\n') + 1 : 0)
+      EXPECT_TRUE(ended.output.starts_with("revision " + std::to_string(revision) + ", "))
           << ended.output;
     }
     for (std::size_t i = 0; i < new_.size(); ++i) new_.start(i, kToken);
@@ -253,12 +251,19 @@ TEST_F(ClusterRestore, GoesOnFarAboveEveryRevisionOfTheOldCluster) {
   ASSERT_NO_FATAL_FAILURE(save());
   const auto later = old_.client().put("later", "x");
   ASSERT_TRUE(later);
+  const auto now_us = [] { return std::chrono::system_clock::now().time_since_epoch() / 1us; };
+  const std::int64_t before_us = now_us();
   ASSERT_NO_FATAL_FAILURE(restore({}, saved_ + kBump));
+  const auto first_read = new_.read(0, /*serializable=*/false, 5s);
+  ASSERT_TRUE(first_read);
+  const std::int64_t first = first_read->header().revision();
+  EXPECT_GT(first, before_us);
+  EXPECT_LT(first, now_us());
   for (std::size_t i = 0; i < new_.size(); ++i) {
     SCOPED_TRACE(new_.name(i));
     const auto told = new_.read(i, /*serializable=*/false, 5s);
     ASSERT_TRUE(told);
-    EXPECT_EQ(told->header().revision(), saved_ + kBump);
+    EXPECT_EQ(told->header().revision(), first);
     Client client = *Client::connect({.endpoints = {new_.endpoint(i)}});
     const auto got = client.get("many/1");
     ASSERT_TRUE(got);
@@ -269,12 +274,12 @@ TEST_F(ClusterRestore, GoesOnFarAboveEveryRevisionOfTheOldCluster) {
     const auto notice = watcher.next({}, 5s);
     ASSERT_TRUE(notice) << notice.error().message;
     EXPECT_EQ(notice->kind, WatchNotice::Kind::compacted);
-    EXPECT_EQ(notice->compact_revision, saved_ + kBump);
+    EXPECT_EQ(notice->compact_revision, first);
   }
   ASSERT_NO_FATAL_FAILURE(expect_the_same_leases());
   const auto put = new_.client().put("new", "x");
   ASSERT_TRUE(put) << put.error().message;
-  EXPECT_EQ(put->revision, saved_ + kBump + 1);
+  EXPECT_EQ(put->revision, first + 1);
   EXPECT_TRUE(new_.wait_until_equal());
 }
 

@@ -37,7 +37,7 @@ class RevokedClients(Rig):
     def start_member(self, program: pathlib.Path = BIN / "conclaved") -> None:
         settings = (self.folder / "a/etc/default/conclaved").read_text()
         if program.name == "etcd":
-            settings = settings.replace("CONCLAVE_CORS", "#").replace("CONCLAVE_", "ETCD_")
+            settings = settings.replace("CONCLAVE_CORS", "#").replace("STATE=auto", "STATE=new").replace("CONCLAVE_", "ETCD_")
         self.member = self.start("/bin/sh", "-ac", f"{settings}\nexec {program}")
 
     def make_site(self, program: pathlib.Path = BIN / "conclaved") -> None:

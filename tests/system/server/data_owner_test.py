@@ -52,14 +52,22 @@ class RootInAnotherUsersDirectory(Rig):
         self.write_and_kill("--data-dir", data, "--wal-dir", "wal")
         self.assertEqual(self.owners(data) | self.owners(self.folder / "wal"), {OWNER})
 
-    def test_the_files_stay_roots_if_the_directory_contains_a_link(self) -> None:
-        for number, name in enumerate(("link", "store/link")):
-            with self.subTest(name):
-                data = self.directory_of_owner(f"data-{number}")
-                self.write_and_kill("--data-dir", data)
-                (data / name).symlink_to(self.folder / "nothing")
-                self.write_and_kill("--data-dir", data, "--force-new-cluster")
-                self.assertEqual((data / "alone").stat().st_uid, 0)
+    def test_a_link_of_the_owner_makes_no_file_in_a_folder_of_roots(self) -> None:
+        private = self.folder / "private"
+        private.mkdir()
+        private.chmod(0o770)
+        data = self.directory_of_owner("data")
+        self.write_and_kill("--data-dir", data)
+        link = data / "store/data.mdb-lock"
+        link.unlink()
+        link.symlink_to(private / "new")
+        os.lchown(link, *OWNER)
+        self.write_and_kill("--data-dir", data, "--force-new-cluster")
+        self.assertEqual(self.owners(data), {OWNER})
+        (data / "to-private").symlink_to(private)
+        os.lchown(data / "to-private", *OWNER)
+        self.assertEqual(self.start(BIN / "conclaved", "--data-dir", data / "to-private", "--listen-client-urls", f"http://{self.endpoints}").wait(), 1)
+        self.assertEqual(list(private.iterdir()), [])
 
     def test_a_restore_of_a_snapshot_that_only_root_may_read(self) -> None:
         self.serve("--data-dir", "source")

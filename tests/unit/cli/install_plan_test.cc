@@ -63,6 +63,20 @@ TEST_F(InstallPlanTest, MovesAnUnusedStoreBeforeItWritesTheSettings) {
   EXPECT_EQ(std::get<WriteFile>(renewal.back()).text, machine.server_settings);
 }
 
+TEST_F(InstallPlanTest, ARenewalAddsTheSettingsForAnEmptyStartAndKeepsThoseThatAreThere) {
+  const auto installed = [this] {
+    return std::get<WriteFile>(plan(Bundle::Kind::member, "a")->back()).text;
+  };
+  const std::string first = installed();
+  for (const auto& [state, auth] : {std::pair("", ""), {"existing", "true"}, {"new", "false"}}) {
+    machine.server_settings = with_settings(
+        first, {{"CONCLAVE_INITIAL_CLUSTER_STATE", state}, {"CONCLAVE_INITIAL_AUTH", auth}});
+    Settings renewed = settings_in(installed());
+    EXPECT_EQ(renewed["CONCLAVE_INITIAL_CLUSTER_STATE"], *state == '\0' ? "auto" : state);
+    EXPECT_EQ(renewed["CONCLAVE_INITIAL_AUTH"], *auth == '\0' ? "true" : auth);
+  }
+}
+
 TEST_F(InstallPlanTest, LeavesARunningServerAlone) {
   machine.has_systemctl = machine.has_server_user = true;
   const auto is_program = [](const Change& one) { return std::holds_alternative<RunProgram>(one); };

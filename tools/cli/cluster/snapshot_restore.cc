@@ -55,9 +55,7 @@ struct SnapshotFlags {
 struct RestoreFlags {
   SnapshotFlags snapshot;
   server::NodeOptions member;
-  std::int64_t revision_bump = 0;
-  std::optional<std::chrono::system_clock::time_point> time{};  // takes the place of the bump
-  bool lacks_time = false;  // several members, and no flag says where their revisions begin
+  server::FirstRevision first;
 };
 
 struct ExportFlags {
@@ -126,17 +124,17 @@ Result<server::NodeOptions> member_of(const Arguments& arguments) {
 }
 
 // Refuses --mark-compacted without a bump, as etcdutl does: it marks the revisions below the bump.
-Result<std::int64_t> revision_bump_of(const Arguments& arguments) {
-  const std::int64_t bump = arguments.get(kBumpRevisionFlag);
-  if (bump < 0) return wrong_flag(kBumpRevisionFlag, "must not be negative");
-  const bool keeps = arguments.get(kKeepRevisionsFlag);
-  if (keeps && arguments.has(kBumpRevisionFlag) && bump != 0) {
+Result<std::optional<std::int64_t>> revision_bump_of(const Arguments& arguments) {
+  std::optional<std::int64_t> bump;
+  if (arguments.has(kBumpRevisionFlag)) bump = arguments.get(kBumpRevisionFlag);
+  if (bump.value_or(0) < 0) return wrong_flag(kBumpRevisionFlag, "must not be negative");
+  if (arguments.get(kKeepRevisionsFlag) && std::exchange(bump, 0).value_or(0) != 0) {
     return wrong_flag(kKeepRevisionsFlag, "does not go with --bump-revision");
   }
-  if ((keeps || bump == 0) && arguments.get(kMarkCompactedFlag)) {
+  if (bump == 0 && arguments.get(kMarkCompactedFlag)) {
     return wrong_flag(kMarkCompactedFlag, "does not go with revisions that are kept");
   }
-  return keeps ? 0 : bump;
+  return bump;
 }
 
 SnapshotFlags snapshot_flags(const Arguments& arguments) {
@@ -150,22 +148,20 @@ SnapshotFlags snapshot_flags(const Arguments& arguments) {
 Result<RestoreFlags> restore_flags(const Arguments& arguments) {
   Result<server::NodeOptions> member = member_of(arguments);
   if (!member) return member.error();
-  const Result<std::int64_t> revision_bump = revision_bump_of(arguments);
+  const auto revision_bump = revision_bump_of(arguments);
   if (!revision_bump) return revision_bump.error();
-  RestoreFlags flags{snapshot_flags(arguments), *std::move(member), *revision_bump};
-  const bool has_bump = arguments.has(kBumpRevisionFlag) || arguments.get(kKeepRevisionsFlag);
+  RestoreFlags flags{snapshot_flags(arguments), *std::move(member), {.bump = *revision_bump}};
   if (arguments.has(kRestoreTimeFlag)) {
-    if (has_bump) {
+    if (flags.first.bump) {
       return wrong_flag(kRestoreTimeFlag, "does not go with --bump-revision or --keep-revisions");
     }
     const std::int64_t time_s = arguments.get(kRestoreTimeFlag);
     if (Result<void> good = server::check_restore_time(time_s, std::time(nullptr)); !good)
       return wrong_flag(kRestoreTimeFlag, good.error().message + "; use the output of date +%s");
-    flags.time = std::chrono::system_clock::from_time_t(time_s);
-  } else if (!has_bump) {
+    flags.first.time = std::chrono::system_clock::from_time_t(time_s);
+  } else if (!flags.first.bump && flags.member.initial_cluster.size() < 2) {
     // Several members would each read another time from the clock, and not form one cluster.
-    flags.lacks_time = flags.member.initial_cluster.size() > 1;
-    if (!flags.lacks_time) flags.time = std::chrono::system_clock::now();
+    flags.first.time = std::chrono::system_clock::now();
   }
   return flags;
 }
@@ -247,16 +243,7 @@ int run_snapshot_restore(const Arguments& arguments) {
   const Result<RestoreFlags> flags = restore_flags(arguments);
   if (!flags) return fail(flags.error());
   return print(work_on_snapshot(flags->snapshot, [&](const std::string& file, const auto& reading) {
-    if (flags->time) return server::restore_snapshot_at(file, flags->member, *flags->time, reading);
-    Result<SnapshotSummary> summary =
-        server::restore_snapshot(file, flags->member, flags->revision_bump, reading);
-    if (summary && flags->lacks_time) {
-      summary->warnings.push_back(
-          "if this cluster has been restored before, its fences may repeat or fall; to prevent "
-          "that, restore every member with --time " +
-          std::to_string(std::time(nullptr)));
-    }
-    return summary;
+    return server::restore_snapshot(file, flags->member, flags->first, reading);
   }));
 }
 
@@ -291,13 +278,9 @@ constexpr std::string_view kRestoreDetails =
     "you will start that member with. The new cluster has the file's keys, leases, users and "
     "roles. Members of the old cluster cannot join it.\n"
     "\n"
-    "The new cluster's revisions begin far above those of the old cluster, and it has no "
-    "history. So new holders get higher fences than any old holder had, and watchers learn that "
-    "they have missed changes.\n"
-    "\n"
-    "For several members, run date +%s once, and give every member that number as --time. The "
-    "revisions then begin at that time in microseconds, so they are also above those of earlier "
-    "restores. A single server reads the time from its clock.\n"
+    "Before the new cluster serves, it raises its revision to the present time in microseconds, "
+    "and discards the history. So new holders get higher fences than any old holder had, and "
+    "watchers learn that they have missed changes.\n"
     "\n"
     "--keep-revisions keeps the revisions and the history. Use it only if the old cluster "
     "accepted no write after the snapshot, or if none of its clients will use the new cluster.";
@@ -339,11 +322,10 @@ constexpr Flag kRestoreFlags[] = {
       .help = "text from which the cluster's id is made; use a different one for each cluster"}},
     {kInitialPeerUrlsFlag,
      {.fallback = "http://localhost:2380", .help = "peer URLs of this member"}},
-    {kRestoreTimeFlag, {.help = "present time in seconds since 1970; the same for all members"}},
+    {kRestoreTimeFlag,
+     {.help = "the output of one date +%s, for members that run release 0.10 or older"}},
     {kBumpRevisionFlag,
-     {.fallback = "1000000000000",
-      .help = "how far above the saved revision a cluster begins without --time; the same for all "
-              "members"}},
+     {.help = "begin only this far above the saved revision, although fences may then repeat"}},
     {kMarkCompactedFlag, {.help = "has no effect; accepted so that scripts for etcdutl work"}},
     {kKeepRevisionsFlag, {.help = "the same as --bump-revision 0"}},
     {kWalDirFlag, {.help = "directory for the log (default: the data directory)"}},
