@@ -132,11 +132,7 @@ class PermitMachine final : public session::ClaimMachine {
     if (watches_.has_event_after(seen.revision)) return read(now);
     recheck_at_ = obstacle.recheck_at;
     if (config_.only_if_free) return watches_.watch_ahead(seen, obstacle);
-    // Older waiters may only be on their way in. At the deadline, a survey shows if we fit too.
-    const bool is_full =
-        asked_.is_survey && seen.limit && !bypass_.has_room_after_waiters(seen, *seen.limit);
-    if (is_full || obstacle.kind != Obstacle::Kind::older_waiter) end_first_attempt();
-    if (may_outlast_deadline() && !asked_.is_survey) recheck_at_ = deadline();
+    end_first_attempt();
     watches_.watch_all(now, seen, obstacle, own_keys_.may_appear_at_gate());
     if (std::exchange(reported_key_, obstacle.key) != obstacle.key) {
       const bool far = obstacle.kind != Obstacle::Kind::limit;
@@ -286,7 +282,6 @@ class PermitMachine final : public session::ClaimMachine {
     }
     if (pending_) return;
     if (moment.now >= recheck_at_) bypass_.survey_if_near();
-    if (moment.now >= recheck_at_ && may_outlast_deadline()) requests_.set_surveying(true);
     if (moment.now >= std::min(retry_at_, recheck_at_)) read(moment.now);
   }
 

@@ -153,7 +153,7 @@ TEST(LockSimulation, HoldsUnderFaults) {
 }
 
 TEST(LockSimulation, FindsEachPlantedBug) {
-  expect_bugs_found(400, run_lock,
+  expect_bugs_found(2000, run_lock,
                     {{PLANTED_BUG(session, wait_on_predecessor_only)},
                      {PLANTED_BUG(session, release_by_name)},
                      {PLANTED_BUG(session, ignore_expiry)},

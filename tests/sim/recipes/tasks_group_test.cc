@@ -63,10 +63,25 @@ SimReport run_with_staggered_deadlines(std::uint64_t seed) {
   return simulation.report;
 }
 
+// Each new leader writes the lock's key, so a group should keep its leader for as long as it can.
+SimReport run_idle_group(std::uint64_t seed) {
+  Simulation simulation(seed);
+  GroupingProcess process(simulation);
+  for (int i = 0; i < 500; ++i) {
+    process.take({.deadline = process.executor().now() + 2s});
+    simulation.advance(20ms);
+  }
+  if (simulation.server.store().revision() > 50) simulation.fail("the leader keeps changing");
+  return simulation.report;
+}
+
 TEST(TaskGroups, TakesWithStaggeredDeadlinesGetTheTasks) {
   expect_no_violation(10, run_with_staggered_deadlines, {"taken"});
-  expect_bugs_found(10, run_with_staggered_deadlines,
-                    {{PLANTED_BUG(tasks, oldest_take_leads), "starve"}});
+}
+
+TEST(TaskGroups, AnIdleGroupKeepsItsLeader) {
+  expect_no_violation(10, run_idle_group, {"timed_out"});
+  expect_bugs_found(10, run_idle_group, {{PLANTED_BUG(tasks, oldest_take_leads), "changing"}});
 }
 
 TEST(TaskGroups, AllTakesHearOfAnEmptyQueueWhileAnotherWorkerHoldsTheLock) {

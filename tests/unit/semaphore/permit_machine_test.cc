@@ -684,27 +684,5 @@ TEST_F(PermitMachineTest, AShortTimeOutGetsAFreePermitAndWaitsForNoRelease) {
   }
 }
 
-TEST_F(PermitMachineTest, AShortTimeOutWaitsForOlderWaitersOnlyIfAllFit) {
-  set_limit(2);
-  // A durable permit is admitted only from the queue, so this contender stays there.
-  Contender slow(store_, durable("slow"));
-  for (int i = 0; i < 2; ++i) {
-    const SendTxn request = slow.request().value();
-    slow.answer(request, store_.txn(request.txn));
-  }
-  Contender fits(store_, {.deadline = Instant(1h) + 10ms});
-  fits.run();
-  Contender too_many(store_, {.deadline = Instant(1h) + 10ms});
-  for (Contender* each : {&fits, &too_many}) {
-    each->moment.now += 60ms;
-    for (int i = 0; i < 2; ++i) {
-      each->run();
-      each->machine().on_timer(each->moment);
-    }
-  }
-  EXPECT_EQ(too_many.ended(), Errc::timed_out);
-  EXPECT_EQ(fits.ended(), std::nullopt);
-}
-
 }  // namespace
 }  // namespace conclave::semaphore
