@@ -25,8 +25,8 @@ constexpr auto kClientPortFlags =
             kHeaderTimeout, kTlsHandshakeTimeout);
 constexpr auto kClusterFlags =
     rows_of(kListenPeerUrls, kInitialAdvertisePeerUrls, kInitialCluster, kInitialClusterToken,
-            kInitialClusterState, kForceNewCluster, kPreVote, kStrictReconfigCheck, kMaxLearners,
-            kCorruptCheckTime, kInitialCorruptCheck, kFeatureGates);
+            kInitialClusterState, kInitialAuth, kForceNewCluster, kPreVote, kStrictReconfigCheck,
+            kMaxLearners, kCorruptCheckTime, kInitialCorruptCheck, kFeatureGates);
 constexpr auto kProxyFlags =
     rows_of(kProxy, kProxyMaxAge, kProxyTrustedCaFile, kProxyCertFile, kProxyKeyFile);
 constexpr auto kSecurityFlags =

@@ -138,6 +138,10 @@ constexpr TextFlag kInitialClusterState{
     "initial-cluster-state", "STATE", "new",
     "what a member without data does: new founds a cluster, existing joins the cluster to which it "
     "was added, and auto asks the other members whether to found, join, recover or wait"};
+constexpr BooleanFlag kInitialAuth{
+    "initial-auth", "false",
+    "a new cluster begins with authentication on, and with the user root, who logs in by a "
+    "certificate; needs --client-cert-auth"};
 constexpr BooleanFlag kForceNewCluster{
     "force-new-cluster", "false",
     "the other members are lost for good: continue as a cluster of one with this member's data. "

@@ -350,7 +350,6 @@ void read_cluster(FlagReader& values, Config& config) {
     values.fail_bootstrap(kInitialClusterState,
                           "needs --initial-cluster with the members of the cluster and this one");
   }
-  node.bootstrap_error = values.bootstrap_error();
   config.serves_members_with_tls = std::ranges::any_of(listen, &Url::is_tls);
   config.peer_auto_tls = read_tls(
       values, kPeerTls, config.serves_members_with_tls ? &kPeerTls.urls : nullptr, node.peer_tls);
@@ -374,6 +373,10 @@ void read_accounts(FlagReader& values, Config& config) {
   NodeOptions& node = config.node;
   config.revocation_file = values.get(kRevocationFile);
   config.front.certificates_name_users = values.get(kClientCertAuth);
+  node.initial_auth = values.get(kInitialAuth);
+  if (node.initial_auth && !values.get(kClientCertAuth))
+    values.fail_bootstrap(kInitialAuth, "needs --client-cert-auth, or nobody could log in");
+  node.bootstrap_error = values.bootstrap_error();
   node.bcrypt_cost = static_cast<int>(values.get(kBcryptCost, 4, 31));
   node.token_time_to_live = std::chrono::seconds(values.get(kAuthTokenTtl, 1, 1'000'000'000));
   const std::string kind = values.get(kAuthToken);

@@ -137,6 +137,7 @@ spec:
             - {name: CONCLAVE_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381"}
             # Every client needs a certificate from the CA, and only the members' certificate opens the peer port.
             - {name: CONCLAVE_CLIENT_CERT_AUTH, value: "true"}
+            - {name: CONCLAVE_INITIAL_AUTH, value: "true"}
             - {name: CONCLAVE_CERT_FILE, value: /etc/conclave/member.pem}
             - {name: CONCLAVE_KEY_FILE, value: /etc/conclave/member.key}
             - {name: CONCLAVE_TRUSTED_CA_FILE, value: /etc/conclave/ca.pem}

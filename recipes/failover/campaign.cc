@@ -128,7 +128,8 @@ Result<std::shared_ptr<session::Claim>> SingleTermCampaign::win(const AcquireOpt
     if (news && std::holds_alternative<Turn>(*news)) return std::get<Turn>(*news);
     if (finished_) {
       const Error cancelled{Errc::cancelled, "the wait was cancelled"};
-      return session::error_of_wait(finished_->error.value_or(cancelled), executor.now() - started);
+      const Instant ended = std::clamp(deadline_, started, executor.now());
+      return session::error_of_wait(finished_->error.value_or(cancelled), ended - started);
     }
     if (!length) {
       static_cast<void>(end(Duration()));

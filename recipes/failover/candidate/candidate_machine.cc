@@ -416,9 +416,10 @@ bool CandidateMachine::may_finish(Moment moment) {
 }
 
 void CandidateMachine::end_at_deadline(Instant now) {
+  first_attempt_end_ = std::min(first_attempt_end_, now + session::kFirstAttemptTime);
+  const Instant end = std::max(place_.deadline(), first_attempt_end_);
   // In the queue, leave the deadline to TurnMachine, which reports a more precise error.
-  if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, place_.deadline()))
-    return;
+  if (place_.state() == PlaceState::waiting || !context_.is_due_else_wake(now, end)) return;
   const std::string& warning = context_.last_warning;
   context_.end(
       session_.is_connected()

@@ -116,6 +116,7 @@ class CandidateMachine {
   std::string differences_;   // what log_differences() has last found
   std::optional<Instant> vacant_since_;
   std::optional<Instant> finishing_since_;
+  Instant first_attempt_end_ = Instant::max();
   std::optional<ReplayWait> replay_wait_;
   bool lacks_flag_ = false;
   bool finished_ = false;

@@ -233,7 +233,7 @@ void Holds::await_session(const WaitPointer& wait) {
     without_session(error.code == Errc::cancelled ? error : open_error_);
   };
   waits_->add({.stop = wait->call.stop,
-               .deadline = wait->machine.tries_once() ? std::nullopt : wait->machine.deadline(),
+               .deadline = wait->machine.open_by(),
                .attempt = attempt,
                .fail = give_up});
 }
@@ -331,8 +331,10 @@ void Holds::go_on(const WaitPointer& wait, const Error& error, std::optional<Dur
 }
 
 void Holds::fail(const Wait& wait, Error error) {
-  error = session::error_of_wait(std::move(error), calls_.executor().now() - wait.began);
-  if (error.code == Errc::would_block) error = {Errc::timed_out, "it is taken"};
+  Instant end = calls_.executor().now();
+  if (!wait.machine.tries_once()) end = std::min(end, wait.machine.deadline().value_or(end));
+  error = session::error_of_wait(std::move(error), end - wait.began);
+  if (error.code == Errc::would_block) error.code = Errc::timed_out;
   error.message = "cannot get " + wait.what + ": " + error.message;
   calls_.answer(wait.call, std::move(error));
 }

@@ -138,7 +138,8 @@ void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
   config.first_campaign.deadline = now + timeout;
   if (has_hook_guardian) return;
   // Opening the session fails before the deadline, so that the error names the cause.
-  sessions.open_timeout = std::min(sessions.open_timeout, timeout);
+  sessions.open_timeout =
+      std::min(sessions.open_timeout, std::max(timeout, std::chrono::milliseconds(950)));
   config.first_campaign.deadline +=
       std::chrono::milliseconds(config.first_campaign.only_if_free ? 5000 : 50);
 }
