@@ -534,6 +534,7 @@ def _reap_at_end_of_worker() -> None:
     """A child that outlives a worker of multiprocessing stays a zombie where there is no init."""
 
     def close_idle_children() -> None:
+        _spare_subprocesses()
         others = set(threading.enumerate()) - {threading.current_thread()}
         if all(thread.daemon or thread.name == LOG_THREAD_NAME for thread in others):
             for child in _children.copy():

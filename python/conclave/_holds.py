@@ -399,6 +399,7 @@ class Contender(Generic[H]):
         }
         self._blocks: list[Block[H]] = []
         self._acquired: dict[H, object] = {}  # by acquire(), with the thread or task
+        self._refused: weakref.WeakSet[object] = weakref.WeakSet()  # whose last acquire() failed
 
     def __getstate__(self) -> Message:
         return {**self.__dict__, "_blocks": [], "_acquired": {}}
@@ -463,7 +464,7 @@ class Contender(Generic[H]):
             them, the timeout that this object was made with applies, and raises Timeout.
         stop: for this call, it takes the place of the one that this object was made with.
         """
-        with self._acquiring(blocking, timeout) as changes:
+        with self._acquiring(blocking, timeout, _caller()) as changes:
             return self._remember(self._get(stop, changes), _caller())
         return False
 
@@ -471,7 +472,7 @@ class Contender(Generic[H]):
         self, blocking: bool = True, timeout: float | None = -1, *, stop: Stop | None = None
     ) -> Coroutine[Any, Any, H | Any]:
         async def acquire() -> H | Any:
-            with self._acquiring(blocking, timeout) as changes:
+            with self._acquiring(blocking, timeout, owner) as changes:
                 return self._remember(await self._get_async(stop, changes), owner)
             return False
 
@@ -479,7 +480,7 @@ class Contender(Generic[H]):
         return acquire()
 
     @contextmanager
-    def _acquiring(self, blocking: bool, timeout: float | None) -> Iterator[Message]:
+    def _acquiring(self, blocking: bool, timeout: float | None, owner: object) -> Iterator[Message]:
         """Gives the request's own timeout, if it has one, and then swallows Timeout."""
         changes: Message = {} if blocking else {"timeout_ms": 0}
         try:
@@ -490,6 +491,7 @@ class Contender(Generic[H]):
             yield changes
         except BaseException as error:
             self._has_failed = True
+            self._refused.add(owner)
             if not (changes and isinstance(error, Timeout)):
                 raise
 
@@ -515,13 +517,14 @@ class Contender(Generic[H]):
             if earlier._is_given_back and (its_owner == owner or _has_ended(its_owner)):
                 self._acquired.pop(earlier, None)
         self._acquired[hold] = owner
+        self._refused.discard(owner)
         self._has_failed = hold._is_scoped = False
         return hold
 
     def _take_acquired(self) -> H:
         acquired, caller = self._acquired.copy(), _caller()
         holds = [hold for hold in reversed(acquired) if acquired[hold] == caller]
-        if not holds and not self._has_failed and not self._blocks:
+        if not (holds or self._has_failed or self._blocks or caller in self._refused):
             others = [hold for hold in acquired if not hold._is_given_back]
             holds = others if len(others) == 1 else []
         for hold in holds:

@@ -42,6 +42,16 @@ class Ownership(PythonRig):
 
         self.assertEqual(story(self.c.lock("a")), story(threading.Lock()))
 
+    def test_a_failed_caller_cannot_release_a_later_hold_of_another(self) -> None:
+        lock = self.c.lock("a")
+        with ThreadPoolExecutor(1) as holder:
+            holder.submit(lock.acquire).result()
+            self.assertFalse(lock.acquire(False))
+            holder.submit(lock.release).result()
+            hold = holder.submit(lock.acquire).result()
+            self.assertRaises(RuntimeError, lock.release)
+            self.assertTrue(hold.held)
+
     def test_only_the_timeout_of_the_object_raises(self) -> None:
         for contender in self.c.lock("a", timeout=0), self.c.semaphore("b", 1, timeout=0), self.c.election("c").campaign("me", timeout=0):
             with contender:
@@ -157,6 +167,8 @@ with c.lock("earlier"):
 time.sleep(0.01)
 hold = c.tasks("q").take() if sys.argv[1] == "task" else c.lock("q").acquire()
 subprocess.Popen(keep("plain"))
+if sys.argv[1] == "exec":
+    os.execvp("sleep", ["sleep", "3"])
 if sys.argv[1] in ("exit", "close"):
     sys.exit(c.close() if sys.argv[1] == "close" else 0)
 subprocess.Popen(keep("hidden", "trap '' TERM;"), env={"PATH": os.environ["PATH"]}, start_new_session=True)
@@ -200,7 +212,7 @@ class Subprocesses(PythonRig):
     def test_an_orderly_end_leaves_them_running(self) -> None:
         names = ["spared", "plain"]
         self.addCleanup(self.end, names)
-        for way in "exit", "close":
+        for way in "exit", "close", "exec":
             self.succeed(self.start(PYTHON, "-c", PARENT, way))
             self.until("the end of the child", lambda: not self.children())
             self.until("both", lambda: self.running(names) == names)

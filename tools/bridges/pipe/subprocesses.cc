@@ -6,26 +6,39 @@
 #include <vector>
 
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "conclave/runner/guardian/process_tree.h"
 
 namespace conclave::pipe_bridge {
 namespace {
 
-// A mark is the program's process id, followed by this many bits of milliseconds since the boot.
+// A mark identifies the program, and ends in this many bits of milliseconds since the boot.
 constexpr unsigned kTimeBits = 40;
+
+// Programs in different containers can have the same process id.
+rlim_t tag_of(pid_t program) {
+  struct stat space {};
+  ::stat("/proc/self/ns/pid", &space);
+  return (static_cast<rlim_t>(program) + space.st_ino * 2'654'435'761) % (1U << 23U);
+}
 
 }  // namespace
 
 std::uint64_t mark_subprocesses(pid_t program) {
   const auto now = BootClock::now().time_since_epoch() / std::chrono::milliseconds(1);
-  const rlimit mark{(static_cast<rlim_t>(program) << kTimeBits) + static_cast<rlim_t>(now),
-                    RLIM_INFINITY};
+  const rlimit mark{(tag_of(program) << kTimeBits) + static_cast<rlim_t>(now), RLIM_INFINITY};
   ::prlimit(program, RLIMIT_LOCKS, &mark, nullptr);
   return mark.rlim_cur;
 }
 
 void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl) {
+  // The input also ends at an exec(), and then the program lives on.
+  for (int waited_ms = 0; ::getppid() == program; ++waited_ms) {
+    if (waited_ms == 1000) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
   const auto is_spared = [program, first](pid_t process) {
     rlimit mark{};
     return process == program || ::prlimit(process, RLIMIT_LOCKS, nullptr, &mark) != 0 ||
