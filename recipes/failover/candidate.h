@@ -72,7 +72,8 @@ struct CandidateOptions {
   //
   // This option also enables Election::pause(). During a pause the service stays promoted: `over`
   // does not fire, and close() does not demote. But leads() and term.valid() return false. After
-  // Election::resume(), on_leader is called again, without on_demote in between.
+  // Election::resume(), on_leader is called again, without on_demote in between. Only
+  // while_leading is told to return at a pause, and runs again afterwards.
   bool service_outlives_process = false;
   // Set this to N if your service acknowledges a write only when N candidates have it, the leader
   // included. A candidate then leads only if it is known to have every acknowledged write. N must

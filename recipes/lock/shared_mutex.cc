@@ -20,6 +20,7 @@ GuardedTxn ReadWriteLock::txn() const {
 Result<void> ReadWriteLock::downgrade(Timeout timeout) {
   shared_ = true;
   if (!valid()) return Error{Errc::not_held, "the lock is not held any more"};
+  note_downgrade();
   const Result<Instant> done = locks::token_call(
       store(), {.verb = locks::TokenRequest::Verb::downgrade, .held = guard()}, timeout);
   return done ? Result<void>() : done.error();

@@ -28,6 +28,15 @@ void raise_to(std::atomic<std::int64_t>& revision, std::int64_t least) {
   }
 }
 
+// A writer's guard fails if its key was rewritten, and a last commit cannot be repeated. So only a
+// downgrade may fail it. The release itself keeps late writes out.
+Txn as_last(Txn txn, const session::Claim* claim) {
+  Compare& guard = txn.compares.front();
+  if (claim != nullptr && !claim->is_downgraded && guard.target == Compare::Target::mod_revision)
+    guard = claim->guard().compare();
+  return txn;
+}
+
 }  // namespace
 
 // Chooses the requests of one commit, so that a late write cannot replace a newer one. Each request
@@ -163,7 +172,8 @@ Result<TxnResult> GuardedTxn::commit_and_release(Timeout timeout) const {
     return machine::background_error("the commit");
   }
   claim_->announce_release();
-  auto start = [claim = claim_, txn = build(), deadline](Handler<TxnResult> finish) mutable {
+  auto start = [claim = claim_, txn = as_last(build(), claim_.get()),
+                deadline](Handler<TxnResult> finish) mutable {
     claim->commit_and_release(std::move(txn), deadline, std::move(finish));
   };
   return read(session::await_giving_back<TxnResult>(*store_, std::move(start), deadline,
@@ -175,7 +185,8 @@ void GuardedTxn::async_commit_and_release(AsyncOptions options, Handler<TxnResul
   const Instant deadline = options.deadline.value_or(executor.now() + std::chrono::seconds(5));
   const auto claim = claim_ && claim_->allows_last_commit() ? claim_ : nullptr;
   if (claim) claim->announce_release();
-  auto start = [&executor, claim, txn = build(), deadline](Handler<TxnResult> finish) mutable {
+  auto start = [&executor, claim, txn = as_last(build(), claim.get()),
+                deadline](Handler<TxnResult> finish) mutable {
     machine::mark_own_thread(executor);
     if (!claim) return finish(nothing_to_release());
     claim->commit_and_release(std::move(txn), deadline, std::move(finish));

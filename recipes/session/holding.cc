@@ -86,6 +86,10 @@ Guard Holding::guard_while_unchanged() const {
   return Guard::while_unchanged(key(), fence(), claim_->seen_revision);
 }
 
+void Holding::note_downgrade() const {
+  claim_->is_downgraded = true;
+}
+
 GuardedTxn Holding::txn() const {
   CONCLAVE_CHECK(claim_, "txn() of a handle that was moved from");
   return attach({claim_->store(), claim_->guard()});

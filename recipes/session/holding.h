@@ -85,6 +85,7 @@ class Holding {
   ~Holding();
 
   Guard guard_while_unchanged() const;
+  void note_downgrade() const;
   // Returns `txn`, which then belongs to this handle for commit() and commit_and_release().
   GuardedTxn attach(GuardedTxn txn) const;
   Result<void> give_back(Timeout timeout);

@@ -97,6 +97,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   // Mod revisions of key(), with which fence.cc keeps the holder's writes in order. Both only grow.
   std::atomic<std::int64_t> seen_revision = 0;        // the latest that is known
   std::atomic<std::int64_t> unanswered_revision = 0;  // the latest that an unanswered write needs
+  std::atomic<bool> is_downgraded = false;            // the writer has begun to become a reader
 
  private:
   friend Driver;

@@ -446,5 +446,17 @@ TEST_F(LateWriteTest, AWritersLastCommitFollowsIt) {
   EXPECT_EQ(value_after_delivery(), "last");
 }
 
+TEST_F(LateWriteTest, OnlyADowngradeFailsAWritersPreparedLastCommit) {
+  for (const bool downgrades : {false, true}) {
+    ReadWriteLock lock = SharedMutex(session_, "n").acquire().value();
+    const GuardedTxn last = lock.txn().then(Put{"k", "last"});
+    write_without_answer(lock);
+    ASSERT_TRUE(lock.txn().then(Put{"k", "new"}).commit());
+    ASSERT_TRUE(!downgrades || lock.downgrade());
+    EXPECT_EQ(last.commit_and_release().has_value(), !downgrades);
+    EXPECT_EQ(value_after_delivery(), downgrades ? "new" : "last");
+  }
+}
+
 }  // namespace
 }  // namespace conclave
