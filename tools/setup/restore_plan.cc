@@ -91,7 +91,10 @@ Result<void> check_unused(const std::string& id, std::time_t time, const Restore
     const std::string& last = facts.marked_id.empty() ? facts.recorded_id : facts.marked_id;
     const bool was_forced = facts.forced_at > time_of_restore(last).value_or(0);
     const std::string event = was_forced ? "gone on alone" : "had the restore " + last;
-    return refusal("this member has " + event + ", and the id must be later; " + kNewIdHint);
+    return refusal("this member has " + event + ", and the id must be later; " + kNewIdHint +
+                   (was_forced ? ". But if it had no data, and `conclave status` shows it as "
+                                 "healthy, it has already joined the restored cluster"
+                               : ""));
   }
   const Result<void> recent = server::check_restore_time(time, target.machine.now);
   if (recent) return {};

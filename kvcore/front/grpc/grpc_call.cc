@@ -22,7 +22,8 @@ constexpr std::size_t kShortMessageBytes = 1024;
 
 // Clients go by the last words, which are etcd's: they show this text, and ask for no password.
 constexpr const char* kOnlyThisMachine =
-    "this server serves only its own machine. To let others in, run `conclave auth enable` there, "
+    "this server serves only its own machine. To let others in, add the user root and run "
+    "`conclave auth enable` there, "
     "demand certificates with --trusted-ca-file, or start conclaved with --trust-network. At "
     "present, authentication is not enabled";
 

@@ -91,6 +91,11 @@ class Server(Upgrade):
         self.assertIn("client-cert-auth keeps nobody out", self.refusal("CONCLAVE_CLIENT_CERT_AUTH=true\n"))
         self.assertEqual(self.refusal("CONCLAVE_CLIENT_CERT_AUTH=false\nCONCLAVE_TRUSTED_CA_FILE=\n"), "")
 
+    def test_what_the_new_server_would_refuse_is_named(self) -> None:
+        self.assertIn("must be true or false", self.refusal(PEER + "CONCLAVE_TRUST_NETWORK=yes\n"))
+        (self.folder / "etc/etcd.yml").write_text("name: a\n")
+        self.assertIn("only /etc/etcd.yml counts", self.refusal("CONCLAVE_CONFIG_FILE=/etc/etcd.yml\nETCD_CLIENT_CERT_AUTH=true\n"))
+
     def test_a_drop_in_counts(self) -> None:
         for unit in (f"CONCLAVE_NAME=a {PEER.strip()}", ""), ("", " --name a --pre-vote --listen-peer-urls http://10.0.0.1:2380"):
             self.unit(*unit)
@@ -135,6 +140,9 @@ class Console(Upgrade):
         for lines in ("CONCLAVE_SETTINGS_FILE=/dev/null\n", "CONCLAVE_ENDPOINTS=\n", "CONCLAVE_ENDPOINTS=c:1,B:1\nCONCLAVE_NAMESPACE=/x/\n",
                       "CONCLAVE_ENDPOINTS=b:1\nCONCLAVE_NAMESPACE=\n"):
             self.assertEqual(self.refusal(lines), "", lines)
+        self.assertIn("CONCLAVE_BARE_NAMESPACE=true", self.refusal("CONCLAVE_SETTINGS_FILE=/dev/null\nCONCLAVE_NAMESPACE=prod\n"))
+        (self.folder / "etc/conclave/connection.conf").chmod(0o600)
+        self.assertIn("may not read", self.refusal(""))
 
 
 if __name__ == "__main__":

@@ -204,6 +204,7 @@ class Copies(Rig):
     def test_a_new_mirror_is_private_unless_a_mode_is_given(self) -> None:
         (self.folder / "empty").mkdir()
         self.assertEqual([self.mirror("new"), self.mirror("empty")], ["700 700 600", "755 700 600"])
+        self.assertEqual(self.modes("empty/%names"), "600")
         os.umask(0o077)
         self.assertEqual(self.mirror("open", "--mode", "644"), "755 755 644")
         self.assertEqual(self.mirror("group", "--owner", f":{os.getegid()}"), "750 750 640")

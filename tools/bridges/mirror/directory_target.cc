@@ -372,7 +372,8 @@ class DirectoryTarget final : public MirrorTarget {
 
   Result<void> store_records(bool anew) {
     const std::string lines = std::exchange(unstored_, {});
-    if (!anew) return lines.empty() ? Result<void>() : append_synced(root_ / kNames, lines);
+    if (!anew && lines.empty()) return {};
+    if (!anew && fs::exists(root_ / kNames)) return append_synced(root_ / kNames, lines);
     appended_ = 0;
     if (!records_.empty()) return replace_file(root_ / kNames, encode_records(records_));
     fs::remove(root_ / kNames);

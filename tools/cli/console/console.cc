@@ -198,7 +198,7 @@ constexpr Verb kConsoleRows[] = {
      .summary = "serve a page for the browser that shows what is going on",
      .details = kConsoleDetails,
      .example = "  conclave console\n"
-                "  conclave console --listen :2390 --title production --read-only",
+                "  conclave console --listen 127.0.0.1:8080 --title production --read-only",
      .flags = kConsoleFlags,
      .run = run_console},
 };
