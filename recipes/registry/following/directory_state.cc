@@ -202,8 +202,7 @@ void DirectoryState::update(Instant now, const EntryName& name, Origin origin, C
     missing_at_.emplace(before.announced->address, name.service, name.id);
     missing_since_.emplace(now, name.service, name.id);
     if (now < keeps_missing_until_) service.missing.keep(name.id);
-    const bool are_enough = rule_.needs_empty_list && service.missing.count() >= rule_.min;
-    if (service.available == 1 && (are_enough || was_large(service))) {
+    if (service.available == 1 && was_large(service)) {
       service.stale.merge(service.missing.set_last_resort(true));
     }
   } else if (got && !gets) {
@@ -324,7 +323,11 @@ void DirectoryState::refresh(Service& service) const {
                         "the counts of a service agree with its entries");
   CONCLAVE_CHECK(missing_since_.size() == missing_at_.size(),
                  "each missing instance is in both indexes");
-  if (!rule_.needs_empty_list && keeps_missing(service)) {
+  if (rule_.needs_empty_list) {
+    if (service.available == 0 && keeps_missing(service)) {
+      service.stale.merge(service.missing.set_last_resort(true));
+    }
+  } else if (keeps_missing(service)) {
     std::set<std::string> kept = service.missing.keep_all();
     service.stale.merge(kept);
   }

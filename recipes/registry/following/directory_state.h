@@ -28,7 +28,7 @@ struct KeepRule {
   std::int64_t percent = 50;
   std::int64_t min = 1;
   Duration keep_for{};
-  bool needs_empty_list = false;  // `min` applies only when the last instance vanishes
+  bool needs_empty_list = false;  // `percent` and `min` apply only while no instance gets requests
 };
 
 // Holds the keys of a directory's range at one revision, and builds the views from them.

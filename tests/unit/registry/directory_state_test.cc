@@ -163,15 +163,6 @@ TEST(DirectoryState, ALibraryKeepsMissingInstancesOnlyInsteadOfAnEmptyList) {
   EXPECT_EQ(story.available(), "g");
 }
 
-TEST(DirectoryState, TheOrderlyEndOfTheLastInstanceRevivesNoneInALibrary) {
-  Story story(kOfLibrary);
-  for (const char* id : {"a", "b", "c", "d"}) story.says(id);
-  for (const char* id : {"a", "b", "c"}) story.vanishes(id);
-  story.says("d", InstanceStatus::draining);
-  story.vanishes("d");
-  EXPECT_EQ(story.available(), "");
-}
-
 TEST(DirectoryState, AfterAnOutageALibraryKeepsTheOthersBesideTheFirstThatIsBack) {
   Story story(kOfLibrary);
   for (const char* id : {"a", "b", "c"}) story.says(id);
