@@ -139,7 +139,8 @@ void TasksProcess::take(Thread& thread) {
                   checker_.granted(thread.attempt, executor_);
                   work(thread);
                 });
-  if (kind != 3) return;
+  // A take leaves a group in the middle of its start mostly by a stop.
+  if (kind != 3 && !(checker_.rules().has_groups && kind >= 4 && kind <= 5)) return;
   const Duration longest = world_.chance(1, 2) ? 20ms : 2s;
   after(world_.between(0ms, longest), [stop = thread.stop]() mutable { stop.request_stop(); });
 }

@@ -29,9 +29,11 @@ class SetupRig(Rig):
     def install(self, name: str, root: str = "", status: int = 0, flags: str = "") -> str:
         return self.run_line(f"conclave setup install conclave-ca/{name}.bundle --root {root or name} {flags}", status)
 
-    def start_member(self, name: str, program: pathlib.Path = BIN / "conclaved"):
+    def start_member(self, name: str, program: pathlib.Path = BIN / "conclaved", state: str = "auto"):
+        """With the state `new`, a majority founds the cluster without the other members."""
         self.install(name)
         settings = (self.folder / name / "etc/default/conclaved").read_text().replace("0.0.0.0", "127.0.0.1").replace("[::]", "127.0.0.1")
+        settings = settings.replace("STATE=auto", f"STATE={state}")
         if program.name != "conclaved":
             settings = settings.replace("CONCLAVE_CORS", "#").replace("STATE=auto", "STATE=new").replace("CONCLAVE_", "ETCD_")
         return self.start("/bin/sh", "-ac", f"{settings}\nexec {program}")

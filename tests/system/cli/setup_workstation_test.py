@@ -157,7 +157,7 @@ class Revoking(Workstation):
     def replace_stolen_member(self, former_host: str) -> None:
         self.ports = {name: self.three_ports() for name in "abc"}
         self.setup(f"cluster a=127.0.0.1:{self.ports['a']} b=127.0.0.1:{self.ports['b']} c={former_host}:{self.ports['c']}")
-        self.members = {name: self.start_member(name) for name in "ab"}
+        self.members = {name: self.start_member(name, state="new") for name in "ab"}
         self.install("c", "stolen")
         self.setup("client app --for services")
         self.install("app", flags="--force")
@@ -271,7 +271,7 @@ class Revoking(Workstation):
     def test_a_former_member_without_a_record(self) -> None:
         self.ports = {name: self.three_ports() for name in "abc"}
         self.setup(f"cluster a=127.0.0.1:{self.ports['a']} b=127.0.0.1:{self.ports['b']} c=127.0.0.3:{self.ports['c']}")
-        self.members = {name: self.start_member(name) for name in "ab"}
+        self.members = {name: self.start_member(name, state="new") for name in "ab"}
         self.install("c")
         self.setup("remove c")
         self.run_line("rm -r conclave-ca/issued conclave-ca/c.bundle; sed -i /^former/d conclave-ca/cluster")

@@ -222,14 +222,14 @@ TEST_F(EtcdSettings, AServiceOfTypeNotifyIsToldWhenItServesAndWhenItEnds) {
   EXPECT_EQ(socket.take(), "STOPPING=1");
 }
 
-// If there are data, the `initial-` flags may have any value.
+// If there are data, the `initial-` flags may have any value that names no further member.
 TEST_F(EtcdSettings, ARestartNeedsNoneOfTheInitialFlags) {
   const std::vector<std::string> always = {"--data-dir=" + data_dir().string(),
                                            "--listen-client-urls=" + url()};
   serve({}, always);
   for (const std::vector<std::string>& initial :
        {std::vector<std::string>{"--initial-cluster-state=existing"},
-        {"--initial-cluster-state=existing", "--initial-cluster=x=http://10.9.9.9:1,y=http://z:1"},
+        {"--initial-cluster-state=existing", "--initial-cluster=x=http://10.9.9.9:1"},
         {"--initial-cluster=nonsense"}}) {
     kill_server();
     std::vector<std::string> arguments = always;
