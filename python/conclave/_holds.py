@@ -402,7 +402,10 @@ class Contender(Generic[H]):
         self._refused: weakref.WeakSet[object] = weakref.WeakSet()  # whose last acquire() failed
 
     def __getstate__(self) -> Message:
-        return {**self.__dict__, "_blocks": [], "_acquired": {}}
+        return {**self.__dict__, "_blocks": [], "_acquired": {}, "_refused": None}
+
+    def __setstate__(self, state: Message) -> None:
+        self.__dict__.update(state, _refused=weakref.WeakSet())
 
     def _labelled_request(self) -> Message:
         if self._request.get("label", "") is not None:
