@@ -325,7 +325,7 @@ class Files(Servers):
         for words in (("restore", "--data-dir", "new"), ("export", "--to-etcd", "new")):
             process = self.conclave("snapshot", *words, "pipe")
             with open(self.folder / "pipe", "wb"):
-                self.assertTrue(list(self.folder.glob("new*")))
+                self.until("the target", lambda: list(self.folder.glob("new*")))
                 process.terminate()
                 self.assertEqual(process.wait(), -signal.SIGTERM)
             self.assertEqual(list(self.folder.glob("new*")), [])

@@ -13,7 +13,8 @@ namespace conclave::pipe_bridge {
 // program's death, setsid() and a new environment. So we use RLIMIT_LOCKS, which Linux ignores.
 std::uint64_t mark_subprocesses(pid_t program);
 
-// If the parent `program` has died, sends SIGTERM to all that it has started since the mark `first`, and SIGKILL after a fifth of `ttl`. Blocks until they have ended, for `ttl` at most.
+// If the parent `program` has died, sends SIGTERM to all that it has started since the mark
+// `first`, and SIGKILL after a fifth of `ttl`. Blocks until they have ended, for `ttl` at most.
 void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl);
 
 }  // namespace conclave::pipe_bridge
