@@ -91,7 +91,8 @@ Result<void> check_units(const Variables::Reader& variable, const std::string& f
     if (closed) agrees = ours != "127.0.0.1:2379" || variable("CONCLAVE_USER");
     if (ours.empty() || agrees) continue;
     std::string text = shared;
-    text += " has " + name + "=" + shell_word(ours) + ", but " + file;
+    text += " has " + name + "=" + shell_word(ours);
+    text += ", but " + file;
     text += closed ? " is private; copy its settings to the first file"
                    : " has " + shell_word(theirs) + "; delete that setting from the first file";
     text += ", or add CONCLAVE_SETTINGS_FILE=/dev/null there to keep the units where they are";

@@ -321,10 +321,13 @@ class Files(Servers):
         self.assertEqual([file.read_text() for file in self.folder.glob("late*")], ["precious"])
 
     def test_a_signal_leaves_nothing(self) -> None:
+        self.start_store(BIN / "conclaved")
+        self.do("snapshot", "save", "own.db")
         os.mkfifo(self.folder / "pipe")
         for words in (("restore", "--data-dir", "new"), ("export", "--to-etcd", "new")):
             process = self.conclave("snapshot", *words, "pipe")
-            with open(self.folder / "pipe", "wb"):
+            with open(self.folder / "pipe", "wb", 0) as pipe:
+                pipe.write((self.folder / "own.db").read_bytes()[:24])
                 self.until("the target", lambda: list(self.folder.glob("new*")))
                 process.terminate()
                 self.assertEqual(process.wait(), -signal.SIGTERM)
