@@ -26,7 +26,7 @@ current_etcd=3.7.4
 envoy_version=1.40.2
 
 what=${1:-build}
-libraries=(libgrpc++-dev libprotobuf-dev liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
+libraries=(libabsl-dev libgrpc++-dev libprotobuf-dev liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
   libboost-program-options-dev libspdlog-dev libldns-dev libutf8proc-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
 header_libraries=(libcpp-jwt-dev nlohmann-json3-dev libkainjow-mustache-dev)
 packages=(g++ cmake ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc

@@ -1,7 +1,6 @@
 #include "conclave/client/grpc/tls_files.h"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstdint>
 #include <ctime>
@@ -18,7 +17,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/os/read_failure.h"
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/pem.h"
 #include "conclave/base/text/saved_text.h"
 
@@ -121,10 +120,8 @@ std::string expiry_warning(const std::string& cert_file) {
   }
   const std::time_t left_s = timegm(&end) - std::time(nullptr);
   if (left_s >= std::min(kWarningTime_s, (timegm(&end) - timegm(&begin)) / 4)) return {};
-  std::array<char, 32> when{};
-  std::strftime(when.data(), when.size(), "%Y-%m-%dT%H:%M:%SZ", &end);
   return "the certificate " + cert_file + (left_s < 0 ? " has expired at " : " expires at ") +
-         when.data();
+         utc_text(timegm(&end));
 }
 
 Result<TlsFiles> TlsFiles::read(TlsOptions options) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <bit>
+#include <charconv>
 #include <concepts>
 #include <cstdint>
 #include <cstring>
@@ -76,13 +77,8 @@ class ByteReader {
 
 // Lower-case hexadecimal without leading zeros, as etcd writes lease and member ids; 0 is "0".
 inline std::string hex(std::uint64_t value) {
-  constexpr char digits[] = "0123456789abcdef";
-  std::string out;
-  do {
-    out.insert(out.begin(), digits[value & 0xf]);
-    value >>= 4;
-  } while (value != 0);
-  return out;
+  char digits[16];
+  return {digits, std::to_chars(digits, digits + sizeof(digits), value, 16).ptr};
 }
 
 // The end of the key range that holds exactly the keys beginning with `prefix`: the prefix up to

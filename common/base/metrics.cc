@@ -3,6 +3,8 @@
 #include <charconv>
 #include <cstdio>
 
+#include <absl/strings/str_replace.h>
+
 #include "conclave/base/check.h"
 #include "conclave/base/text/utf8.h"
 
@@ -27,12 +29,7 @@ std::string step_text(std::chrono::steady_clock::duration end) {
 
 // Escapes backslashes, quotes and newlines for a label value.
 std::string escaped(std::string_view value) {
-  std::string text;
-  for (const char byte : as_utf8(value)) {
-    if (byte == '\\' || byte == '"') text += '\\';
-    text += byte == '\n' ? "\\n" : std::string(1, byte);
-  }
-  return text;
+  return absl::StrReplaceAll(as_utf8(value), {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}});
 }
 
 }  // namespace

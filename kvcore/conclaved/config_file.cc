@@ -10,7 +10,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/text/invisible.h"
+#include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/saved_text.h"
@@ -208,6 +208,8 @@ Result<FileSettings> read_config_file(const std::string& path) {
   const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, "--config-file: " + bytes.error().message};
   const std::string text = saved_text(*bytes);
+  if (const Result<void> known = check_encoding(text); !known)
+    return wrong(path, YAML::Mark::null_mark(), known.error().message);
   Reader reader(path);
   try {
     // yaml-cpp takes a CR for no line end, so a first line of comment would hide all others.

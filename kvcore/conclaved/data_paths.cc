@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/display.h"
 #include "conclave/conclaved/flag_values.h"
 
 namespace conclave::server {
@@ -22,22 +22,6 @@ bool has_member_data(const std::string& directory) {
   return false;
 }
 
-// Quotes a path as bash does, so that the operator sees all of it and can paste it into `mv`.
-std::string bash_quoted(const std::string& path) {
-  std::string text = "$'";
-  for (const char each : path) {
-    const auto byte = static_cast<unsigned char>(each);
-    if (each == '\r') {
-      text += "\\r";
-    } else if (byte < ' ' || byte > '~' || each == '\'' || each == '\\') {
-      text += "\\x" + hex_encoded({&each, 1});
-    } else {
-      text += each;
-    }
-  }
-  return text + "'";
-}
-
 }  // namespace
 
 bool has_data_apart_from(const std::string& directory, const std::string& other) {
@@ -51,16 +35,16 @@ Result<std::string> choose_data_path(const std::string& meant, const std::string
   if (const std::string left = meant + "\r";
       given == meant && !meant.empty() && !has_member_data(meant) && has_member_data(left)) {
     notices.push_back(origin + " names a directory without data, but there are data in " +
-                      bash_quoted(left) + ", which are not used");
+                      bash_word(left) + ", which are not used");
   }
   if (given == meant || !has_data_apart_from(given, meant)) return meant;
   const std::string cause =
       origin + " has an invisible character, as from a file with Windows line ends, and ";
   if (has_member_data(meant)) {
-    return invalid_flag(cause + "both " + meant + " and " + bash_quoted(given) +
+    return invalid_flag(cause + "both " + meant + " and " + bash_word(given) +
                         " have data; move the directory away that is not to be used");
   }
-  notices.push_back(cause + "the data are in " + bash_quoted(given) +
+  notices.push_back(cause + "the data are in " + bash_word(given) +
                     "; that directory is used for as long as the setting stays as it is");
   return given;
 }

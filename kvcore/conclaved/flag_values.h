@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "conclave/base/result.h"
-#include "conclave/base/text/invisible.h"
+#include "conclave/base/text/input.h"
 
 namespace conclave::server {
 

@@ -8,7 +8,6 @@
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
-#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/base/text/split.h"

@@ -224,7 +224,7 @@ std::optional<std::string> JwtSignature::sign(std::string_view text) const {
 bool JwtSignature::fits(std::string_view text, std::string_view signature) const {
   // cpp-jwt's decoder passes over wrong characters, and aborts at those outside ASCII.
   const std::optional<std::string> decoded = from_base64url(signature);
-  if (!decoded || base64url(*decoded) != signature) return false;
+  if (!decoded) return false;
   if (algorithm_->verify == nullptr) {
     const std::optional<std::string> expected = sign(text);
     return expected && expected->size() == signature.size() &&

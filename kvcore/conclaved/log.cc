@@ -7,9 +7,9 @@
 #include <filesystem>
 #include <future>
 
+#include <absl/time/time.h>
 #include <google/protobuf/message_lite.h>
 #include <grpc/support/log.h>
-#include <nlohmann/json.hpp>
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
@@ -23,6 +23,7 @@
 
 #include "conclave/base/os/work_thread.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/front/json/json_message.h"
 
 namespace conclave::server {
 namespace {
@@ -42,11 +43,6 @@ const LevelNames& names_of(LogLevel level) {
   return kLevels.at(static_cast<std::size_t>(level));
 }
 
-// A JSON string in quotes; bytes that are no UTF-8 are replaced, so that the line stays JSON.
-std::string json_string(std::string_view text) {
-  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-}
-
 bool needs_quotes(std::string_view value) {
   if (value.empty() || !is_utf8(value)) return true;
   for (const char c : value) {
@@ -58,15 +54,8 @@ bool needs_quotes(std::string_view value) {
 }
 
 std::string timestamp_now() {
-  const auto now = std::chrono::system_clock::now();
-  const auto milliseconds =
-      std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count();
-  const std::time_t seconds = milliseconds / 1000;
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", utc.tm_year + 1900,
-                     utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec,
-                     milliseconds % 1000);
+  const absl::Time now = absl::FromChrono(std::chrono::system_clock::now());
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", now, absl::UTCTimeZone());
 }
 
 std::atomic<Log*> grpc_log{nullptr};
@@ -129,7 +118,7 @@ std::string console_text(std::string_view message, Log::Fields fields) {
   }
   for (const LogField& field : fields) {
     text += fmt::format(" {}={}", field.key,
-                        needs_quotes(field.value) ? json_string(field.value) : field.value);
+                        needs_quotes(field.value) ? front::quoted_json(field.value) : field.value);
   }
   return text;
 }
@@ -219,10 +208,10 @@ void take_grpc_log(Log* log) {
 std::string format_log_line(LogFormat format, std::string_view timestamp, LogLevel level,
                             std::string_view message, Log::Fields fields) {
   if (format == LogFormat::json) {
-    std::string line = R"({"level":)" + json_string(names_of(level).name) + R"(,"ts":)" +
-                       json_string(timestamp) + R"(,"msg":)" + json_string(message);
+    std::string line = R"({"level":)" + front::quoted_json(names_of(level).name) + R"(,"ts":)" +
+                       front::quoted_json(timestamp) + R"(,"msg":)" + front::quoted_json(message);
     for (const LogField& field : fields) {
-      line += "," + json_string(field.key) + ":" + json_string(field.value);
+      line += "," + front::quoted_json(field.key) + ":" + front::quoted_json(field.value);
     }
     return line + "}";
   }

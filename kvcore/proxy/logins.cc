@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
@@ -19,13 +19,10 @@ std::string Logins::key_of(std::string_view name, std::string_view password) con
   append_le(text, static_cast<std::uint64_t>(name.size()));
   text += name;
   text += password;
-  std::string digest(EVP_MAX_MD_SIZE, '\0');
-  unsigned int size = 0;
-  const int done =
-      EVP_Digest(text.data(), text.size(), reinterpret_cast<unsigned char*>(digest.data()), &size,
-                 EVP_sha256(), nullptr);
-  CONCLAVE_CHECK(done == 1, "OpenSSL makes no digest");
-  digest.resize(size);
+  std::string digest(SHA256_DIGEST_LENGTH, '\0');
+  CONCLAVE_CHECK(SHA256(reinterpret_cast<const unsigned char*>(text.data()), text.size(),
+                        reinterpret_cast<unsigned char*>(digest.data())) != nullptr,
+                 "OpenSSL makes no digest");
   return digest;
 }
 

@@ -1,6 +1,5 @@
 #include "conclave/tls/client_check.h"
 
-#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstring>
@@ -10,12 +9,13 @@
 #include <optional>
 #include <utility>
 
-#include <netdb.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/resolver.h"
+#include "conclave/base/text/url.h"
 
 namespace conclave::tls {
 namespace {
@@ -166,19 +166,10 @@ int check_slot() {
 }  // namespace
 
 std::string peer_address_of(int socket) {
-  sockaddr_storage peer{};
-  socklen_t size = sizeof(peer);
-  auto* const address = reinterpret_cast<sockaddr*>(&peer);
-  if (::getpeername(socket, address, &size) != 0) return "a caller that has left";
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  if (peer.ss_family == AF_UNIX ||
-      ::getnameinfo(address, size, host.data(), host.size(), port.data(), port.size(),
-                    NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "a local caller";
-  }
-  const std::string text = host.data();
-  return (peer.ss_family == AF_INET6 ? "[" + text + "]" : text) + ":" + port.data();
+  SocketAddress peer{.size = sizeof(sockaddr_storage)};
+  if (::getpeername(socket, reinterpret_cast<sockaddr*>(&peer.storage), &peer.size) != 0)
+    return "a caller that has left";
+  return peer.family() == AF_UNIX ? "a local caller" : Url{"", peer.ip(), peer.port()}.address();
 }
 
 void check_clients(ssl_ctx_st& context, const ClientRules& rules) {

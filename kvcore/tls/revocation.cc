@@ -12,6 +12,7 @@
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
+#include "conclave/base/text/utf8.h"
 #include "conclave/tls/chain.h"
 #include "conclave/tls/common_name.h"
 #include "conclave/tls/validity.h"
@@ -41,8 +42,7 @@ std::string timed_revocation(std::string_view kind, std::string_view subject, st
 
 // Only one spelling is accepted, so that equal revocations are equal texts.
 std::optional<RevocationRule> rule_in(const std::string_view entry) {
-  const auto is_control = [](unsigned char letter) { return letter < ' ' || letter == 0x7f; };
-  if (!entry.starts_with(kRevokedPrefix) || std::ranges::any_of(entry, is_control)) return {};
+  if (!entry.starts_with(kRevokedPrefix) || std::ranges::any_of(entry, is_ascii_control)) return {};
   std::string_view rest = entry.substr(kRevokedPrefix.size());
   const std::string_view kind = take_until(rest, '/');
   if (kind == "serial") {

@@ -1,12 +1,12 @@
 #include "conclave/tls/validity.h"
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <utility>
 
 #include <openssl/x509.h>
 
+#include "conclave/base/text/display.h"
 #include "conclave/tls/chain.h"
 
 namespace conclave::tls {
@@ -15,13 +15,6 @@ namespace {
 std::time_t seconds_of(const ASN1_TIME* time) {
   std::tm parts{};
   return ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-}
-
-std::string utc_text(std::time_t time) {
-  std::tm parts{};
-  gmtime_r(&time, &parts);
-  std::array<char, 32> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", &parts)};
 }
 
 bool has_issued(const X509* issuer, const X509* certificate) {

@@ -36,13 +36,7 @@ std::optional<SocketAddress> socket_address(const Url& url) {
 std::optional<SocketAddress> socket_address(const std::string& grpc_peer) {
   const std::size_t colon = grpc_peer.find(':');
   if (colon == std::string::npos) return std::nullopt;
-  std::string address = grpc_peer.substr(colon + 1);
-  for (const auto& [escaped, plain] : {std::pair("%5B", "["), std::pair("%5D", "]")}) {
-    if (const std::size_t at = address.find(escaped); at != std::string::npos) {
-      address.replace(at, 3, plain);
-    }
-  }
-  const Result<Url> url = parse_url("http://" + address);
+  const Result<Url> url = parse_url("http://" + percent_decoded(grpc_peer.substr(colon + 1)));
   if (!url) return std::nullopt;
   return socket_address(*url);
 }

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 
+#include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
 #include "conclave/session/key_part.h"
 
@@ -77,10 +77,7 @@ Result<InstanceStatus> parse_status(std::string_view name) {
 
 Result<HostPort> parse_host_port(std::string_view address) {
   // Addresses are written into configurations, where other characters could mean something.
-  const bool plain = std::ranges::all_of(address, [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-._:[]%").find(c) != std::string_view::npos;
-  });
+  const bool plain = is_alphanumeric_or(address, "-._:[]%");
   const Result<Url> url = parse_url("http://" + std::string(address));
   if (!plain || !url || url->port == 0 || is_broken_number(url->host)) {
     return Error{Errc::invalid_argument,

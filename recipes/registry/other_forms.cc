@@ -1,11 +1,14 @@
 #include "conclave/registry/other_forms.h"
 
-#include <algorithm>
-#include <cctype>
 #include <string_view>
+
+#include <absl/strings/ascii.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/split.h"
+#include "conclave/base/text/terminal_text.h"
+#include "conclave/base/text/text.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave {
@@ -19,23 +22,14 @@ std::string json_text(std::string_view text) {
   std::string out = "\"";
   for (const char c : text) {
     if (c == '"' || c == '\\') out += '\\';
-    if (static_cast<unsigned char>(c) < 0x20) {
-      const std::string digits = hex(static_cast<unsigned char>(c));
-      out += "\\u" + std::string(4 - digits.size(), '0') + digits;
-    } else {
-      out += c;
-    }
+    out += static_cast<unsigned char>(c) < 0x20 ? unicode_escape(c) : std::string(1, c);
   }
   return out + "\"";
 }
 
 std::string skydns_key(const Instance& instance, std::string_view domain) {
   std::string key;
-  while (!domain.empty()) {
-    const std::size_t dot = domain.find('.');
-    key = "/" + registry::dns_label(domain.substr(0, dot)) + key;
-    domain.remove_prefix(dot == std::string_view::npos ? domain.size() : dot + 1);
-  }
+  while (!domain.empty()) key.insert(0, "/" + registry::dns_label(take_until(domain, '.')));
   return "/skydns" + key + "/" + registry::dns_label(instance.service) + "/" +
          registry::instance_label(instance.id);
 }
@@ -48,9 +42,7 @@ Result<void> OtherForms::check() const {
       return good;
     }
   }
-  const bool good = std::ranges::all_of(skydns_domain, [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '-' || c == '.' || c == '_';
-  });
+  const bool good = is_alphanumeric_or(skydns_domain, "-._");
   if (good && !skydns_domain.starts_with('.') && !skydns_domain.ends_with('.')) return {};
   return Error{Errc::invalid_argument,
                "skydns_domain must be a name such as example.internal, not " + skydns_domain};
@@ -60,10 +52,7 @@ namespace registry {
 
 std::string dns_label(std::string_view text) {
   std::string out(text);
-  for (char& c : out) {
-    const auto byte = static_cast<unsigned char>(c);
-    c = std::isalnum(byte) != 0 && byte < 0x80 ? static_cast<char>(std::tolower(byte)) : '-';
-  }
+  for (char& c : out) c = absl::ascii_isalnum(c) ? absl::ascii_tolower(c) : '-';
   return out;
 }
 

@@ -1,4 +1,3 @@
-# Abseil comes with gRPC, so the recipe needs no package of its own.
 conclave_room(rollout
   SOURCES plan.cc rollout.cc rollout_state.cc summary.cc
           location/location.cc location/name_finder.cc
@@ -9,6 +8,5 @@ conclave_room(rollout
           status/kept_services.cc
           stored/change.cc stored/drains.cc stored/entries.cc stored/host_reports.cc stored/snapshot.cc
   DEPENDS base store machine session semaphore registry
-  LIBRARIES absl::time
   PUBLIC_HEADERS plan.h rollout.h rollout_state.h)
 conclave_optimize_lightly(conclave_rollout)

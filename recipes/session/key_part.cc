@@ -1,9 +1,12 @@
 #include "conclave/session/key_part.h"
 
 #include <algorithm>
-#include <charconv>
 
-#include "conclave/base/bytes.h"
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
+
+#include "conclave/base/text/url.h"
+#include "conclave/base/text/utf8.h"
 
 namespace conclave::session {
 namespace {
@@ -13,31 +16,12 @@ constexpr std::size_t kLongestPart = 256;
 }  // namespace
 
 std::string encode_part(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '/' || c == '+' || c == '%') {
-      out += "%" + hex(static_cast<unsigned char>(c));
-    } else {
-      out += c;
-    }
-  }
-  return out;
+  return absl::StrReplaceAll({text.data(), text.size()},
+                             {{"/", "%2f"}, {"+", "%2b"}, {"%", "%25"}});
 }
 
 std::string decode_part(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    unsigned value = 0;
-    const char* digits = text.data() + i + 1;
-    if (text[i] == '%' && i + 2 < text.size() &&
-        std::from_chars(digits, digits + 2, value, 16).ptr == digits + 2) {
-      out += static_cast<char>(value);
-      i += 2;
-    } else {
-      out += text[i];
-    }
-  }
-  return out;
+  return percent_decoded(text);
 }
 
 Result<void> check_part(std::string_view field, std::string_view text) {
@@ -48,15 +32,13 @@ Result<void> check_part(std::string_view field, std::string_view text) {
   if (text.size() > kLongestPart) {
     return wrong("must not be longer than " + std::to_string(kLongestPart) + " bytes");
   }
-  const bool control = std::ranges::any_of(
-      text, [](char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; });
-  if (control) return wrong("must not contain control characters");
+  if (std::ranges::any_of(text, is_ascii_control))
+    return wrong("must not contain control characters");
   return {};
 }
 
 std::string hex16(std::uint64_t value) {
-  const std::string digits = hex(value);
-  return std::string(16 - digits.size(), '0') + digits;
+  return absl::StrCat(absl::Hex(value, absl::kZeroPad16));
 }
 
 }  // namespace conclave::session

@@ -170,8 +170,11 @@ Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run,
 
 Result<std::string> text_of_file(const std::filesystem::path& path) {
   Result<std::string> bytes = read_file(path);
-  if (bytes) return saved_text(*bytes);
-  return bytes.error().code == Errc::not_found ? std::string() : bytes;
+  if (!bytes) return bytes.error().code == Errc::not_found ? std::string() : bytes;
+  std::string text = saved_text(*bytes);
+  if (const Result<void> known = check_encoding(text); !known)
+    return Error{Errc::io, path.string() + ": " + known.error().message};
+  return text;
 }
 
 Settings connection_settings(const Site& site, const std::filesystem::path& directory,

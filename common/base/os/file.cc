@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file_access.h"
-#include "conclave/base/os/read_failure.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/numbers.h"

@@ -10,7 +10,7 @@
 #include <thread>
 #include <utility>
 
-#include "conclave/base/os/ipv4_resolver.h"
+#include "conclave/base/os/resolver.h"
 
 namespace conclave {
 

@@ -15,8 +15,6 @@
 #include <netinet/in.h>
 #include <resolv.h>
 
-#include "conclave/base/os/ipv4_resolver.h"
-
 namespace conclave {
 
 SocketAddress SocketAddress::of_socket(int fd) {

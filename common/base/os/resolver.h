@@ -38,4 +38,8 @@ struct InterfaceAddress {
 // The IPv4 and IPv6 addresses of this machine. Errors: io.
 Result<std::vector<InterfaceAddress>> interface_addresses();
 
+// As resolve_host(), but does not ask the name servers for IPv6 addresses.
+Result<std::vector<SocketAddress>> resolve_ipv4_host(const std::string& host, std::uint16_t port,
+                                                     int flags);
+
 }  // namespace conclave

@@ -1,9 +1,11 @@
 #include "conclave/base/text/display.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdint>
-#include <cstdio>
+#include <charconv>
+
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_replace.h>
+#include <absl/time/time.h>
 
 #include "conclave/base/text/terminal_text.h"
 
@@ -20,33 +22,38 @@ std::string shell_word(std::string_view word) {
   if (!word.empty() && word.find_first_not_of(plain) == std::string_view::npos) {
     return std::string(word);
   }
-  std::string out = "'";
-  for (const char letter : word) {
-    if (letter == '\'') {
-      out += "'\\''";
-    } else {
-      out += letter;
-    }
-  }
-  return out + "'";
+  return "'" + absl::StrReplaceAll(std::string(word), {{"'", "'\\''"}}) + "'";
+}
+
+std::string bash_word(const std::string& word) {
+  // In a shell that lacks this form, an escaped quote would end the word.
+  return "$'" + absl::StrReplaceAll(absl::CHexEscape(word), {{"\\'", "\\x27"}}) + "'";
 }
 
 std::string go_duration(Duration duration) {
   const auto count = static_cast<double>(duration.count());
-  // Prints that many decimals, without the zeros at their end.
-  const auto decimal = [](double value, int decimals) {
-    std::array<char, 64> digits{};
-    std::snprintf(digits.data(), digits.size(), "%.*f", decimals, value);
-    std::string text = digits.data();
-    while (text.back() == '0') text.pop_back();
-    if (text.back() == '.') text.pop_back();
-    return text;
+  const auto decimal = [](double value) {
+    char digits[64];
+    return std::string(digits,
+                       std::to_chars(digits, digits + 64, value, std::chars_format::fixed).ptr);
   };
   if (count == 0) return "0s";
-  if (count < 1e3) return decimal(count, 1) + "ns";
-  if (count < 1e6) return decimal(count / 1e3, 3) + "µs";
-  if (count < 1e9) return decimal(count / 1e6, 6) + "ms";
-  return decimal(count / 1e9, 9) + "s";
+  if (count < 1e3) return decimal(count) + "ns";
+  if (count < 1e6) return decimal(count / 1e3) + "µs";
+  return count < 1e9 ? decimal(count / 1e6) + "ms" : decimal(count / 1e9) + "s";
+}
+
+std::optional<Duration> parse_go_duration(std::string_view text) {
+  // Abseil also reads a sign and "inf", but not "µs".
+  if (text.find_first_of(".0123456789") != 0) return std::nullopt;
+  const std::string plain = absl::StrReplaceAll(std::string(text), {{"µs", "us"}});
+  absl::Duration time;
+  if (!absl::ParseDuration(plain, &time)) return std::nullopt;
+  return absl::ToChronoNanoseconds(time);
+}
+
+std::string utc_text(std::int64_t seconds, const char* format) {
+  return absl::FormatTime(format, absl::FromUnixSeconds(seconds), absl::UTCTimeZone());
 }
 
 std::string age_text(std::chrono::milliseconds age) {

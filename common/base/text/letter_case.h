@@ -3,13 +3,13 @@
 #include <string>
 #include <string_view>
 
+#include <absl/strings/ascii.h>
+
 namespace conclave {
 
 // The text with the capital letters of ASCII in lower case, whatever the locale is.
 inline std::string lower_cased(std::string_view text) {
-  std::string lower(text);
-  for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return lower;
+  return absl::AsciiStrToLower(absl::string_view(text.data(), text.size()));
 }
 
 }  // namespace conclave

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include <absl/strings/escaping.h>
+
 namespace conclave {
 
 // The integer that the whole text spells. Returns nothing if the text is empty, if it has anything
@@ -28,10 +30,7 @@ T leading_integer(std::string_view text, int base = 10) {
 
 // Two lower-case hexadecimal digits for each byte.
 inline std::string hex_encoded(std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text;
-  for (const unsigned char byte : bytes) text += {kDigits[byte >> 4], kDigits[byte & 15]};
-  return text;
+  return absl::BytesToHexString({bytes.data(), bytes.size()});
 }
 
 }  // namespace conclave

@@ -2,55 +2,42 @@
 
 #include <cstdint>
 
+#include <absl/strings/str_replace.h>
+#include <iconv.h>
+
 #include "conclave/base/text/input.h"
 
 namespace conclave {
 namespace {
 
-void append_utf8(std::string& text, std::uint32_t point) {
-  constexpr std::uint32_t kLeads[] = {0x00, 0xc0, 0xe0, 0xf0};
-  int more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-  text += static_cast<char>(kLeads[more] | (point >> (6 * more)));
-  while (more-- > 0) text += static_cast<char>(0x80 | ((point >> (6 * more)) & 0x3f));
+bool has_utf16_mark(std::string_view bytes) {
+  return bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
 }
 
-std::string from_utf16(std::string_view bytes, bool is_big_endian) {
-  const auto unit_at = [&](std::size_t at) -> std::uint32_t {
-    const auto first = static_cast<unsigned char>(bytes[at]);
-    const auto second = static_cast<unsigned char>(bytes[at + 1]);
-    return is_big_endian ? first * 256U + second : second * 256U + first;
-  };
-  std::string text;
-  for (std::size_t at = 0; at + 1 < bytes.size(); at += 2) {
-    std::uint32_t point = unit_at(at);
-    if (point >> 10 == 0x36 && at + 3 < bytes.size() && unit_at(at + 2) >> 10 == 0x37) {
-      at += 2;
-      point = 0x10000 + ((point & 0x3ff) << 10) + (unit_at(at) & 0x3ff);
-    }
-    append_utf8(text, point);
-  }
-  return text;
-}
-
-std::string decoded(std::string_view bytes) {
-  if (bytes.size() < 2) return std::string(bytes);
-  if (bytes.starts_with("\xfe\xff") || bytes[0] == '\0') return from_utf16(bytes, true);
-  if (bytes.starts_with("\xff\xfe") || bytes[1] == '\0') return from_utf16(bytes, false);
-  return std::string(bytes);
+std::string from_utf16(std::string_view bytes) {
+  iconv_t converter = ::iconv_open("UTF-8", "UTF-16");
+  if (reinterpret_cast<std::intptr_t>(converter) == -1) return std::string(bytes);
+  std::string text(2 * bytes.size(), '\0');
+  char* in = const_cast<char*>(bytes.data());
+  char* out = text.data();
+  std::size_t unread = bytes.size();
+  std::size_t room = text.size();
+  ::iconv(converter, &in, &unread, &out, &room);
+  ::iconv_close(converter);
+  return unread == 0 ? text.substr(0, text.size() - room) : std::string(bytes);
 }
 
 }  // namespace
 
 std::string saved_text(std::string_view bytes) {
-  const std::string utf8 = decoded(bytes);
-  std::string text;
-  text.reserve(utf8.size());
-  for (std::size_t at = utf8.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0;
-       at < utf8.size(); ++at) {
-    const bool is_pair = utf8[at] == '\r' && at + 1 < utf8.size() && utf8[at + 1] == '\n';
-    if (!is_pair) text += utf8[at] == '\r' ? '\n' : utf8[at];
-  }
-  return text;
+  std::string text = has_utf16_mark(bytes) ? from_utf16(bytes) : std::string(bytes);
+  if (text.starts_with(kByteOrderMark)) text.erase(0, kByteOrderMark.size());
+  return absl::StrReplaceAll(text, {{"\r\n", "\n"}, {"\r", "\n"}});
+}
+
+Result<void> check_encoding(std::string_view text) {
+  if (!has_utf16_mark(text) && text.find('\0') == text.npos) return {};
+  return Error{Errc::invalid_argument, "it is in UTF-16, or is no text; save it as UTF-8"};
 }
 
 }  // namespace conclave

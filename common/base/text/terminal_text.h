@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include <absl/strings/str_cat.h>
 
 #include "conclave/base/text/utf8.h"
 
@@ -31,9 +34,7 @@ inline std::optional<char32_t> steering_character(std::string_view bytes) {
 
 // "\u202e", as in JSON.
 inline std::string unicode_escape(char32_t code) {
-  std::string escape = "\\u";
-  for (const unsigned shift : {12U, 8U, 4U, 0U}) escape += "0123456789abcdef"[code >> shift & 15U];
-  return escape;
+  return absl::StrCat("\\u", absl::Hex(std::uint32_t{code}, absl::kZeroPad4));
 }
 
 // The text with "?" for each steering character, except for those in `kept`.

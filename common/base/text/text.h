@@ -4,14 +4,14 @@
 #include <cctype>
 #include <string_view>
 
+#include <absl/strings/ascii.h>
+
 namespace conclave {
 
-// The text without the blanks, tabs and ends of lines around it.
+// The text without the white space of ASCII around it.
 inline std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  const std::size_t first = text.find_first_not_of(kBlanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(kBlanks) - first + 1);
+  const absl::string_view rest = absl::StripAsciiWhitespace({text.data(), text.size()});
+  return {rest.data(), rest.size()};
 }
 
 // True if every character is a letter, a digit or one of `marks`, and so also for an empty text.

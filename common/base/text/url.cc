@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <absl/strings/ascii.h>
 #include <arpa/inet.h>
 
 #include "conclave/base/text/address_spelling.h"
@@ -114,6 +115,30 @@ bool is_wildcard_host(const std::string& host) {
 Url advertised_url(Url url) {
   if (is_wildcard_host(url.host)) url.host = "localhost";
   return url;
+}
+
+std::string percent_encoded(std::string_view text, std::string_view also) {
+  std::string encoded;
+  for (const char c : text) {
+    if (absl::ascii_isprint(c) && also.find(c) == also.npos) {
+      encoded += c;
+    } else {
+      encoded += '%' + absl::AsciiStrToUpper(hex_encoded({&c, 1}));
+    }
+  }
+  return encoded;
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string decoded;
+  while (!text.empty()) {
+    const bool may_be_encoded = text[0] == '%' && text.size() >= 3;
+    const auto byte =
+        may_be_encoded ? parse_integer<unsigned char>(text.substr(1, 2), 16) : std::nullopt;
+    decoded += byte ? static_cast<char>(*byte) : text[0];
+    text.remove_prefix(byte ? 3 : 1);
+  }
+  return decoded;
 }
 
 Result<std::vector<NamedUrls>> parse_named_urls(std::string_view text) {

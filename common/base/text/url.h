@@ -47,6 +47,11 @@ bool is_wildcard_host(const std::string& host);
 // wildcard address, so "localhost" replaces it.
 Url advertised_url(Url url);
 
+// Writes %XX for each byte that is not printable ASCII, and for those in `also`.
+std::string percent_encoded(std::string_view text, std::string_view also);
+// Reverses that. A percent sign without two hex digits after it stays as it is.
+std::string percent_decoded(std::string_view text);
+
 struct NamedUrls {
   std::string name;
   std::vector<Url> urls;

@@ -9,6 +9,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "conclave/base/text/numbers.h"
+#include "conclave/base/text/url.h"
 #include "conclave/front/grpc/grpc_head.h"
 #include "conclave/front/grpc/inflate.h"
 
@@ -327,7 +328,7 @@ void GrpcCall::end(const GrpcStatus& status) {
   if (status.message.empty()) {
     return has_replied_ ? finish({code}) : respond_and_finish({kStatus, kContentType, code});
   }
-  const std::string text = percent_encoded(status.message);
+  const std::string text = percent_encoded(status.message, "%");
   const HeaderField message{"grpc-message", text};
   if (has_replied_) {
     finish({code, message});

@@ -5,9 +5,9 @@
 
 #include <google/protobuf/message.h>
 #include <google/protobuf/util/json_util.h>
+#include <nlohmann/json.hpp>
 
 #include "conclave/base/check.h"
-#include "conclave/base/text/utf8.h"
 #include "conclave/front/grpc/grpc_call.h"
 
 namespace conclave::front {
@@ -35,19 +35,7 @@ Result<std::string> json_of_message(std::string_view message,
 }
 
 std::string quoted_json(std::string_view text) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  std::string quoted = "\"";
-  for (const char character : as_utf8(text)) {
-    const auto byte = static_cast<unsigned char>(character);
-    if (byte == '"' || byte == '\\') {
-      quoted += {'\\', character};
-    } else if (byte < ' ') {
-      quoted += {'\\', 'u', '0', '0', kHex[byte >> 4], kHex[byte & 15]};
-    } else {
-      quoted += character;
-    }
-  }
-  return quoted += '"';
+  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 }  // namespace conclave::front

@@ -6,11 +6,12 @@
 #include <optional>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <google/protobuf/unknown_field_set.h>
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/check.h"
-#include "conclave/base/text/base64.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/front/grpc/unknown_fields.h"
 
@@ -67,34 +68,14 @@ bool fits(const WholeNumber& number, FieldDescriptor::Type type) {
   }
 }
 
-std::optional<std::string> bytes_in_base64(std::string text) {
-  std::erase_if(text, [](char each) { return each == '\r' || each == '\n'; });
-  const std::size_t size = text.find_last_not_of('=') + 1;
-  const std::size_t padding = (4 - size % 4) % 4;
-  if (size % 4 == 1 || (text.size() != size && text.size() != size + padding)) return std::nullopt;
-  text.resize(size);
-  const auto has = [&text](char each) { return text.find(each) != std::string::npos; };
-  if (has('=')) return std::nullopt;
-  if (has('-') || has('_')) {
-    if (has('+') || has('/')) return std::nullopt;
-    std::ranges::replace(text, '-', '+');
-    std::ranges::replace(text, '_', '/');
+std::optional<std::string> bytes_in_base64(const std::string& text) {
+  // Abseil would skip blanks as it skips line ends, and take a dot for padding.
+  for (const char wrong : {' ', '\t', '\v', '\f', '.'}) {
+    if (text.find(wrong) != std::string::npos) return std::nullopt;
   }
-  if (padding > 0) {
-    // The last digit has bits to spare, which some encoders do not clear.
-    const std::optional<std::string> last =
-        from_base64(text.substr(size + padding - 4) + std::string(padding, 'A'));
-    if (!last) return std::nullopt;
-    text.replace(size + padding - 4, 4, base64(last->substr(0, 3 - padding)));
-  }
-  return from_base64(text);
-}
-
-std::string in_capitals(std::string text) {
-  for (char& each : text) {
-    if (each >= 'a' && each <= 'z') each = static_cast<char>(each - 'a' + 'A');
-  }
-  return text;
+  std::string bytes;
+  if (absl::Base64Unescape(text, &bytes) || absl::WebSafeBase64Unescape(text, &bytes)) return bytes;
+  return std::nullopt;
 }
 
 // Gets the parts of a JSON text from the parser, and encodes the message. A function that returns
@@ -131,7 +112,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   bool string(std::string& text) override {
     if (is_ignored()) return true;
     if (expects(FieldDescriptor::TYPE_STRING)) return add_bytes(std::move(text));
-    if (expects(FieldDescriptor::TYPE_BYTES)) return add_base64(std::move(text));
+    if (expects(FieldDescriptor::TYPE_BYTES)) return add_base64(text);
     if (expects(FieldDescriptor::TYPE_ENUM)) return add_constant(text);
     return add_number(whole_number_in(text));
   }
@@ -221,12 +202,13 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     return level.field->type() == type && level.field->is_repeated() == level.is_in_list;
   }
 
-  bool add_base64(std::string text) {
-    std::optional<std::string> bytes = bytes_in_base64(std::move(text));
+  bool add_base64(const std::string& text) {
+    std::optional<std::string> bytes = bytes_in_base64(text);
     return bytes ? add_bytes(*std::move(bytes)) : wrong_value();
   }
   bool add_constant(const std::string& name) {
-    const auto* value = levels_.back().field->enum_type()->FindValueByName(in_capitals(name));
+    const auto* value =
+        levels_.back().field->enum_type()->FindValueByName(absl::AsciiStrToUpper(name));
     if (value == nullptr) {
       const auto number = parse_integer<std::uint32_t>(name);
       return number ? add_number(WholeNumber{false, *number}) : wrong_value();

@@ -75,12 +75,6 @@ class UdpLink final : public FailsafeLink {
   std::jthread thread_;
 };
 
-std::string numeric_host(const SocketAddress& address) {
-  std::array<char, NI_MAXHOST> host{};
-  ::getnameinfo(address.get(), address.size, host.data(), host.size(), nullptr, 0, NI_NUMERICHOST);
-  return host.data();
-}
-
 }  // namespace
 
 Result<std::unique_ptr<FailsafeLink>> listen_for_failsafe(const std::string& address) {
@@ -90,7 +84,7 @@ Result<std::unique_ptr<FailsafeLink>> listen_for_failsafe(const std::string& add
   const auto found = resolve_host(url->host, url->port);
   if (!found) return Error{Errc::io, what + ": " + found.error().message};
   const SocketAddress& own = found->front();
-  url->host = numeric_host(own);
+  url->host = own.ip();
   if (is_wildcard_host(url->host)) {
     return Error{Errc::invalid_argument,
                  what + " must be one at which the other candidates reach this machine"};

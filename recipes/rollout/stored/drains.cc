@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <cctype>
 #include <optional>
-#include <utility>
+
+#include <absl/strings/str_replace.h>
 
 #include "conclave/base/crc32c.h"
 #include "conclave/registry/entries.h"
@@ -31,12 +32,8 @@ std::string without_numbers(std::string name) {
   return name;
 }
 
-std::string without_version(std::string text, const std::string& version) {
-  if (version.empty()) return text;
-  for (std::size_t at = 0; (at = text.find(version, at)) != std::string::npos; ++at) {
-    text.replace(at, version.size(), "\n");
-  }
-  return text;
+std::string without_version(const std::string& text, const std::string& version) {
+  return absl::StrReplaceAll(text, {{version, "\n"}});
 }
 
 // A lone letter, as in "v5.1", says nothing about the work.
@@ -90,10 +87,10 @@ bool Drain::is_same_work(const KeyValue& plan, const Drain& later,
   return check.empty() && without_numbers(rollout) == without_numbers(later.rollout);
 }
 
-std::vector<std::string> digests_of(std::string command, const std::string& version) {
+std::vector<std::string> digests_of(const std::string& command, const std::string& version) {
   if (command.empty() || version.empty()) return {};
   const std::string whole = std::to_string(crc32c(command));
-  return {whole, std::to_string(crc32c(without_version(std::move(command), version)))};
+  return {whole, std::to_string(crc32c(without_version(command, version)))};
 }
 
 bool has_replaced(const KeyValue& plan, std::int64_t round, const KeyValue& other_plan,

@@ -55,7 +55,7 @@ struct Drain {
 
 // Identifies a command without storing it. One digest leaves out the version, since a pipeline may
 // write that into the command. Returns nothing for an empty command, or without a version.
-std::vector<std::string> digests_of(std::string command, const std::string& version);
+std::vector<std::string> digests_of(const std::string& command, const std::string& version);
 
 // Whether the version `round` of `plan` takes the place of `other_plan`, as where each release has
 // its own plan. It must be the later one. Unless the other plan is aborted, both must also do the

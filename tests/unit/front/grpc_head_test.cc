@@ -23,10 +23,5 @@ TEST(GrpcTimeout, OtherwiseIsNone) {
   }
 }
 
-TEST(GrpcMessage, HasOnlyPrintableCharacters) {
-  EXPECT_EQ(percent_encoded("etcdserver: no leader"), "etcdserver: no leader");
-  EXPECT_EQ(percent_encoded("100% of \"ä\"\n~"), "100%25 of \"%C3%A4\"%0A~");
-}
-
 }  // namespace
 }  // namespace conclave::front

@@ -209,7 +209,7 @@ TEST(JsonMessageTest, AnswersThatAreNestedTooDeeplyAreRefused) {
 }
 
 TEST(JsonMessageTest, TextsAreQuoted) {
-  EXPECT_EQ(quoted_json("a\"\\\n\x01ü"), R"("a\"\\\u000a\u0001ü")");
+  EXPECT_EQ(quoted_json("a\"\\\n\x01ü"), R"("a\"\\\n\u0001ü")");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/url.h"
 #include "conclave/front/grpc/grpc_head.h"
 #include "conclave/front/grpc/inflate.h"
 #include "conclave/front/http/head_rules.h"
@@ -16,12 +17,12 @@ namespace conclave::fuzz {
 namespace {
 
 void try_percent_coding(std::string_view text) {
-  const std::string encoded = front::percent_encoded(text);
+  const std::string encoded = percent_encoded(text, "%");
   for (const char byte : encoded) {
     CONCLAVE_CHECK(byte >= ' ' && byte <= '~', "a byte that no header field may have");
   }
-  CONCLAVE_CHECK(front::percent_decoded(encoded) == text, "a text that changes on its way");
-  CONCLAVE_CHECK(front::percent_decoded(text).size() <= text.size(), "a text that grows");
+  CONCLAVE_CHECK(percent_decoded(encoded) == text, "a text that changes on its way");
+  CONCLAVE_CHECK(percent_decoded(text).size() <= text.size(), "a text that grows");
 }
 
 void try_head(std::string_view text) {

@@ -1,11 +1,11 @@
 #include "conclave/catalog/entries.h"
 
 #include <algorithm>
-#include <cctype>
 #include <map>
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/text/letter_case.h"
@@ -22,15 +22,11 @@ std::string dumped(const Json& json) {
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
 
-bool is_ascii_alphanumeric(char c) {
-  return std::isalnum(static_cast<unsigned char>(c)) != 0;
-}
-
 // The name that Traefik gives a service: its words, joined by "-".
 std::string traefik_name(std::string_view service) {
   std::string name;
   for (const char c : service) {
-    if (is_ascii_alphanumeric(c) || static_cast<unsigned char>(c) >= 0x80) {
+    if (absl::ascii_isalnum(c) || static_cast<unsigned char>(c) >= 0x80) {
       name += c;
     } else if (!name.empty() && name.back() != '-') {
       name += '-';
@@ -207,7 +203,7 @@ Json target_json(const Instance& instance) {
     // One name with another character would make Prometheus refuse the whole list.
     std::string label = "__meta_conclave_metadata_" + name;
     std::ranges::replace_if(
-        label, [](char c) { return !is_ascii_alphanumeric(c); }, '_');
+        label, [](char c) { return !absl::ascii_isalnum(c); }, '_');
     if (label.ends_with(name) || !labels.contains(label)) labels[label] = value;
   }
   return {{"targets", Json::array({instance.address})}, {"labels", std::move(labels)}};

@@ -1,9 +1,8 @@
 #include "conclave/catalog/query.h"
 
 #include <algorithm>
-#include <charconv>
-#include <utility>
 
+#include "conclave/base/text/display.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::catalog {
@@ -99,23 +98,10 @@ std::string take_parameter(Query& query, const std::string& name, const std::str
 }  // namespace
 
 std::optional<double> seconds_in(std::string_view text) {
-  constexpr std::pair<std::string_view, double> kUnits[] = {
-      {"ns", 1e-9}, {"us", 1e-6}, {"µs", 1e-6}, {"ms", 1e-3},
-      {"s", 1},     {"", 1},      {"m", 60},    {"h", 3600}};
-  constexpr std::string_view kDigits = "0123456789.";
-  double seconds = 0;
-  while (!text.empty()) {
-    const std::string_view digits = text.substr(0, text.find_first_not_of(kDigits));
-    text.remove_prefix(digits.size());
-    const std::string_view name = text.substr(0, text.find_first_of(kDigits));
-    text.remove_prefix(name.size());
-    double number = 0;
-    const auto [end, error] = std::from_chars(digits.begin(), digits.end(), number);
-    const auto* unit = std::ranges::find_if(kUnits, [&](auto each) { return each.first == name; });
-    if (error != std::errc() || end != digits.end() || unit == std::end(kUnits)) return {};
-    seconds += number * unit->second;
-  }
-  return seconds;
+  if (text.empty()) return 0;
+  std::optional<Duration> time = parse_go_duration(text);
+  if (!time) time = parse_go_duration(std::string(text) + "s");
+  return time ? std::optional(std::chrono::duration<double>(*time).count()) : std::nullopt;
 }
 
 Result<Query, http::Response> read_query(const http::Request& request,

@@ -1,9 +1,12 @@
 #include "conclave/http/message.h"
 
+#include <algorithm>
+
+#include <absl/strings/str_replace.h>
 #include <nlohmann/json.hpp>
 
-#include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
+#include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::http {
@@ -16,19 +19,11 @@ std::optional<std::string_view> first_value(const Fields& fields, std::string_vi
   return std::nullopt;
 }
 
-// `plus`: what a "+" stands for.
-std::optional<std::string> percent_decoded(std::string_view text, char plus) {
-  std::string bytes;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      bytes += text[i] == '+' ? plus : text[i];
-      continue;
-    }
-    const auto byte = parse_integer<unsigned char>(text.substr(i + 1, 2), 16);
-    if (!byte || text.size() - i < 3) return std::nullopt;
-    bytes += static_cast<char>(*byte);
-    i += 2;
-  }
+// Refuses a malformed escape. `plus`: what a "+" stands for.
+std::optional<std::string> unescaped(std::string_view text, const char* plus) {
+  std::string bytes = percent_decoded(absl::StrReplaceAll(std::string(text), {{"+", plus}}));
+  // Each escape that is well formed makes the text two bytes shorter.
+  if (std::ssize(text) - std::ssize(bytes) != 2 * std::ranges::count(text, '%')) return {};
   return bytes;
 }
 
@@ -49,13 +44,13 @@ bool read_target(std::string_view target, Request& request) {
     target = path == std::string_view::npos ? "/" : target.substr(path);
   }
   if (!target.starts_with('/')) return false;
-  auto path = percent_decoded(take_until(target, '?'), '+');
+  auto path = unescaped(take_until(target, '?'), "+");
   if (!path) return false;
   request.path = std::move(*path);
   for (std::string_view pair : split_at(target, '&')) {
     if (pair.empty()) continue;
-    auto name = percent_decoded(take_until(pair, '='), ' ');
-    auto value = percent_decoded(pair, ' ');
+    auto name = unescaped(take_until(pair, '='), " ");
+    auto value = unescaped(pair, " ");
     if (!name || !value) return false;
     request.query.emplace_back(std::move(*name), std::move(*value));
   }

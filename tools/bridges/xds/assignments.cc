@@ -1,14 +1,13 @@
 #include "conclave/xds/assignments.h"
 
 #include <algorithm>
-#include <array>
 #include <functional>
 #include <iterator>
 #include <tuple>
 
-#include <arpa/inet.h>
-
+#include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/numbers.h"
+#include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::xds {
@@ -18,14 +17,10 @@ constexpr Duration kLookupInterval = std::chrono::seconds(10);
 
 // One spelling for each address, by which equal ones are found. Empty: `host` is no IP address.
 std::string canonical_ip(const std::string& host) {
-  in6_addr bytes{};
-  if (::inet_pton(AF_INET, host.c_str(), &bytes) == 1) return host;
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  if (::inet_pton(AF_INET6, host.c_str(), &bytes) != 1) return {};
-  if (IN6_IS_ADDR_V4MAPPED(&bytes)) {
-    return ::inet_ntop(AF_INET, &bytes.s6_addr[12], text.data(), text.size());
-  }
-  return ::inet_ntop(AF_INET6, &bytes, text.data(), text.size());
+  if (host == "localhost" || !is_bindable_host(host)) return {};
+  const std::string ip = normalized_host(host);
+  const bool is_mapped = ip.starts_with("::ffff:") && ip.find('.') != ip.npos;
+  return is_mapped ? ip.substr(ip.rfind(':') + 1) : ip;
 }
 
 // Cheaper than parse_host_port(); a directory shows only valid addresses.

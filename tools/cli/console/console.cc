@@ -1,15 +1,15 @@
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <functional>
 #include <utility>
 
 #include "conclave/base/os/this_machine.h"
-#include "conclave/base/text/utf8.h"
+#include "conclave/base/text/input.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/serving.h"
 #include "conclave/cli/verbs/status_flags.h"
+#include "conclave/console/serving/page_text.h"
 #include "conclave/console/serving/site.h"
 #include "conclave/session/queue.h"
 
@@ -24,16 +24,11 @@ constexpr TextFlag kTitleFlag{"title"};
 constexpr TextFlag kColorFlag{"color"};
 constexpr ListFlag kShowKeysFlag{"show-keys", ValueKind::prefix};
 
-// A page cannot show every character, and copying changes some. A word with such a one is spelled
-// out for bash and zsh: control characters, U+0080 to U+00BF, U+2000 to U+207F, U+FEFF, and the
-// stand-ins of page_text().
+// A page cannot show every character, and copying changes some. Such a word is spelled out.
 std::string pastable_word(const std::string& word) {
-  const auto has = [&word](const char* lead) { return word.find(lead) != std::string::npos; };
   const bool is_plain =
-      is_utf8(word) && printable(word) == word &&
-      std::ranges::none_of(std::array{"\xc2", "\xe2\x80", "\xe2\x81", "\xef\xbb\xbf", "\xf4\x8f"},
-                           has);
-  return is_plain ? shell_word(word) : "$'" + hex_bytes(word) + "'";
+      printable(console::page_text(word)) == word && invisible_character_in(word).empty();
+  return is_plain ? shell_word(word) : bash_word(word);
 }
 
 // `connection`: the flags by which this process reaches the store.

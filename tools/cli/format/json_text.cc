@@ -1,13 +1,16 @@
 #include "conclave/cli/format/json_text.h"
 
-#include <cctype>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <google/protobuf/descriptor.h>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/display.h"
 #include "conclave/cli/format/text.h"
 
 namespace conclave::cli {
@@ -19,17 +22,9 @@ using google::protobuf::Reflection;
 
 // response_put -> ResponsePut
 std::string camel_case(const std::string& name) {
-  std::string out;
-  bool raise = true;
-  for (const char letter : name) {
-    if (letter == '_') {
-      raise = true;
-      continue;
-    }
-    out += raise ? static_cast<char>(std::toupper(static_cast<unsigned char>(letter))) : letter;
-    raise = false;
-  }
-  return out;
+  std::vector<std::string> words = absl::StrSplit(name, '_', absl::SkipEmpty());
+  for (std::string& word : words) word.front() = absl::ascii_toupper(word.front());
+  return joined(words, "");
 }
 
 Json text_of(const FieldDescriptor* field, const std::string& text) {

@@ -5,9 +5,9 @@
 #include <cmath>
 #include <cstdio>
 
-#include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
+#include "conclave/session/key_part.h"
 
 namespace conclave::cli {
 namespace {
@@ -42,8 +42,7 @@ std::string hex_bytes(std::string_view bytes) {
 }
 
 std::string lease_text(std::int64_t lease) {
-  const std::string digits = hex(static_cast<std::uint64_t>(lease));
-  return std::string(16 - digits.size(), '0') + digits;
+  return session::hex16(static_cast<std::uint64_t>(lease));
 }
 
 std::string human_size(std::uint64_t bytes) {

@@ -448,6 +448,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     return Error{Errc::invalid_argument, "this is a spreadsheet's own format; save it as CSV"};
   }
   const std::string whole = saved_text(bytes);
+  if (const Result<void> known = check_encoding(whole); !known) return known.error();
   if (const Result<void> fits = check_line_limits(whole); !fits) return fits.error();
   std::string_view text = whole;
   HostsFile file;

@@ -1,7 +1,5 @@
 #include "conclave/cli/status/silence_text.h"
 
-#include <array>
-#include <ctime>
 #include <vector>
 
 #include "conclave/base/text/display.h"
@@ -16,12 +14,8 @@ std::string problem_text(const console::ProblemId& id) {
 }
 
 std::string silence_text(const console::Silence& silence) {
-  const std::time_t seconds = silence.until_ms / 1'000;
-  std::tm parts{};
-  std::array<char, 64> until{};
-  std::strftime(until.data(), until.size(), "%F %R UTC", gmtime_r(&seconds, &parts));
-  return printable("silenced by " + silence.author + " until " + until.data() + ": " +
-                   silence.reason);
+  const std::string until = utc_text(silence.until_ms / 1'000, "%F %R UTC");
+  return printable("silenced by " + silence.author + " until " + until + ": " + silence.reason);
 }
 
 Json with_silence(Json out, const console::Silence& silence) {

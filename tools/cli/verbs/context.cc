@@ -17,10 +17,9 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/os/read_failure.h"
 #include "conclave/base/os/unique_fd.h"
+#include "conclave/base/text/input.h"
 #include "conclave/base/text/input_limits.h"
-#include "conclave/base/text/invisible.h"
 #include "conclave/base/text/terminal_text.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/password_copy.h"

@@ -30,21 +30,6 @@ bool is_word_with(std::string_view text, std::string_view signs) {
   return !text.empty() && is_alphanumeric_or(text, signs);
 }
 
-// Encodes what a request line cannot carry, as browsers do.
-std::string request_target(std::string_view path) {
-  std::string target = path.starts_with('/') ? "" : "/";
-  for (const char c : path) {
-    const auto byte = static_cast<unsigned char>(c);
-    constexpr std::string_view kDigits = "0123456789ABCDEF";
-    if (byte > ' ' && byte < 0x7f) {
-      target += c;
-    } else {
-      target += {'%', kDigits[byte / 16], kDigits[byte % 16]};
-    }
-  }
-  return target;
-}
-
 // 0 if it is no status. Each "x" stands for `digit`.
 int status_in(std::string_view text, char digit) {
   std::string digits = lower_cased(trimmed(text));
@@ -87,7 +72,8 @@ Result<ProbeTarget> ProbeTarget::parse(std::string_view url) {
   if (!at) return at.error();
   target.host = std::move(at->host);
   target.port = at->port;
-  if (target.protocol == Protocol::http) target.path = request_target(rest);
+  if (target.protocol == Protocol::http)
+    target.path = (rest.starts_with('/') ? "" : "/") + percent_encoded(rest, " ");
   if (target.protocol == Protocol::tcp && !rest.empty()) {
     return wrong_target("tcp:// takes a host and a port, and no path");
   }

@@ -10,6 +10,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/url.h"
 #include "conclave/client/api_call.h"
 #include "conclave/inspect/cluster_reading.h"
 #include "conclave/machine/actions.h"
@@ -132,8 +133,7 @@ class MemberSurveyor {
         if (!address) continue;
         for (const std::string& host : hosts) {
           endpoints.insert(url.substr(0, url.rfind('/') + 1) +
-                           (host.find(':') == std::string::npos ? host : "[" + host + "]") + ":" +
-                           std::to_string(address->port));
+                           Url{"", host, address->port}.address());
         }
       }
     }

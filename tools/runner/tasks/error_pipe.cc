@@ -4,7 +4,6 @@
 #include <array>
 #include <cerrno>
 #include <cstddef>
-#include <string_view>
 
 #include <fcntl.h>
 #include <poll.h>
@@ -12,22 +11,10 @@
 #include <unistd.h>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/os/write_all.h"
 #include "conclave/tasks/task.h"
 
 namespace conclave::runner {
-namespace {
-
-// Drops the bytes if nobody reads them any more.
-void write_to_standard_error(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = ::write(STDERR_FILENO, bytes.data(), bytes.size());
-    if (written < 0 && errno != EAGAIN && errno != EINTR) return;
-    if (pollfd sink{STDERR_FILENO, POLLOUT, 0}; written < 0) ::poll(&sink, 1, -1);
-    if (written > 0) bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
-}
-
-}  // namespace
 
 Result<ErrorPipe> ErrorPipe::open() {
   int ends[2];
@@ -46,7 +33,7 @@ std::string ErrorPipe::copy_until(const std::stop_token& ended) const {
     ::ioctl(read_end.get(), FIONREAD, &waiting);
     std::string bytes(static_cast<std::size_t>(waiting), '\0');
     if (waiting == 0 || ::read(read_end.get(), bytes.data(), bytes.size()) != waiting) return;
-    write_to_standard_error(bytes);
+    write_all(STDERR_FILENO, bytes);  // drops them if nobody reads them any more
     last += bytes;
     last.erase(0, last.size() - std::min(last.size(), kKept));
   };
