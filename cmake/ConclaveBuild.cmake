@@ -14,10 +14,6 @@ target_compile_options(conclave_warnings INTERFACE ${CONCLAVE_WARNINGS})
 # link to the room's folder, so that the same line works here and against an install.
 set(CONCLAVE_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include)
 file(MAKE_DIRECTORY ${CONCLAVE_INCLUDE_DIR}/conclave)
-# election/failover_types.h looks for this link, which an earlier configuration may have left.
-if(CONCLAVE_CORE_ONLY)
-  file(REMOVE ${CONCLAVE_INCLUDE_DIR}/conclave/failover)
-endif()
 
 function(conclave_add_rooms)
   foreach(folder IN LISTS ARGN)

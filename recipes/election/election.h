@@ -172,7 +172,7 @@ class Election {
   static Observer observe(Store& store, const std::string& name, std::int64_t after = 0);
 
   // Failover: priorities, hand-overs, pauses and history. All further methods belong to it, and
-  // failover_types.h has their options and results.
+  // failover_types.h has their options and results. A build with CONCLAVE_CORE_ONLY lacks them.
 
   // As campaign(), but with priorities and hand-overs. This candidate gives way to a waiting
   // candidate of a higher priority, rejoins the queue if a candidate behind it is chosen, and may
@@ -180,21 +180,20 @@ class Election {
   // overtaken. The user needs the rights to "+elect/<name>/". Without them stand() acts like
   // campaign(), or returns permission_denied if `priority` or `preempt` is set. To campaign again
   // after each term, use Candidate (failover/candidate.h).
-  [[CONCLAVE_FAILOVER]] Result<Leadership> stand(std::string value,
-                                                 const StandOptions& options = {});
+  Result<Leadership> stand(std::string value, const StandOptions& options = {});
 
   // As list(), with hosts, priorities and the candidates that are not campaigning. If the user may
   // not read "+elect/<name>/", `takes_part` is false for every candidate.
-  [[CONCLAVE_FAILOVER]] static Result<ElectionStatus> status(Store& store, const std::string& name);
+  static Result<ElectionStatus> status(Store& store, const std::string& name);
 
   // All elections that are paused or have a running candidate of this library, sorted by name. Each
   // is read at its own revision. This scans the names of all keys, or only those below "+elect/" if
   // the user may not read all keys.
-  [[CONCLAVE_FAILOVER]] static Result<std::vector<ElectionStatus>> list_all(Store& store);
+  static Result<std::vector<ElectionStatus>> list_all(Store& store);
   // The elections that list_all() leaves out, but whose candidates the cluster remembers until
   // forget(). Elections without positions, follow callbacks or an unfinished demotion are not
   // listed, because their keys expire an hour after the last candidate has closed.
-  [[CONCLAVE_FAILOVER]] static Result<std::vector<ElectionStatus>> list_finished(Store& store);
+  static Result<std::vector<ElectionStatus>> list_finished(Store& store);
 
   // Asks the leader to hand over to the candidate whose value is `successor`, and blocks until that
   // candidate leads. If several candidates have the value, write "VALUE@HOST", or only the host.
@@ -203,23 +202,21 @@ class Election {
   // another hand-over is under way; unavailable; the store's refusals. refused: the hand-over has
   // failed, and the message says who leads. timed_out, cancelled, unknown_outcome: the hand-over
   // may still happen.
-  [[CONCLAVE_FAILOVER]] static Result<HandOver> hand_over(Store& store, const std::string& name,
-                                                          const std::string& successor,
-                                                          const std::stop_token& stop = {},
-                                                          std::optional<Instant> deadline = {});
+  static Result<HandOver> hand_over(Store& store, const std::string& name,
+                                    const std::string& successor, const std::stop_token& stop = {},
+                                    std::optional<Instant> deadline = {});
   // The same with options, which come first so that a `{}` in the call above stays unambiguous.
   //
   // With `max_lag`, a successor that may not lead is refused with not_found. After its demotion,
   // the leader waits up to one TTL for the successor to reach the leader's final position. If that
   // fails, the leader is promoted again, and the error is `refused`. While the election is paused,
   // the error is would_block.
-  [[CONCLAVE_FAILOVER]] static Result<HandOver> hand_over(const HandOverOptions& options,
-                                                          Store& store, const std::string& name,
-                                                          const std::string& successor);
+  static Result<HandOver> hand_over(const HandOverOptions& options, Store& store,
+                                    const std::string& name, const std::string& successor);
   // Hands over to the best other candidate whose machine no rollout has drained. Errors: those of
   // hand_over(); not_found: nobody leads, or no other candidate could.
-  [[CONCLAVE_FAILOVER]] static Result<HandOver> step_down(Store& store, const std::string& name,
-                                                          const HandOverOptions& options = {});
+  static Result<HandOver> step_down(Store& store, const std::string& name,
+                                    const HandOverOptions& options = {});
 
   // Pauses the election for maintenance. Nobody is promoted or demoted until resume(), and the
   // leader keeps its key even if its process or the store is restarted. Blocks until the leader has
@@ -227,13 +224,13 @@ class Election {
   // mismatch: the leader or a candidate cannot be paused, and the message says why; would_block: a
   // hand-over is under way; unavailable; the store's refusals. After timed_out, cancelled and
   // unknown_outcome, the election may be paused.
-  [[CONCLAVE_FAILOVER]] static Result<PauseChange> pause(Store& store, const std::string& name,
-                                                         const PauseOptions& options = {});
+  static Result<PauseChange> pause(Store& store, const std::string& name,
+                                   const PauseOptions& options = {});
   // Ends the pause, and blocks until the leader has been promoted again or has lost its term.
   // Errors: refused: the election stays paused, because the leader has no process or data would be
   // lost, and `force` is not set; the others as for pause().
-  [[CONCLAVE_FAILOVER]] static Result<PauseChange> resume(Store& store, const std::string& name,
-                                                          const PauseOptions& options = {});
+  static Result<PauseChange> resume(Store& store, const std::string& name,
+                                    const PauseOptions& options = {});
 
   // Lets a leader with `copies` and a set-copies hook (hooks/README.md) acknowledge writes without
   // replicas, and blocks until it does. From then on, no replica is promoted without those writes.
@@ -245,13 +242,12 @@ class Election {
   // store's refusals. The error is `refused` in the case that GoAloneOptions::force describes, if
   // the hook fails, and if the term ends meanwhile. After timed_out, cancelled and unknown_outcome,
   // the request may be in effect.
-  [[CONCLAVE_FAILOVER]] static Result<GoneAlone> go_alone(Store& store, const std::string& name,
-                                                          const GoAloneOptions& options = {});
+  static Result<GoneAlone> go_alone(Store& store, const std::string& name,
+                                    const GoAloneOptions& options = {});
 
   // The last 20 terms, the oldest first. Only candidates with hooks, callbacks or a position record
   // terms. Errors: those of a read.
-  [[CONCLAVE_FAILOVER]] static Result<std::vector<TermRecord>> history(Store& store,
-                                                                       const std::string& name);
+  static Result<std::vector<TermRecord>> history(Store& store, const std::string& name);
 
   // Makes the cluster forget the absent candidates with this value, so that nobody waits for them,
   // and returns their number. The value may name a host, as in hand_over(). The history and the
@@ -259,11 +255,9 @@ class Election {
   // election is not paused. Errors: not_found: no such candidate is remembered; would_block: the
   // candidate is running; refused: with CandidateOptions::copies, the candidate may have
   // acknowledged writes that too few others have; those of a transaction.
-  [[CONCLAVE_FAILOVER]] static Result<int> forget(Store& store, const std::string& name,
-                                                  const std::string& value);
+  static Result<int> forget(Store& store, const std::string& name, const std::string& value);
   // As forget(), but accepts that acknowledged writes may be lost.
-  [[CONCLAVE_FAILOVER]] static Result<int> force_forget(Store& store, const std::string& name,
-                                                        const std::string& value);
+  static Result<int> force_forget(Store& store, const std::string& name, const std::string& value);
 
  private:
   session::TurnConfig turn_config(std::string value) const;
@@ -273,5 +267,3 @@ class Election {
 };
 
 }  // namespace conclave
-
-#undef CONCLAVE_FAILOVER

@@ -14,18 +14,6 @@
 #include "conclave/session/fence.h"
 #include "conclave/session/queue.h"
 
-// CONCLAVE_FAILOVER marks Election's failover methods. If Conclave was built without failover, the
-// compiler warns that each call to them will not link. The pragma keeps this a warning under
-// -Werror, because the program still links if the linker drops the calling code as unused. We never
-// pop the pragma, because it must apply to the calls in the file that includes this header.
-#if !__has_include("conclave/failover/candidate.h") && __has_cpp_attribute(gnu::warning)
-#pragma GCC diagnostic warning "-Wattribute-warning"
-#define CONCLAVE_FAILOVER \
-  gnu::warning("this call needs failover; build Conclave without CONCLAVE_CORE_ONLY to link it")
-#else
-#define CONCLAVE_FAILOVER
-#endif
-
 namespace conclave {
 
 struct StandOptions {

@@ -9,19 +9,6 @@ import subprocess
 from rig import Rig
 
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
-# It calls each method of failover, and two of the plain election.
-ELECTION_CALLS = """#include <conclave/election/election.h>
-using conclave::Election;
-void use(auto&&...) {}
-void call(Election& election, conclave::Store& store) {
-  use(election.campaign("a"), Election::leader(store, "db"), election.stand("a"), Election::status(store, "db"),
-      Election::list_all(store), Election::list_finished(store), Election::hand_over(store, "db", "a"),
-      Election::hand_over({}, store, "db", "a"), Election::step_down(store, "db"), Election::pause(store, "db"),
-      Election::resume(store, "db"), Election::go_alone(store, "db"), Election::history(store, "db"),
-      Election::forget(store, "db", "a"), Election::force_forget(store, "db", "a"));
-}
-"""
-FAILOVER_METHODS = set("stand status list_all list_finished hand_over step_down pause resume go_alone history forget force_forget".split())
 
 
 class Configure(Rig):
@@ -54,36 +41,20 @@ class Configure(Rig):
                          {("recipes", room) for room in "machine session lock election semaphore registry cache shards".split()})
         self.assertEqual(set(re.findall(r"^build bin/(conclave\w*):", rules, re.M)), {"conclaved"})
 
-    def methods_said_to_need_failover(self, command: str) -> set[str]:
-        """The source must still compile, since a program whose linker drops the calls works with the core alone."""
-        done = subprocess.run(f"{command} -Wall -Wextra -Wpedantic -Werror", shell=True, cwd=self.folder, capture_output=True,
-                              text=True, check=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return set(re.findall(r"call to .(?:conclave::Election::)?(\w+).*needs failover.*CONCLAVE_CORE_ONLY", done.stderr))
-
-    def test_the_compiler_says_what_an_installed_core_lacks(self) -> None:
+    def test_the_headers_of_an_installed_core_leave_the_users_warnings_alone(self) -> None:
         done = self.configure("-DCONCLAVE_SERVER=OFF", "-DCONCLAVE_CORE_ONLY=ON", f"-DCMAKE_INSTALL_PREFIX={self.folder}/prefix")
         self.assertEqual(done.returncode, 0, done.stderr)
         # The rooms install only their headers, so nothing has to be built.
         for script in self.folder.glob("*/**/cmake_install.cmake"):
             subprocess.run(["cmake", "-P", script], stdout=subprocess.DEVNULL, check=True)
-        (self.folder / "app.cc").write_text(ELECTION_CALLS)
-        for finder, flag in [("pkg-config", "-I"), ("find_package", "-isystem")]:
-            with self.subTest(finder):
-                self.assertEqual(self.methods_said_to_need_failover(f"c++ -std=c++20 {flag} prefix/include -c app.cc"), FAILOVER_METHODS)
-
-    def test_the_compiler_says_what_the_core_lacks_as_a_subproject(self) -> None:
-        (self.folder / "app.cc").write_text(ELECTION_CALLS)
-        (self.folder / "CMakeLists.txt").write_text(
-            f'cmake_minimum_required(VERSION 3.25)\nproject(app CXX)\nadd_subdirectory("{SOURCE}" conclave)\n'
-            "add_library(app app.cc)\ntarget_link_libraries(app PRIVATE Conclave::election)\n")
-        for core_only, methods in [("OFF", set()), ("ON", FAILOVER_METHODS)]:
-            with self.subTest(core_only=core_only):
-                subprocess.run(["cmake", ".", "-G", "Ninja", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON", f"-DCONCLAVE_CORE_ONLY={core_only}"],
-                               cwd=self.folder, stdout=subprocess.DEVNULL, check=True)
-                commands = json.loads((self.folder / "compile_commands.json").read_text())
-                [command] = [each["command"] for each in commands if each["file"].endswith("/app.cc")]
-                self.assertEqual(self.methods_said_to_need_failover(command), methods)
+        for header in self.folder.glob("prefix/include/**/*.h"):
+            self.assertNotRegex(header.read_text(), "#include <absl/|#pragma GCC", header)
+        (self.folder / "app.cc").write_text(
+            '#include <conclave/election/election.h>\n[[gnu::warning("my own")]] void old();\nvoid call() { old(); }\n')
+        done = subprocess.run("c++ -std=c++20 -Werror -I prefix/include -c app.cc".split(), cwd=self.folder, capture_output=True,
+                              text=True, check=False)
+        self.assertEqual(len(re.findall("error: ", done.stderr)), 1, done.stderr)
+        self.assertRegex(done.stderr, "error: .*my own")
 
     def test_without_apt_the_set_up_only_looks(self) -> None:
         def set_up(*programs: str) -> subprocess.CompletedProcess[str]:
