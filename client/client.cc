@@ -39,6 +39,8 @@ Result<std::vector<std::string>> passwords_in(const std::filesystem::path& path)
   if (passwords.front().empty()) {
     return Error{Errc::io, "the first line of the password file " + path.string() + " is empty"};
   }
+  if (const Result<void> known = check_encoding(passwords.front()); !known)
+    return Error{Errc::io, "the password file " + path.string() + ": " + known.error().message};
   const std::string as_given = bytes->substr(0, bytes->find('\n'));
   if (as_given != passwords.front() && is_utf8(as_given)) passwords.push_back(as_given);
   return passwords;

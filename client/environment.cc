@@ -8,8 +8,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "conclave/base/os/file.h"
 #include "conclave/base/os/path_as_meant.h"
-#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/split.h"

@@ -12,9 +12,8 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
-#include "conclave/base/os/read_failure.h"
 #include "conclave/base/text/display.h"
-#include "conclave/base/text/invisible.h"
+#include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/spelling.h"
@@ -191,6 +190,8 @@ Result<void> Variables::read_settings(const std::string& path) {
   const Result<std::string> bytes = read_file(path, kParsedBytesMax);
   if (!bytes) return Error{Errc::io, bytes.error().message};
   const std::string text = saved_text(*bytes);
+  if (const Result<void> known = check_encoding(text); !known)
+    return Error{Errc::io, path + ": " + known.error().message};
   Result<std::vector<Assignment>> found = assignments_in(text, environment_);
   if (!found) return Error{Errc::io, path + ": " + found.error().message};
   const bool needs_only_namespace = is_overridden("CONCLAVE_ENDPOINTS");

@@ -1,3 +1,4 @@
+#include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/parse.h"
@@ -63,6 +64,8 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
     if (password.empty()) {
       return Error{Errc::io, named.origin + ": the first line of " + named.text + " is empty"};
     }
+    if (const Result<void> known = check_encoding(password); !known)
+      return Error{Errc::io, named.origin + ": " + named.text + ": " + known.error().message};
     const std::string raw = bytes->starts_with(password + '\r') ? password + '\r' : password;
     if (file == kPasswordFileFlag) {
       values_[kPasswordFlag] = {

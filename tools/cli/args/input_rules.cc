@@ -128,7 +128,7 @@ Result<std::string> warning_about(ValueKind kind, std::string_view text,
 }
 
 Result<void> check_new_password(std::string_view password) {
-  if (is_utf8(password)) return {};
+  if (is_utf8(password) && check_encoding(password)) return {};
   return Error{Errc::invalid_argument, "the password is not text in UTF-8"};
 }
 

@@ -7,8 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include <absl/strings/str_replace.h>
+
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/key_namespace.h"
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/text.h"
@@ -39,12 +42,7 @@ constexpr std::pair<std::string_view, std::string_view> kActionSynonyms[] = {
 
 // Makes "StepDown", "step_down" and "step-down" equal.
 std::string bare_letters(std::string_view word) {
-  std::string letters;
-  for (const char letter : word) {
-    if (letter == '-' || letter == '_') continue;
-    letters += letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
-  }
-  return letters;
+  return absl::StrReplaceAll(lower_cased(word), {{"-", ""}, {"_", ""}});
 }
 
 // The flag that somebody means who writes `word` as if it were a subcommand.

@@ -8,6 +8,8 @@
 #include <map>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text/display.h"
@@ -195,12 +197,8 @@ bool goes_with_action(const Flag& flag, const Flag& action) {
 }  // namespace
 
 std::string variable_of(FlagId flag) {
-  std::string name = "CONCLAVE_";
-  for (const char letter : flag.name) {
-    name +=
-        letter == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-  }
-  return name;
+  const std::string name = absl::AsciiStrToUpper(std::string(flag.name));
+  return "CONCLAVE_" + absl::StrReplaceAll(name, {{"-", "_"}});
 }
 
 class Parser {
@@ -239,9 +237,7 @@ class Parser {
  private:
   Error wrong(std::string what) const {
     // A terminal would write the rest of the message over its beginning.
-    for (auto at = what.find('\r'); at != std::string::npos; at = what.find('\r', at)) {
-      what.replace(at, 1, "\\r");
-    }
+    absl::StrReplaceAll({{"\r", "\\r"}}, &what);
     const bool has_advice = what.ends_with('?') || what.find(kCommandFlagsHint) != what.npos;
     if (!has_advice && !write_out_pointer_.empty()) what += "; " + write_out_pointer_;
     const std::string verb =

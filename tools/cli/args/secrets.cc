@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "conclave/base/os/read_failure.h"
+#include "conclave/base/os/file.h"
 #include "conclave/cli/args/password_copy.h"
 
 namespace conclave::cli {

@@ -1,3 +1,0 @@
-#pragma once
-
-#include "conclave/base/os/file.h"

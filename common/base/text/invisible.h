@@ -1,3 +1,0 @@
-#pragma once
-
-#include "conclave/base/text/input.h"
