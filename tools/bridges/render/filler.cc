@@ -94,14 +94,14 @@ class Filler {
   // A line that has nothing but blanks and the tags of sections is left out.
   void end_line(std::string_view end) {
     std::string& text = filled_.text;
-    for (MissingValue* missing : std::exchange(missing_on_line_, {}))
-      missing->line = text.substr(line_begin_);
-    const bool is_blank = text.find_first_not_of(" \t", line_begin_) == std::string::npos;
-    if (std::exchange(line_has_section_, false) && is_blank) {
-      text.resize(line_begin_);
-    } else {
-      text += end;
+    const bool is_left_out = std::exchange(line_has_section_, false) &&
+                             text.find_first_not_of(" \t", line_begin_) == std::string::npos;
+    if (is_left_out) text.resize(line_begin_);
+    for (MissingValue* missing : std::exchange(missing_on_line_, {})) {
+      missing->at = std::min(missing->at, text.size());
+      missing->line_end = text.size();
     }
+    if (!is_left_out) text += end;
     line_begin_ = text.size();
   }
 
@@ -145,9 +145,8 @@ class Filler {
       return;
     }
     if (!key.empty()) {
-      const auto [missing, is_new] = filled_.missing_keys.try_emplace(
-          key,
-          MissingValue{.template_line = part.line, .before = filled_.text.substr(line_begin_)});
+      const MissingValue place{part.line, filled_.text.size(), line_begin_};
+      const auto [missing, is_new] = filled_.missing_keys.try_emplace(key, place);
       if (is_new) missing_on_line_.push_back(&missing->second);
     } else if (!may_be_absent(part)) {
       fail(part, "there is no name " + tag_text(part) + " here");
@@ -167,7 +166,7 @@ class Filler {
     bool is_empty = true;
     for_each_item(found, [&](const Value& item) {
       is_empty = false;
-      if (++repeats_ > kRepeatsMax) fail(part, "sections are repeated too often");
+      if (++repeats_ > kRepeatsMax) fail(part, "sections are repeated over 10 million times");
       if (part.kind == Part::Kind::inverted) return false;
       line_has_section_ = true;
       if (item.type == Type::service) {

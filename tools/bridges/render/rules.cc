@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cstring>
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/numbers.h"
@@ -10,6 +11,9 @@
 namespace conclave::render {
 namespace {
 
+// The old file is searched for the line of each.
+constexpr int kNewlyMissingMax = 1000;
+
 enum class OldLine : std::uint8_t { none, without_value, with_value };
 
 // Any line may begin or end with blanks and signs: only a word tells one line from the others.
@@ -17,30 +21,28 @@ bool has_word(std::string_view text) {
   return std::ranges::any_of(text, [](unsigned char c) { return c >= 0x80 || std::isalnum(c); });
 }
 
-// For a missing value without a word before it.
-OldLine line_by_its_end(const std::string& lines, const MissingValue& missing) {
-  const auto has = [&lines](const std::string& end) {
-    return lines.find(end + "\n") != lines.npos || lines.find(end + "\r") != lines.npos;
+// Each line of `old_lines` has a line end before it and after it. `before` is what `line` has
+// before the missing value.
+OldLine line_in(const std::string& old_lines, const std::string& line, const std::string& before) {
+  // Unlike find(), memmem() takes linear time.
+  const auto has = [&old_lines](const std::string& text) {
+    return ::memmem(old_lines.data(), old_lines.size(), text.data(), text.size()) != nullptr;
   };
-  const std::string rest = missing.line.substr(missing.before.size());
-  if (!has_word(rest) || !has(rest)) return OldLine::none;
-  return has("\n" + missing.line) ? OldLine::without_value : OldLine::with_value;
-}
-
-OldLine line_in(const std::string& old, const MissingValue& missing) {
-  const std::string lines = "\n" + old + (old.ends_with('\n') ? "" : "\n");
-  if (!has_word(missing.before)) return line_by_its_end(lines, missing);
-  const auto has = [&lines](const std::string& text) {
-    return lines.find("\n" + text) != std::string::npos;
+  const auto has_end = [&has](const std::string& end) {
+    return has(end + "\n") || has(end + "\r");
   };
-  if (old.empty() || !has(missing.before)) return OldLine::none;
-  if (has(missing.line + "\n") || has(missing.line + "\r")) return OldLine::without_value;
+  if (!has_word(before)) {
+    const std::string rest = line.substr(before.size());
+    if (!has_word(rest) || !has_end(rest)) return OldLine::none;
+    return has_end("\n" + line) ? OldLine::without_value : OldLine::with_value;
+  }
+  if (!has("\n" + before)) return OldLine::none;
+  if (has_end("\n" + line)) return OldLine::without_value;
   // Later values of the line may have changed. No value begins with what separates it from them.
-  const std::size_t at = missing.before.size();
-  const std::size_t next = missing.line.find_first_not_of(" \t\"',;", at);
-  const bool is_separated = next != std::string::npos && next > at;
-  return is_separated && has(missing.line.substr(0, next + 1)) ? OldLine::without_value
-                                                               : OldLine::with_value;
+  const std::size_t next = line.find_first_not_of(" \t\"',;", before.size());
+  const bool is_separated = next != std::string::npos && next > before.size();
+  return is_separated && has("\n" + line.substr(0, next + 1)) ? OldLine::without_value
+                                                              : OldLine::with_value;
 }
 
 }  // namespace
@@ -101,13 +103,21 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   const bool loses_all = is_recorded && !record.present_keys.empty() && filled.present_keys.empty();
   const bool loses_some =
       is_recorded && !std::ranges::includes(filled.present_keys, record.present_keys);
+  int newly_missing = 0;
+  const std::string old_lines = "\n" + text + (text.ends_with('\n') ? "" : "\n");
   for (const auto& [name, missing] : filled.missing_keys) {
     if (is_recorded && record.missing_keys.contains(name)) continue;
+    if (++newly_missing > kNewlyMissingMax)
+      return Error{Errc::refused,
+                   "over 1000 keys are missing; if that is meant, give --allow-missing"};
+    const std::string whole =
+        filled.text.substr(missing.line_begin, missing.line_end - missing.line_begin);
+    const std::string before = whole.substr(0, missing.at - missing.line_begin);
     const OldLine line = !text.empty() && record.present_keys.contains(name)
                              ? OldLine::with_value
-                             : line_in(text, missing);
+                             : line_in(old_lines, whole, before);
     if (line == OldLine::without_value) continue;
-    const bool may_be_typo = loses_all || (loses_some && !has_word(missing.before));
+    const bool may_be_typo = loses_all || (loses_some && !has_word(before));
     if (line == OldLine::none && !may_be_typo) continue;
     std::string why = "value." + name + " in line " + std::to_string(missing.template_line);
     why += " of the template has no key";

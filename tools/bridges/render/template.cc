@@ -23,6 +23,7 @@ using Part = Template::Part;
 
 // Both the parser and the code below descend by recursion.
 constexpr std::size_t kDepthMax = 100;
+constexpr std::size_t kWarningsMax = 20;
 constexpr std::string_view kJsonWord = "json ";
 
 Type item_of(Type list) {
@@ -195,6 +196,7 @@ std::vector<std::string> Template::warnings(const Values& values) const {
   std::vector<std::string> warnings;
   warnings.reserve(lines.size());
   for (const auto& [name, line] : lines) {
+    if (warnings.size() == kWarningsMax) break;
     warnings.push_back(error_at(line, "--set does not give " + name + ", so it is empty").message);
   }
   return warnings;
@@ -221,7 +223,7 @@ Result<Template> Template::parse(std::string_view text, Data data) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   Reader reader(text, data);
   if (const std::optional<std::size_t> position = too_deep_section(text)) {
-    return error_at(reader.line_of(*position), "sections are nested too deeply");
+    return error_at(reader.line_of(*position), "sections are nested too deeply, over 100 levels");
   }
   mustache::context<std::string> no_data;
   mustache::context_internal<std::string> context(no_data);

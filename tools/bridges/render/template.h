@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -18,8 +19,10 @@ namespace conclave::render {
 // The first place at which a value is missing from a text.
 struct MissingValue {
   int template_line = 0;
-  std::string before{};  // what the text has before it, on its line
-  std::string line{};    // all of that line
+  // Positions in the text: where the value would be, and where that line begins and ends.
+  std::size_t at = 0;
+  std::size_t line_begin = 0;
+  std::size_t line_end = 0;
 };
 
 struct Filled {
