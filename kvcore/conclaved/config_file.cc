@@ -22,7 +22,10 @@ namespace {
 
 // Aliases can make a short file stand for an endless or a huge one.
 constexpr int kDepthMax = 16;
+constexpr const char* kTooDeep = "is nested too deeply, over 16 levels";
 constexpr int kEntriesMax = 10'000;
+// Each of these keys is compared with all flags, and gets a line in the log.
+constexpr std::size_t kUnknownKeysMax = 200;
 
 Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& what) {
   const std::string place = mark.is_null() ? "" : ":" + std::to_string(mark.line + 1);
@@ -120,12 +123,10 @@ class Reader {
   Result<void> read(const YAML::Node& node, const Section* section = nullptr, int depth = 0) {
     if (node.IsNull()) return {};
     if (!node.IsMap()) return wrong(path_, node.Mark(), "is no list of KEY: VALUE");
-    if (depth > kDepthMax) return wrong(path_, node.Mark(), "is nested too deeply");
+    if (depth > kDepthMax) return wrong(path_, node.Mark(), kTooDeep);
     for (const auto& entry : node) {
-      if (Result<void> fits =
-              count(node, entry.first.Scalar().size() + entry.second.Scalar().size());
-          !fits)
-        return fits;
+      const std::size_t bytes = entry.first.Scalar().size() + entry.second.Scalar().size();
+      if (Result<void> fits = count(node, bytes); !fits) return fits;
       const std::string key = lower_cased(entry.first.as<std::string>());
       if (Result<void> taken = read(key, entry.second, section, depth + 1); !taken) return taken;
     }
@@ -136,7 +137,7 @@ class Reader {
  private:
   // Counts an entry of `parent` each time that an alias leads to it.
   Result<void> count(const YAML::Node& parent, std::size_t bytes) {
-    if (++entries_ > kEntriesMax) return wrong(path_, parent.Mark(), "has too many entries");
+    if (++entries_ > kEntriesMax) return wrong(path_, parent.Mark(), "has over 10000 entries");
     bytes_ += bytes;
     if (bytes_ <= kParsedBytesMax) return {};
     return wrong(path_, parent.Mark(), "its aliases make it " + over_limit_text(kParsedBytesMax));
@@ -170,8 +171,10 @@ class Reader {
     if (value.IsNull() && !invisible_character_in(name).empty())
       file_.unknown_keys.push_back(name.substr(0, name.find(':')) + " with " +
                                    invisible_character_in(name));
-    if (value.IsNull()) return {};
     const bool is_known = is_known_flag(name);
+    if (!is_known && ++unknown_keys_ > kUnknownKeysMax)
+      return wrong(path_, value.Mark(), "has over 200 keys that are no flags");
+    if (value.IsNull()) return {};
     const bool is_etcds = std::ranges::count(kRetired, name) > 0 || name.starts_with("discovery-");
     // Other characters come with text from a web page, and may hide a flag.
     const bool is_plain = name.find_first_not_of(kKeyCharacters) == std::string::npos;
@@ -198,6 +201,7 @@ class Reader {
 
   const std::string& path_;
   int entries_ = 0;
+  std::size_t unknown_keys_ = 0;
   std::size_t bytes_ = 0;
   FileSettings file_;
 };
@@ -218,8 +222,8 @@ Result<FileSettings> read_config_file(const std::string& path) {
   } catch (const YAML::Exception& refused) {
     // yaml-cpp says this at its own limit of depth, and does not export that exception's type.
     const bool is_too_deep = refused.msg == YAML::ErrorMsg::BAD_FILE;
-    return with_invisible_character(
-        wrong(path, refused.mark, is_too_deep ? "is nested too deeply" : refused.msg), text);
+    return with_invisible_character(wrong(path, refused.mark, is_too_deep ? kTooDeep : refused.msg),
+                                    text);
   }
   FileSettings file = reader.take_file();
   // It is a file for another program. With all defaults, the server would begin a new cluster.

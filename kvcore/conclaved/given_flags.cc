@@ -8,6 +8,7 @@
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/base/text/split.h"
@@ -25,7 +26,7 @@ constexpr std::string_view kDefaultPrefix = "CONCLAVE_DEFAULT_";
 
 std::string unknown(const std::string& origin, std::string_view name, std::string_view prefix) {
   const auto nearest = nearest_flag(name);
-  return naming_invisible_character(origin + " is no flag of conclaved or etcd") +
+  return naming_invisible_character(abridged_message(origin) + " is no flag of conclaved or etcd") +
          (nearest ? "; did you mean " + std::string(prefix) + *nearest + "?" : "");
 }
 

@@ -278,7 +278,7 @@ TEST_F(ConfigFile, AKeyThatEtcdIgnoresIsLogged) {
   EXPECT_NE(refusal("name: a\n\u00a0\u00a0data-dir: d\n"), "accepted");
   EXPECT_EQ(refusal("etcd:\n  name: a\n").find(": etcd is no flag"), 0U);
   EXPECT_EQ(refusal("discovery-config: {client: {endpoints: [a]}}\n").find(": discovery-endp"), 0U);
-  EXPECT_EQ(refusal("&a\n<<: *a\n"), ":1: is nested too deeply");
+  EXPECT_EQ(refusal("&a\n<<: *a\n"), ":1: is nested too deeply, over 16 levels");
   EXPECT_EQ(gather_flags({"--config-file", directory_.path()}, {}).error().code, Errc::io);
 }
 
