@@ -13,6 +13,7 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/cli/args/database_flag.h"
@@ -27,8 +28,9 @@ namespace {
 
 namespace options = boost::program_options;
 
-// Boost needs a name for the operands. It begins with a blank, so that no flag can have it.
-constexpr const char* kOperand = " operand";
+// Boost's time grows with the square of the words that it gets.
+constexpr std::size_t kFlagWordsMax = 10'000;
+constexpr std::size_t kWarningsMax = 20;
 
 constexpr Flag kHelpRow{kHelpFlag, {.letter = 'h', .help = "print this and exit"}};
 
@@ -59,20 +61,20 @@ const Flag* flag_given_by(const std::string& word, std::span<const Flag> flags) 
 
 // Respells the flags so that Boost reads them as etcdctl does. Left to itself, it takes the "a" of
 // "--prefix a" as a value, and keeps the "=" of "-w=json". Its refusal of "--password=" stays: that
-// is what an unset variable leaves.
+// is what an unset variable leaves. The other words go to `operands`.
 std::vector<std::string> spelled_for_boost(std::span<const std::string> words,
-                                           std::span<const Flag> flags) {
-  const auto flag_named = [flags](const std::string& word) -> const Flag* {
-    if (!is_flag(word)) return nullptr;
-    const auto found = std::ranges::find_if(flags, [&](const Flag& it) { return names(word, it); });
-    return found == flags.end() ? nullptr : &*found;
+                                           std::span<const Flag> flags,
+                                           std::vector<std::string>& operands) {
+  const auto flag_named = [flags](const std::string& word) {
+    const Flag* const flag = flag_given_by(word, flags);
+    return flag != nullptr && names(word, *flag) ? flag : nullptr;
   };
   std::vector<std::string> out;
   for (std::size_t i = 0; i < words.size(); ++i) {
     const std::size_t equals = words[i].find('=');
     const Flag* const flag = flag_named(words[i].substr(0, equals));
     if (flag == nullptr) {
-      out.push_back(words[i]);
+      (is_flag(words[i]) ? out : operands).push_back(words[i]);
       continue;
     }
     out.push_back(dashed(*flag));
@@ -119,11 +121,8 @@ std::vector<Flag> flags_of_no_verb() {
 
 // Whether the flag in `word` takes the next word as its value.
 bool takes_next_word(const std::string& word) {
-  if (word.find('=') != std::string::npos) return false;
-  for (const Flag& flag : global_flags()) {
-    if (names(word, flag)) return flag.kind != ValueKind::boolean;
-  }
-  return false;
+  const Flag* const flag = flag_given_by(word, global_flags());
+  return flag != nullptr && flag->kind != ValueKind::boolean && names(word, *flag);
 }
 
 // The index of the first word from `from` on that is neither a flag nor a global flag's value.
@@ -236,6 +235,7 @@ class Parser {
 
  private:
   Error wrong(std::string what) const {
+    what = abridged_message(std::move(what));
     // A terminal would write the rest of the message over its beginning.
     absl::StrReplaceAll({{"\r", "\\r"}}, &what);
     const bool has_advice = what.ends_with('?') || what.find(kCommandFlagsHint) != what.npos;
@@ -286,9 +286,7 @@ class Parser {
       words_.erase(words_.begin() + static_cast<std::ptrdiff_t>(first));
       return {};
     }
-    const bool asks_help = std::any_of(words_.begin(), words_.end(), [](const std::string& word) {
-      return word == "--help" || word == "-h";
-    });
+    const bool asks_help = arguments_.help_is_short || std::ranges::count(words_, "--help") > 0;
     if (asks_help && words_[first] == kAllCommands) group = true;
     if (!group) return unknown_word(first, "unknown command ", {});
     std::string known;
@@ -314,12 +312,9 @@ class Parser {
       const std::string name = words_[i].starts_with("--")
                                    ? words_[i].substr(0, words_[i].find('='))
                                    : words_[i].substr(0, 2);
-      const auto is_meant = [&](const Flag& flag) { return names(name, flag); };
-      const auto takes_it = [&](const Verb& verb) {
-        return std::ranges::any_of(verb.flags, is_meant);
-      };
-      const bool is_known = name == "--version" || is_meant(kHelpRow) ||
-                            std::ranges::any_of(global_flags(), is_meant) ||
+      const auto takes_it = [&](const Verb& verb) { return flag_given_by(name, verb.flags); };
+      const bool is_known = name == "--version" ||
+                            flag_given_by(name, flags_of_no_verb()) != nullptr ||
                             std::ranges::any_of(verbs_, takes_it);
       if (is_flag(name) && !is_known) {
         const std::string pointer = pointer_for_flag(nullptr, name);
@@ -358,8 +353,7 @@ class Parser {
   }
 
   const Flag& flag_of(std::string_view name) const {
-    const auto found = std::find_if(flags_.begin(), flags_.end(),
-                                    [&](const Flag& flag) { return flag.name == name; });
+    const auto found = std::ranges::find(flags_, name, &Flag::name);
     CONCLAVE_CHECK(found != flags_.end(), name);
     return *found;
   }
@@ -461,21 +455,21 @@ class Parser {
   }
 
   Result<void> read_words() {
+    const std::vector<std::string> given = spelled_for_boost(words_, flags_, arguments_.operands);
+    if (given.empty()) return {};
+    if (given.size() > kFlagWordsMax)
+      return wrong("the flags have more than " + std::to_string(kFlagWordsMax) + " words");
     options::options_description description;
     for (const Flag& flag : flags_) {
       std::string names(flag.name);
       if (flag.letter != 0) names += std::string{',', flag.letter};
       description.add_options()(names.c_str(), options::value<std::string>());
     }
-    description.add_options()(kOperand, options::value<std::string>());
-    options::positional_options_description operands;
-    operands.add(kOperand, -1);
     try {
       using options::command_line_style::allow_guessing;
       using options::command_line_style::unix_style;
-      const auto parsed = options::command_line_parser(spelled_for_boost(words_, flags_))
+      const auto parsed = options::command_line_parser(given)
                               .options(description)
-                              .positional(operands)
                               .style(unix_style & ~allow_guessing)
                               .run();
       for (const auto& option : parsed.options) {
@@ -493,14 +487,8 @@ class Parser {
   }
 
   Result<void> take(const options::option& option) {
-    if (option.position_key >= 0) {
-      // Boost makes an operand of "--=x", which is a flag without a name.
-      if (std::ranges::any_of(option.original_tokens, is_flag)) return wrong("unknown flag --=");
-      arguments_.operands.insert(arguments_.operands.end(), option.value.begin(),
-                                 option.value.end());
-      return {};
-    }
-    if (option.string_key == kOperand) return wrong("unknown flag \"" + option.string_key + "\"");
+    // Boost makes an operand of "--=x", which is a flag without a name.
+    if (option.position_key >= 0) return wrong("unknown flag --=");
     const Flag& flag = flag_of(option.string_key == alias_ ? alias_target_ : option.string_key);
     return set(flag, option.value.empty() ? "true" : option.value.front(), dashed(flag));
   }
@@ -547,7 +535,9 @@ class Parser {
 
   void warn(std::string warning) {
     std::vector<std::string>& warnings = arguments_.warnings;
-    if (std::ranges::count(warnings, warning) == 0) warnings.push_back(std::move(warning));
+    warning = abridged_message(std::move(warning));
+    if (warnings.size() < kWarningsMax && std::ranges::count(warnings, warning) == 0)
+      warnings.push_back(std::move(warning));
   }
 
   bool acts_on_existing() const {

@@ -12,6 +12,9 @@
 namespace conclave::cli {
 namespace {
 
+// A longer word resembles no command or flag, and comparing it would only take time.
+constexpr std::size_t kComparedBytesMax = 100;
+
 // A word that other tools have for one of our commands.
 struct VerbHabit {
   std::string_view group;
@@ -37,6 +40,7 @@ bool verb_has_flag(const Verb& verb, FlagId flag) {
 
 std::string suggested_verb(std::span<const Verb> verbs, std::string_view group,
                            std::string_view typed) {
+  if (typed.size() > kComparedBytesMax) return {};
   for (const VerbHabit& habit : kVerbHabits) {
     if (habit.group == group && habit.typed == typed) {
       return "; did you mean " + std::string(habit.ours) + "?";
@@ -67,7 +71,7 @@ std::string suggested_flag(std::span<const Flag> flags, std::string_view typed) 
   typed = typed.substr(0, typed.find('='));
   typed.remove_prefix(std::min(typed.find_first_not_of('-'), typed.size()));
   // One or two letters are short flags, perhaps of the user's command.
-  if (typed.size() < 3) return {};
+  if (typed.size() < 3 || typed.size() > kComparedBytesMax) return {};
   std::vector<std::string_view> names(flags.size());
   std::ranges::transform(flags, names.begin(), &Flag::name);
   const auto nearest = nearest_word(typed, names);

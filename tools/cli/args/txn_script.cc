@@ -1,6 +1,7 @@
 #include "conclave/cli/args/txn_script.h"
 
 #include <cstdlib>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -17,38 +18,23 @@ using etcdserverpb::Compare;
 using etcdserverpb::RequestOp;
 using etcdserverpb::TxnRequest;
 
-constexpr std::size_t kLineWordsMax = 1000;
+constexpr std::string_view kBlanks = " \t\r";
+constexpr std::size_t kLineWordsMax = 40;
+// A server takes 128 operations by default.
+constexpr std::size_t kTxnLinesMax = 20'000;
 
 Error malformed(const std::string& what, std::string_view line) {
   return {Errc::invalid_argument, abridged_message(what + ": " + std::string(line))};
 }
 
-bool is_blank(char letter) {
-  return letter == ' ' || letter == '\t' || letter == '\r';
-}
-
 // Reads the escape whose backslash is at `at`, and moves `at` to the last letter of the escape.
 std::optional<char> unescape(std::string_view line, std::size_t& at) {
   if (++at >= line.size()) return std::nullopt;
-  switch (line[at]) {
-    case 'n':
-      return '\n';
-    case 't':
-      return '\t';
-    case 'r':
-      return '\r';
-    case '0':
-      return '\0';
-    case '\\':
-      return '\\';
-    case '"':
-      return '"';
-    case 'x':
-      break;
-    default:
-      return std::nullopt;
-  }
-  if (at + 2 >= line.size()) return std::nullopt;
+  constexpr std::string_view kLetters = "ntr0\\\"";
+  constexpr char kMeanings[] = {'\n', '\t', '\r', '\0', '\\', '"'};
+  if (const std::size_t known = kLetters.find(line[at]); known != kLetters.npos)
+    return kMeanings[known];
+  if (line[at] != 'x' || at + 2 >= line.size()) return std::nullopt;
   const auto byte = parse_integer<unsigned char>(line.substr(at + 1, 2), 16);
   if (!byte) return std::nullopt;
   at += 2;
@@ -89,8 +75,7 @@ std::optional<CompareParts> take_apart(std::string_view line) {
   const std::size_t open = line.find('(');
   if (open == std::string_view::npos) return std::nullopt;
   parts.target = trimmed(line.substr(0, open));
-  std::size_t at = open + 1;
-  while (at < line.size() && is_blank(line[at])) ++at;
+  std::size_t at = line.find_first_not_of(kBlanks, open + 1);
   if (at >= line.size()) return std::nullopt;
   if (line[at] == '"' || line[at] == '\'') {
     auto key = take_quoted(line, at);
@@ -102,7 +87,7 @@ std::optional<CompareParts> take_apart(std::string_view line) {
     parts.key = line.substr(at, close - at);
     at = close;
   }
-  while (at < line.size() && is_blank(line[at])) ++at;
+  at = line.find_first_not_of(kBlanks, at);
   if (at >= line.size() || line[at] != ')') return std::nullopt;
   auto rest = split_words(line.substr(at + 1));
   if (!rest || rest->size() != 2) return std::nullopt;
@@ -116,13 +101,9 @@ std::optional<CompareParts> take_apart(std::string_view line) {
 Result<std::vector<std::string>> split_words(std::string_view line) {
   std::vector<std::string> words;
   std::size_t at = 0;
-  while (at < line.size()) {
-    if (is_blank(line[at])) {
-      ++at;
-      continue;
-    }
+  while ((at = line.find_first_not_of(kBlanks, at)) != std::string_view::npos) {
     std::string word;
-    while (at < line.size() && !is_blank(line[at])) {
+    while (at < line.size() && kBlanks.find(line[at]) == std::string_view::npos) {
       if (line[at] == '"' || line[at] == '\'') {
         auto text = take_quoted(line, at);
         if (!text) return malformed("unclosed quote or unknown escape", line);
@@ -131,7 +112,7 @@ Result<std::vector<std::string>> split_words(std::string_view line) {
         word += line[at++];
       }
     }
-    if (words.size() == kLineWordsMax) return malformed("too many words", line);
+    if (words.size() == kLineWordsMax) return malformed("more than 40 words", line);
     words.push_back(std::move(word));
   }
   return words;
@@ -142,17 +123,13 @@ Result<Compare> parse_compare(std::string_view line) {
   if (!parts) return malformed("malformed comparison", line);
   Compare compare;
   compare.set_key(parts->key);
-  if (parts->relation == "=") {
-    compare.set_result(Compare::EQUAL);
-  } else if (parts->relation == "!=") {
-    compare.set_result(Compare::NOT_EQUAL);
-  } else if (parts->relation == "<") {
-    compare.set_result(Compare::LESS);
-  } else if (parts->relation == ">") {
-    compare.set_result(Compare::GREATER);
-  } else {
+  static const std::map<std::string, Compare::CompareResult> kRelations{{"=", Compare::EQUAL},
+                                                                        {"!=", Compare::NOT_EQUAL},
+                                                                        {"<", Compare::LESS},
+                                                                        {">", Compare::GREATER}};
+  if (!kRelations.contains(parts->relation))
     return malformed("malformed comparison (the relation is one of = != < >)", line);
-  }
+  compare.set_result(kRelations.at(parts->relation));
   const std::string& target = parts->target;
   if (target == "value" || target == "val") {
     compare.set_target(Compare::VALUE);
@@ -182,8 +159,6 @@ Result<Compare> parse_compare(std::string_view line) {
 Result<RequestOp> parse_operation(std::string_view line) {
   auto words = split_words(line);
   if (!words) return words.error();
-  // The search for a similar command would take minutes for a huge word.
-  if (!words->empty() && words->front().size() > 100) return malformed("invalid operation", line);
   const auto arguments = parse_arguments(
       *words, kv_verbs(), [](const std::string&) { return std::optional<std::string>(); });
   if (!arguments) return malformed("invalid operation (" + arguments.error().message + ")", line);
@@ -230,9 +205,9 @@ Result<TxnRequest> read_txn(std::istream& input, std::ostream* prompts) {
       flaw = Error{Errc::invalid_argument,
                    "the input ends too soon: compares, operations if they hold and operations if "
                    "not each end with an empty line"};
-    } else if (++lines > kInputLinesMax) {
+    } else if (++lines > kTxnLinesMax) {
       flaw = Error{Errc::invalid_argument,
-                   "the input has more than " + std::to_string(kInputLinesMax) + " lines"};
+                   "the input has more than " + std::to_string(kTxnLinesMax) + " lines"};
     } else {
       line = *std::move(read);
       bytes += line.size();

@@ -37,7 +37,7 @@ constexpr std::string_view kVagueZoneHeadings[] = {
 constexpr std::string_view kOtherHeadings[] = {
     "status", "state", "role",   "roles", "age",   "version", "ip",    "address", "ipaddress",
     "port",   "type",  "uptime", "os",    "owner", "note",    "notes", "comment", "env"};
-constexpr int kMostDoubtfulNames = 10;
+constexpr int kMostWarningsOfAKind = 10;
 constexpr std::string_view kListSeparators = ",;\t ";
 
 using HostCells = std::vector<std::string>;
@@ -231,7 +231,8 @@ Result<HostsLayout> take_hosts_header(std::string_view& text, std::vector<std::s
       return *std::move(layout);
     }
     if (without_padding(line).find(' ') != std::string_view::npos) {
-      titles.push_back(at_hosts_line(number, "this line is above the header, and is ignored"));
+      if (std::ssize(titles) < kMostWarningsOfAKind)
+        titles.push_back(at_hosts_line(number, "this line is above the header, and is ignored"));
     } else if (first_name_line == 0) {
       first_name_line = number;
     }
@@ -291,11 +292,12 @@ std::string why_no_host(const HostCells& cells, const HostsFile::Host& host,
   }
   const bool is_count = id.starts_with('(') || (cells.size() > 1 && cells[1].starts_with('(') &&
                                                 is_one_of(id, kHostHeadings));
-  // A host may be named "count", and zones may be numbers.
+  // A host may be named "count", and zones may be numbers. The first hosts show whether they are.
   const auto has_real_zone = [&] {
     if (!is_number(host.zone)) return !host.zone.empty();
     return host.zone != std::to_string(above.size()) &&
-           std::ranges::all_of(above, is_number, &HostsFile::Host::zone);
+           std::ranges::all_of(std::span(above).first(std::min<std::size_t>(above.size(), 100)),
+                               is_number, &HostsFile::Host::zone);
   };
   if (is_count ||
       (is_one_of(id, kSumLabels) && std::ranges::any_of(cells, is_number) && !has_real_zone())) {
@@ -457,6 +459,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
   warn_of_hosts_header(*layout, file);
 
   int doubts = 0;
+  int repeats = 0;
   ZoneColumn zone_column{.has_heading = !layout->header.empty()};
   std::vector<std::size_t> lines;             // of each host
   std::map<std::string, std::size_t> places;  // of each host, by its name without capitals
@@ -482,7 +485,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
       zone_column.lacks_cells = true;
     }
     const std::string doubt = doubt_about_name(*host, file.hosts.empty() && layout->header.empty());
-    if (!doubt.empty() && doubts++ < kMostDoubtfulNames) {
+    if (!doubt.empty() && doubts++ < kMostWarningsOfAKind) {
       file.warnings.push_back(
           at_hosts_line(line, shown_cell(host->id) + " " + doubt +
                                   ", but the rollout will wait for a host with that id"));
@@ -498,7 +501,8 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
         shown_cell(host->id) + " is also in line " + std::to_string(lines[place->second]);
     if (first.id != host->id) return wrong_hosts_line(line, again + ", with other capitals");
     if (first.zone != host->zone) return wrong_hosts_line(line, again + ", with another zone");
-    file.warnings.push_back(at_hosts_line(line, again + ", and counts once"));
+    if (repeats++ < kMostWarningsOfAKind)
+      file.warnings.push_back(at_hosts_line(line, again + ", and counts once"));
   }
   if (file.hosts.empty()) return Error{Errc::invalid_argument, "the file lists no host"};
   if (layout->header.empty()) {

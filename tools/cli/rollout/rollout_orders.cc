@@ -68,7 +68,7 @@ std::string why_unlisted(const RolloutPlan& plan, const std::string& id) {
   // A name with its domain is nearer to the one without than any other.
   const auto distance = [&id](const RolloutPlan::Host& host) {
     const bool is_same = host.id.starts_with(id + ".") || id.starts_with(host.id + ".");
-    return is_same ? std::size_t{0} : edit_distance(id, host.id);
+    return is_same ? std::size_t{0} : edit_distance(id.substr(0, 256), host.id);
   };
   const auto nearest = std::ranges::min_element(plan.hosts, {}, distance);
   return printable(id + " is not in the list of hosts; the nearest name is " + nearest->id);
