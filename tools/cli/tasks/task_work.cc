@@ -47,17 +47,18 @@ int run_tasks_add(const Arguments& arguments) {
   // A password may come from standard input too, and is its first line then.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
-  const std::string payload = arguments.get(kPayloadFlag);
   std::vector<NewTask> tasks;
   for (const std::string& id : std::span(arguments.operands).subspan(1))
-    tasks.push_back({id, payload});
+    tasks.push_back({.id = id});
   if (tasks.empty()) {
     const Result<std::string> list = all_of_standard_input();
     if (!list) return fail(list.error());
-    auto listed = (arguments.get(kNullFlag) ? tasks_between_zeros : tasks_in_lines)(*list, payload);
+    auto listed = (arguments.get(kNullFlag) ? tasks_between_zeros : tasks_in_lines)(*list);
     if (!listed) return fail(listed.error());
     tasks = *std::move(listed);
   }
+  if (auto given = give_payload(tasks, arguments.get(kPayloadFlag)); !given)
+    return fail(given.error());
   auto client = Client::connect(*std::move(options));
   if (!client) return fail(client.error());
   const TaskQueue queue(*client, arguments.operands.front());

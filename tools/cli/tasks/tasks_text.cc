@@ -7,9 +7,13 @@
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/display.h"
 #include "conclave/base/text/input.h"
+#include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/terminal_text.h"
+#include "conclave/base/text/text.h"
+#include "conclave/cli/args/input_rules.h"
+#include "conclave/cli/args/parse.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/tasks/add_machine.h"
@@ -17,6 +21,10 @@
 
 namespace conclave::cli {
 namespace {
+
+constexpr std::size_t kPayloadCopiesBytesMax = std::size_t{256} << 20;
+constexpr std::string_view kTaskListHeaders[] = {"id", "task id", "task_id", "filename"};
+constexpr const char* kExactIdsHint = "; for exact ids, end each with a zero byte and give -0";
 
 std::string task_remark(const TaskInfo& task, std::int64_t now_ms) {
   using std::chrono::milliseconds;
@@ -37,6 +45,40 @@ Error bad_entry(const std::string& place, std::string_view entry, const std::str
           place + ", " + quoted_excerpt(entry) + ": " + flaw + "; nothing was added"};
 }
 
+Result<void> append_task(std::vector<NewTask>& tasks, std::string_view id,
+                         std::string_view payload) {
+  if (std::ssize(tasks) == AddOptions().max_backlog)
+    return usage_error("a list may have " + std::to_string(tasks.size()) + " tasks");
+  return tasks::check_task(tasks.emplace_back(NewTask{std::string(id), std::string(payload)}));
+}
+
+// Whether a spreadsheet has quoted the cell, because it has a line end or a quote. A string of JSON
+// has no such quotes without a backslash.
+bool is_quoted_cell(std::string_view cell) {
+  return cell.starts_with('"') && cell.find("\\\"") == cell.npos &&
+         (std::ranges::count(cell, '"') % 2 == 1 || cell.find("\"\"", 1) != cell.npos);
+}
+
+// Why the line may mean another task than it would give. Empty: it is clear.
+std::string doubt_about_task(std::string_view line, std::string_view id, bool is_first) {
+  if (const auto plain = warning_about(ValueKind::exclusive_name, id, "the id"); !plain)
+    return plain.error().message;
+  if (id.find("\u00a0") != id.npos) return "the id has a no-break space (U+00A0)";
+  const std::string_view last_cell = line.substr(line.rfind('\t') + 1);
+  if (id.starts_with('"') || id.starts_with("=\"") || is_quoted_cell(last_cell))
+    return "the quotes may be a spreadsheet's; remove them";
+  const bool is_header = is_first && std::ranges::count(kTaskListHeaders, lower_cased(id)) > 0;
+  const bool is_remark = id.starts_with("# ") || id.starts_with("```");
+  return is_header || is_remark ? "this may be a header or a comment; remove it" : "";
+}
+
+// A name such as "Doe, J." has a blank after its comma, and an object of JSON ends in a brace.
+bool may_be_csv_row(const NewTask& task) {
+  const std::size_t at = task.id.find_last_of(",;");
+  return task.payload.empty() && at != task.id.npos && task.id[at + 1] != ' ' &&
+         task.id.back() != '}';
+}
+
 }  // namespace
 
 std::string task_state_name(TaskState state) {
@@ -44,45 +86,56 @@ std::string task_state_name(TaskState state) {
   return kNames[static_cast<std::size_t>(state)];
 }
 
-Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes, const std::string& payload) {
-  // A zero byte or a lone CR in a list of lines is a mistake or a part of a payload, and no hint at
-  // an encoding.
+Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {
   const bool is_utf16 = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
-  const bool is_as_given = bytes.find_first_of(std::string_view("\n\0", 2)) != bytes.npos;
-  const std::string text = is_as_given && !is_utf16 ? std::string(bytes) : saved_text(bytes);
+  const std::string text = is_utf16 ? saved_text(bytes) : std::string(bytes);
+  // Beside line feeds, a lone CR is a part of a payload.
+  const char line_end = text.find('\n') == std::string::npos ? '\r' : '\n';
   std::vector<NewTask> tasks;
   std::size_t number = 0;
+  std::size_t first_number = 0;
   for (std::string_view rest = text; !rest.empty();) {
     ++number;
     // Lists that were joined have a byte order mark in the middle.
-    const std::string_view line = as_line(take_until(rest, '\n'));
-    if (without_padding(line).empty()) continue;
-    std::string_view own_payload = line;
-    const std::string_view id = take_until(own_payload, '\t');
-    tasks.push_back({std::string(id), own_payload.empty() ? payload : std::string(own_payload)});
-    if (const Result<void> valid = tasks::check_task(tasks.back()); !valid) {
-      const char* hint =
-          id.find('\0') != id.npos ? "; for ids that end in a zero byte, give -0" : "";
-      return bad_entry("line " + std::to_string(number), line, valid.error().message + hint);
-    }
+    const std::string_view line = as_line(take_until(rest, line_end));
+    if (without_padding(trimmed(line)).empty()) continue;
+    if (tasks.empty()) first_number = number;
+    std::string_view payload = line;
+    const std::string_view id = take_until(payload, '\t');
+    const Result<void> valid = append_task(tasks, id, payload);
+    std::string flaw =
+        valid ? doubt_about_task(line, id, tasks.size() == 1) : valid.error().message;
+    if (flaw.empty()) continue;
+    if (valid || id.find('\0') != id.npos) flaw += kExactIdsHint;
+    return bad_entry("line " + std::to_string(number), line, flaw);
   }
-  return tasks;
+  if (tasks.size() < 2 || !std::ranges::all_of(tasks, may_be_csv_row)) return tasks;
+  const std::string flaw = "all lines look like CSV; put a tab between the id and the payload";
+  return bad_entry("line " + std::to_string(first_number), tasks.front().id, flaw + kExactIdsHint);
 }
 
-Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes,
-                                                 const std::string& payload) {
+Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes) {
   const bool has_only_lines = bytes.find('\0') == bytes.npos && bytes.ends_with('\n');
   std::vector<NewTask> tasks;
   for (std::size_t number = 1; !bytes.empty(); ++number) {
     const std::string_view id = take_until(bytes, '\0');
     if (id.empty()) continue;
-    tasks.push_back({std::string(id), payload});
-    if (const Result<void> valid = tasks::check_task(tasks.back()); !valid) {
+    if (const Result<void> valid = append_task(tasks, id, ""); !valid) {
       const char* hint = has_only_lines ? "; for a list of lines, leave out -0" : "";
       return bad_entry("entry " + std::to_string(number), id, valid.error().message + hint);
     }
   }
   return tasks;
+}
+
+Result<void> give_payload(std::vector<NewTask>& tasks, const std::string& payload) {
+  const std::size_t copies = std::ranges::count(tasks, std::string(), &NewTask::payload);
+  if (copies * payload.size() > kPayloadCopiesBytesMax)
+    return usage_error("--payload for all tasks is over the limit of 256 MiB; split the list");
+  for (NewTask& task : tasks) {
+    if (task.payload.empty()) task.payload = payload;
+  }
+  return {};
 }
 
 std::string added_text(const std::string& name, const AddReport& report) {

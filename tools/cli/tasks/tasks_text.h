@@ -16,13 +16,14 @@ inline constexpr TaskState kTaskStates[] = {TaskState::running, TaskState::faile
                                             TaskState::retrying, TaskState::waiting};
 std::string task_state_name(TaskState state);
 
-// One task for each line that is not blank: an id, and optionally a tab and a payload. The bytes
-// may have any form of saved_text(). A task without a payload of its own gets `payload`.
-// Errors: invalid_argument, which shows the first bad line.
-Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes, const std::string& payload);
-// The same for ids that each end in a zero byte, as `find -print0` writes them.
-Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes,
-                                                 const std::string& payload);
+// One task for each line that is not blank: an id, and optionally a tab and a payload. Errors:
+// invalid_argument, which shows the first line that is bad, or that would give another id than an
+// editor or a spreadsheet shows.
+Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes);
+// One task for each id that ends in a zero byte, as `find -print0` writes them. The ids are exact.
+Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes);
+// Gives `payload` to each task that has none. Errors: invalid_argument: the copies are too large.
+Result<void> give_payload(std::vector<NewTask>& tasks, const std::string& payload);
 
 // "added 2 tasks to videos; 1 was already in the queue"
 std::string added_text(const std::string& name, const AddReport& report);
