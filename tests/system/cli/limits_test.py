@@ -1,4 +1,4 @@
-"""An input beyond the limits of tools/cli/README.md gets a short refusal, and one within them is read."""
+"""An input beyond the limits of docs/command-line.md gets a short refusal, and one within them is read."""
 import os
 import subprocess
 
@@ -24,7 +24,7 @@ class Limits(Rig):
         return subprocess.run(["sh", "-c", line], cwd=self.folder, env=environment, capture_output=True, timeout=120, check=False)
 
     def refuses(self, line: str, reason: str) -> None:
-        with self.subTest(line=line, reason=reason):
+        with self.subTest(line=line[:100], reason=reason):
             done = self.shell(line)
             self.assertLess(len(done.stderr), 1000)
             self.assertIn(reason, done.stderr.decode())
@@ -43,7 +43,7 @@ class Limits(Rig):
         self.input.symlink_to("/dev/zero")
         for line in CONFIG, RENDER, HOSTS, "yes | conclave put k", "conclave txn < input", "conclave user add a --interactive=false < input":
             self.refuses(line, "larger than the limit")
-        self.refuses("yes 'mod(k) = 1' | conclave txn", "more than 200000 lines")
+        self.refuses("yes 'mod(k) = 1' | conclave txn", "more than 20000 lines")
 
     def test_a_small_input_that_would_become_huge(self) -> None:
         for line, text, reason in (
@@ -56,10 +56,30 @@ class Limits(Rig):
                 (HOSTS, "," * MIB, "line 1 is longer"),
                 (HOSTS, "a\n" * MIB, "more than 200000 lines"),
                 ("conclave txn < input", "a" * MIB, "malformed comparison"),
-                ("conclave txn < input", "\n" + "a" * MIB, "invalid operation: a"),
-                ("conclave txn < input", "\nput" + " a" * MIB, "too many words")):
+                ("conclave txn < input", "\n" + "a" * MIB, "unknown command"),
+                ("conclave txn < input", "\nput" + " a" * MIB, "more than 40 words"),
+                ("conclave txn < input", "\nget k --" + "a" * 30 * MIB, "unknown flag --a"),
+                ("conclave txn < input", "\n" + "put k v\n" * 199_000, "more than 20000 lines"),
+                ("conclave get $(cat input)", "--prefix " * 10_001, "more than 10000 words"),
+                ("conclave get $(cat input)", "k " * 100_000, "unexpected argument"),
+                (CONFIG, f"? {'k' * 900_000}\n: 1\n", "is no flag of conclaved"),
+                (CONFIG, "".join(f"key-{number}: 1\n" for number in range(9000)), "over 200 keys"),
+                (RENDER, "a" * 900_000 + "".join(f"{{{{value.{number}}}}}" for number in range(5000)), "over 1000 keys are missing"),
+                ("conclave tasks add q < input", "a\n" * 1_000_001, "a list may have 1000000 tasks"),
+                (f"conclave tasks add q --payload {'p' * 60_000} < input", "a\n" * 100_000, "limit of 256 MiB"),
+                (f"conclave tasks add q --payload {'p' * 60_000} $(cat input)", "a\n" * 100_000, "limit of 256 MiB")):
             self.input.write_text(text)
             self.refuses(line, reason)
+        self.assertEqual(self.shell("conclave tasks list").stdout, b"")
+        self.assertFalse((self.folder / "out").exists())
+
+    def test_warnings_do_not_grow_with_the_input(self) -> None:
+        for line, text in ((HOSTS, "a title\n" * 5000 + "host\n" + "web1\n" * 5000),
+                           (RENDER, "".join(f"{{{{set.{number}}}}}" for number in range(5000)))):
+            self.input.write_text(text)
+            done = self.shell(line)
+            self.assertEqual(done.returncode, 0)
+            self.assertIn(done.stderr.count(b"\n"), range(10, 30))
 
     def test_a_template_at_the_limits(self) -> None:
         for depth, size, status in (100, MIB, 0), (101, MIB, 123), (100, MIB + 1, 123):
