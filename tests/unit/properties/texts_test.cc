@@ -131,6 +131,14 @@ TEST(TemplateText, WithDamageIsFilledInOrGetsAShortError) {
   });
 }
 
+TEST(TemplateText, FindsTheOldLineAfterALoneCr) {
+  const NamedTexts keys;
+  const auto parsed = render::Template::parse("x\r{{value.a}} y", render::Template::Data::keys);
+  const render::Filled filled = parsed.value().fill({.keys = &keys}).value();
+  EXPECT_TRUE(render::check_values(filled, "z\r y", {}));
+  EXPECT_FALSE(render::check_values(filled, "z\r1 y", {}));
+}
+
 TEST(PipeLine, GivesItsFields) {
   for_each_seed([](Generator& make) {
     const auto id = static_cast<std::int64_t>(make.below(INT64_MAX));

@@ -28,16 +28,13 @@ OldLine line_in(const std::string& old_lines, const std::string& line, const std
   const auto has = [&old_lines](const std::string& text) {
     return ::memmem(old_lines.data(), old_lines.size(), text.data(), text.size()) != nullptr;
   };
-  const auto has_end = [&has](const std::string& end) {
-    return has(end + "\n") || has(end + "\r");
-  };
   if (!has_word(before)) {
     const std::string rest = line.substr(before.size());
-    if (!has_word(rest) || !has_end(rest)) return OldLine::none;
-    return has_end("\n" + line) ? OldLine::without_value : OldLine::with_value;
+    if (!has_word(rest) || !has(rest + "\n")) return OldLine::none;
+    return has("\n" + line + "\n") ? OldLine::without_value : OldLine::with_value;
   }
   if (!has("\n" + before)) return OldLine::none;
-  if (has_end("\n" + line)) return OldLine::without_value;
+  if (has("\n" + line + "\n")) return OldLine::without_value;
   // Later values of the line may have changed. No value begins with what separates it from them.
   const std::size_t next = line.find_first_not_of(" \t\"',;", before.size());
   const bool is_separated = next != std::string::npos && next > before.size();
@@ -104,14 +101,16 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   const bool loses_some =
       is_recorded && !std::ranges::includes(filled.present_keys, record.present_keys);
   int newly_missing = 0;
-  const std::string old_lines = "\n" + text + (text.ends_with('\n') ? "" : "\n");
+  std::string old_lines = "\n" + text + "\n";
+  std::ranges::replace(old_lines, '\r', '\n');
   for (const auto& [name, missing] : filled.missing_keys) {
     if (is_recorded && record.missing_keys.contains(name)) continue;
     if (++newly_missing > kNewlyMissingMax)
       return Error{Errc::refused,
                    "over 1000 keys are missing; if that is meant, give --allow-missing"};
-    const std::string whole =
+    std::string whole =
         filled.text.substr(missing.line_begin, missing.line_end - missing.line_begin);
+    std::ranges::replace(whole, '\r', '\n');
     const std::string before = whole.substr(0, missing.at - missing.line_begin);
     const OldLine line = !text.empty() && record.present_keys.contains(name)
                              ? OldLine::with_value
