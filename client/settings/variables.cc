@@ -48,7 +48,7 @@ std::string flaw_of_line(const Assignment& one, std::string_view text) {
     return "has a stray = or comma in its value";
   if (one.is_used_below || std::ranges::count(setting_names(), one.name) > 0) return {};
   const std::string name = lower_cased(one.name) == "namespace" ? "CONCLAVE_NAMESPACE" : one.name;
-  const auto meant = nearest_word(name, setting_names());
+  const auto meant = nearest_word(name.substr(0, 100), setting_names());
   // Any other name may be meant for a script or a unit that loads the same file.
   if (!lower_cased(name).starts_with("conclave") && (!meant || edit_distance(name, *meant) > 2))
     return {};

@@ -5,10 +5,12 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/text/input_limits.h"
+
 namespace conclave::pipe_bridge {
 
 Json json_of(const Error& error) {
-  return {{"code", std::string(name_of(error.code))}, {"message", error.message}};
+  return {{"code", std::string(name_of(error.code))}, {"message", abridged_message(error.message)}};
 }
 
 std::vector<std::string> Calls::reader_endpoints() const {
