@@ -261,6 +261,7 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> remove
   if (what.uncertain) stray = what;
   auto done = machine::if_alive(*this, [this, id, stray = std::move(stray)] {
     if (stray) possible_strays_.insert_or_assign(stray->key, *stray);
+    if (stray) machine_.note_release();
     removers_.erase(id);
   });
   const auto remover =
@@ -270,49 +271,45 @@ void SessionCore::remove_key(RemoveKey what, std::function<void(Removed)> remove
 }
 
 // Nothing proves that a lost request will never arrive, and its key would block a queue for as long
-// as the session lives. One request after each renewal finds all such keys, however many there are.
+// as the session lives. One request finds all such keys, and those that a restore has brought back.
 void SessionCore::look_for_strays() {
-  const std::int64_t doubted = machine_.take_doubted_revision();
-  if (possible_strays_.empty() && doubted == 0) return;
-  if (std::exchange(looked_at_renewal_, renewed_until()) == renewed_until() && doubted == 0) return;
+  const std::optional<std::int64_t> doubted = machine_.take_doubted_revision();
+  if (!doubted || (*doubted == 0 && possible_strays_.empty())) return;
+  if (!possible_strays_.empty()) machine_.note_release();
+  const auto on_keys = [this, revision = *doubted](const Result<LeaseInfo>& lease) {
+    // The store lists a lease's keys only to a user who may read them all.
+    is_listing_refused_ = !lease && lease.error().code == Errc::permission_denied;
+    if (lease) return remove_strays(*lease, revision);
+    note_release();  // so that the next renewal brings another attempt
+    if (is_transient(lease.error().code)) return;
+    expect_refusal();
+    for (auto& [key, stray] : std::exchange(possible_strays_, {})) {
+      remove_key(std::move(stray), nullptr);
+    }
+  };
   store().lease_info(lease(), /*with_keys=*/true, renewed_until(),
-                     machine::if_alive(*this, [this, doubted](const Result<LeaseInfo>& lease) {
-                       remove_strays(lease);
-                       if (doubted != 0) remove_returned_keys(lease, doubted);
-                     }));
+                     machine::if_alive(*this, on_keys));
 }
 
-void SessionCore::remove_returned_keys(const Result<LeaseInfo>& lease, std::int64_t revision) {
-  is_listing_refused_ = !lease && lease.error().code == Errc::permission_denied;
-  if (!lease) return note_release();  // so that the next renewal brings another attempt
+void SessionCore::remove_strays(const LeaseInfo& lease, std::int64_t revision) {
+  machine_.note_search(executor().now(), lease.keys.size());
   KeySet in_use;
   for (const auto& member : members_) member->list_keys(in_use);
   // A release may have more to do than to delete its key.
   for (const auto& [id, remover] : removers_) in_use.insert(remover->key());
-  for (const std::string& key : lease->keys) {
+  for (const std::string& key : lease.keys) {
+    if (auto stray = possible_strays_.extract(key)) {
+      remove_key(std::move(stray.mapped()), nullptr);
+      continue;
+    }
     const auto covers = [&key](const std::string& prefix) { return key.starts_with(prefix); };
     // Check the queue too, to spare a user's "notes/" + lock.key(). Only our keys begin with "+".
     const std::string queue = key.substr(0, key.rfind('/') + 1);
     const bool has_left = left_queues_.contains(queue) || older_queues_.contains(queue);
     const bool was_claimed = is_claim_key(key, lease_) && (has_left || key.starts_with('+'));
     const bool is_ours = was_claimed || std::ranges::any_of(member_prefixes_, covers);
-    if (!is_ours || in_use.contains(key)) continue;
+    if (!is_ours || in_use.contains(key) || revision == 0) continue;
     remove_key({.key = key, .written_by_revision = revision, .lease = lease_}, nullptr);
-  }
-}
-
-void SessionCore::remove_strays(const Result<LeaseInfo>& lease) {
-  if (lease) {
-    for (const std::string& key : lease->keys) {
-      if (auto stray = possible_strays_.extract(key))
-        remove_key(std::move(stray.mapped()), nullptr);
-    }
-  } else if (!is_transient(lease.error().code)) {
-    // The store lists a lease's keys only to a user who may read them all.
-    expect_refusal();
-    for (auto& [key, stray] : std::exchange(possible_strays_, {})) {
-      remove_key(std::move(stray), nullptr);
-    }
   }
 }
 

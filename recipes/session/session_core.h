@@ -174,8 +174,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   void tell_monitor(ClientEvent::Kind kind, const std::string& what);
   void tell_monitor_of_jeopardy();
   void look_for_strays();
-  void remove_strays(const Result<LeaseInfo>& lease);
-  void remove_returned_keys(const Result<LeaseInfo>& lease, std::int64_t revision);
+  void remove_strays(const LeaseInfo& lease, std::int64_t revision);
 
   Random random_;
   SessionMachine machine_;
@@ -214,7 +213,6 @@ class SessionCore : public machine::Driver<SessionCore> {
 
   // The keys that a lost request could still create, and that no remover watches any more.
   std::map<std::string, RemoveKey> possible_strays_;
-  Instant looked_at_renewal_{};  // renewed_until() at the last look_for_strays()
   std::vector<std::string> member_prefixes_;
   KeySet left_queues_;   // the prefixes of the locks and elections that members have left
   KeySet older_queues_;  // what left_queues_ held when it was last full

@@ -22,6 +22,8 @@ using machine::is_transient;
 constexpr Duration kGrantRetry = 100ms;
 constexpr Duration kGrantTimeout = 1s;
 constexpr Duration kFirstShortGrantDelay = 250ms;
+constexpr Duration kSearchPausePerKey = 10ms;
+constexpr Duration kSearchInterval = 30s;
 
 std::optional<Error> refused_renewal(const Error& error) {
   const bool is_login = error.reason == ErrorReason::login_refused;
@@ -153,7 +155,12 @@ void SessionMachine::acknowledge(Instant now, Instant sent_at, Duration ttl) {
   }
 }
 
-void SessionMachine::note_header(const ResponseHeader& header) {
+void SessionMachine::note_search(Instant now, std::size_t keys) {
+  search_after_release_at_ = now + kSearchPausePerKey * static_cast<Duration::rep>(keys);
+  search_anyway_at_ = search_after_release_at_ + kSearchInterval;
+}
+
+void SessionMachine::note_header(Instant now, const ResponseHeader& header) {
   // A force raises the revision to the time in microseconds.
   constexpr std::int64_t kSmallestJump = 1'000'000;
   // On a slow network, a second renewal is often sent before the first is answered.
@@ -161,17 +168,19 @@ void SessionMachine::note_header(const ResponseHeader& header) {
   const std::int64_t rise = header.revision - header_.revision;
   const bool may_have_lost_writes =
       rise < 0 || rise >= kSmallestJump || header.raft_term != header_.raft_term || was_unreachable;
-  const bool is_in_doubt = has_new_release_ || (has_released_ && may_have_lost_writes);
-  if (is_in_doubt) doubted_revision_ = header.revision;
+  const bool is_due = now >= (has_new_release_ ? search_after_release_at_ : search_anyway_at_);
   header_ = header;
   renewals_sent_ = 0;
+  if (!is_due && !(has_released_ && may_have_lost_writes)) return;
+  doubted_revision_ = header.revision;
   has_new_release_ = false;
+  search_anyway_at_ = Instant::max();  // for good, if the store refuses the search
 }
 
 void SessionMachine::on_renew(Instant now, const Result<Renewal>& answer) {
   if (phase_ != Phase::opening && phase_ != Phase::open) return;
   if (expire(now)) return;
-  if (answer) note_header(answer->header);
+  if (answer) note_header(now, answer->header);
   if (answer) return acknowledge(now, answer->sent_at, answer->ttl);
   const Error& error = answer.error();
   last_error_ = error;

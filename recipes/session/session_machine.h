@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <utility>
@@ -102,8 +103,12 @@ class SessionMachine {
 
   // A restore or a force can bring back a key that the session has released; see README.md.
   void note_release() { has_released_ = has_new_release_ = true; }
-  // Not 0, once, if it is time to look for such keys. None of them was written after this revision.
-  std::int64_t take_doubted_revision() { return std::exchange(doubted_revision_, 0); }
+  // Set, once, if it is time to look for such keys. None of them was written after this revision.
+  std::optional<std::int64_t> take_doubted_revision() {
+    return std::exchange(doubted_revision_, {});
+  }
+  // The search has listed this many keys. The more there are, the later is the next routine search.
+  void note_search(Instant now, std::size_t keys);
 
   // To be called before each answer, with the id of the cluster that gave it; 0: not known.
   void on_cluster(Instant now, std::uint64_t cluster_id);
@@ -136,7 +141,7 @@ class SessionMachine {
   void send_patient_grant();
   void send_renew(Instant now);
   void acknowledge(Instant now, Instant sent_at, Duration ttl);
-  void note_header(const ResponseHeader& header);
+  void note_header(Instant now, const ResponseHeader& header);
   // Ends an open session whose time has run out; returns whether it did.
   bool expire(Instant now);
   void lose(Instant now, Error reason);
@@ -166,8 +171,10 @@ class SessionMachine {
   ResponseHeader header_;  // of the last renewal that was acknowledged
   int renewals_sent_ = 0;  // since then
   bool has_released_ = false;
-  bool has_new_release_ = false;  // since then
-  std::int64_t doubted_revision_ = 0;
+  bool has_new_release_ = false;  // since the last search
+  Instant search_after_release_at_ = Instant::min();
+  Instant search_anyway_at_ = Instant::max();
+  std::optional<std::int64_t> doubted_revision_;
   std::vector<SessionAction> actions_;
 };
 

@@ -213,9 +213,11 @@ class Emergency {
     cluster_.run_for(kTtl);
     const int listings = store_.listings;
     cluster_.run_for(kTtl);
-    // A session goes on looking for a key that an unanswered request could still create.
-    expect(store_.listings == listings || store_.has_unanswered_txn,
-           "a session at rest lists its keys");
+    // A session goes on looking for a key that an unanswered request could still create. Otherwise
+    // each of the five looks only every 30 s, and not at all if it may not.
+    expect(store_.listings - listings <= (store_.refuses_listings ? 0 : 5) ||
+               store_.has_unanswered_txn,
+           "a session at rest lists its keys too often");
     const std::set<std::string> keys = leased_keys("kept");
     for (const std::string& key : kept_keys_) {
       // A worker ends its session when the revision falls.

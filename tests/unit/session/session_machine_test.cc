@@ -58,7 +58,7 @@ TEST_F(SessionMachineTest, DoubtsTheStoreAfterAReleaseAndAfterEachSignOfLostWrit
   const auto renew = [&](std::int64_t revision, std::uint64_t term, int attempts = 1) {
     for (; attempts > 0; --attempts) machine_.on_timer(now = machine_.timer());
     machine_.on_renew(now, Renewal{now, 10s, {.revision = revision, .raft_term = term}});
-    return machine_.take_doubted_revision();
+    return machine_.take_doubted_revision().value_or(0);
   };
   EXPECT_EQ(renew(10, 2), 0);
   EXPECT_EQ(renew(5, 3), 0) << "nothing has been released";
@@ -71,6 +71,29 @@ TEST_F(SessionMachineTest, DoubtsTheStoreAfterAReleaseAndAfterEachSignOfLostWrit
   EXPECT_EQ(renew(29, 4, /*attempts=*/3), 29);
   EXPECT_EQ(renew(2'000'000, 4), 2'000'000);
   EXPECT_EQ(renew(2'000'000, 4), 0);
+}
+
+TEST(SessionMachine, ListsNoMoreKeysInAnHourIfItHasMore) {
+  const auto searches = [](std::size_t keys, bool is_busy) {
+    SessionMachine machine({10s, 1s, 5s, 2s, 1s}, Random(7));
+    machine.open(kStart);
+    machine.on_grant(kStart, Grant{machine.lease(), 10s, kStart});
+    machine.note_release();
+    std::size_t count = 0;
+    for (Instant now = kStart + 1s; now <= kStart + 1h; now += 1s) {
+      if (is_busy) machine.note_release();
+      machine.on_timer(now);
+      machine.on_renew(now, Renewal{now, 10s, {.revision = 9, .raft_term = 2}});
+      if (!machine.take_doubted_revision()) continue;
+      ++count;
+      machine.note_search(now, keys);
+    }
+    return count;
+  };
+  for (const std::size_t keys : {200U, 2000U, 20'000U}) {
+    EXPECT_EQ(searches(keys, /*is_busy=*/true) * keys, 360'000U) << keys;
+  }
+  EXPECT_EQ(searches(0, /*is_busy=*/false), 120U) << "a restore of etcd may leave no sign";
 }
 
 TEST_F(SessionMachineTest, AnOlderAnswerTakesNothingAway) {
