@@ -4,6 +4,20 @@
 #include <variant>
 
 namespace conclave::test {
+namespace {
+
+std::size_t bytes_in(const TxnResult& answer) {
+  std::size_t bytes = 0;
+  for (const OpResult& result : answer.results) {
+    if (const auto* nested = std::get_if<TxnResult>(&result)) bytes += bytes_in(*nested);
+    if (const auto* read = std::get_if<GetResult>(&result)) {
+      for (const KeyValue& kv : read->kvs) bytes += kv.key.size() + kv.value.size();
+    }
+  }
+  return bytes;
+}
+
+}  // namespace
 
 template <class T>
 void LocalStore::answer(Instant deadline, Done<T> done, std::function<Result<T>()> at_store) {
@@ -64,7 +78,11 @@ void LocalStore::get(Get get, Instant deadline, Done<GetResult> done) {
 
 void LocalStore::txn(Txn txn, Instant deadline, Done<TxnResult> done) {
   answer<TxnResult>(deadline, std::move(done), [this, txn = std::move(txn)]() -> Result<TxnResult> {
-    if (failures_.empty()) return model_.txn(txn);
+    if (failures_.empty()) {
+      Result<TxnResult> result = model_.txn(txn);
+      if (result) bytes_fetched_ += bytes_in(*result);
+      return result;
+    }
     const Errc code = failures_.front();
     failures_.pop_front();
     return Error{code, "the test has asked for this failure"};

@@ -38,6 +38,8 @@ class LocalStore final : public Store {
   void expire(LeaseId lease);
   // How many keys the answers to get() have had.
   std::size_t keys_read() const { return keys_read_; }
+  // How many bytes of keys and values the reads of transactions have fetched.
+  std::size_t bytes_fetched() const { return bytes_fetched_; }
 
   // Changes the cluster id, as if another cluster with the same data had taken the store's place.
   void set_cluster_id(std::uint64_t id) { cluster_id_ = id; }
@@ -81,6 +83,7 @@ class LocalStore final : public Store {
 
   std::atomic<bool> away_ = false;
   std::atomic<std::size_t> keys_read_ = 0;
+  std::atomic<std::size_t> bytes_fetched_ = 0;
   std::atomic<std::uint64_t> cluster_id_ = 0xa;
   std::atomic<Monitor*> monitor_ = nullptr;
   std::deque<Errc> failures_;

@@ -4,9 +4,25 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::session {
+namespace {
+
+// The highest create revision that a writer beyond `page` can have. A reader's note stays true,
+// because new keys are younger, and a reader never becomes a writer.
+std::int64_t newest_unseen(const OwnKey& own, const GetResult& page) {
+  std::int64_t newest = page.more && !page.kvs.empty() ? page.kvs.back().create_revision : 1;
+  for (const KeyValue& kv : page.kvs) {
+    if (kv.version == 1 || kv.lease == 0 || !is_reader(own.prefix, kv)) continue;
+    const std::int64_t noted = Fields::of(kv.value).number("skip_above").value_or(0);
+    if (noted > 0) newest = std::min(newest, noted);
+  }
+  return newest;
+}
+
+}  // namespace
 
 std::optional<KeyLoss> key_loss_in(std::span<const Event> events) {
   std::optional<KeyLoss> loss;
@@ -110,10 +126,18 @@ Txn ContenderKeys::read_txn(bool serializable) {
     txn.success.emplace_back(read_older_keys(own, create_revision_ - 1));
   }
   for (Op& read : txn.success) std::get<Get>(read).serializable = serializable;
-  if (debris_.empty()) return txn;
+  if (debris_.empty() && !writes_note_) return txn;
+  txn.failure = txn.success;
+  if (std::exchange(writes_note_, false)) {
+    for (const OwnKey& own : keys_) {
+      const std::string note = "skip_above=" + std::to_string(own.skip_above) + "\n";
+      txn.compares.push_back(modified_at(own.key, create_revision_));
+      txn.success.emplace(txn.success.begin(), Put{own.key, config_.value + note, config_.lease});
+    }
+    return txn;
+  }
   // Delete the leftover key only if it still has no lease.
   txn.compares.push_back({.key = debris_, .target = Compare::Target::lease});
-  txn.failure = txn.success;
   txn.success.emplace(txn.success.begin(), Delete{std::exchange(debris_, {})});
   return txn;
 }
@@ -169,12 +193,18 @@ bool ContenderKeys::needs_another_read(Reads queues) {
       debris_ = debris->key;
       return true;
     }
-    if (config_.shared && !page.kvs.empty()) own.skip_above = page.kvs.back().create_revision;
-    has_unread_keys = has_unread_keys || page.more;
+    if (config_.shared) own.skip_above = newest_unseen(own, page);
+    has_unread_keys = has_unread_keys || (page.more && own.skip_above != 1);
   }
-  if (!has_unread_keys) return false;
+  if (!has_unread_keys) return plan_note();
   page_size_ *= 8;
   return true;
+}
+
+bool ContenderKeys::plan_note() {
+  writes_note_ = config_.shared && page_size_ > 8 * kFirstPageSize;
+  if (writes_note_) page_size_ = kFirstPageSize;
+  return writes_note_;
 }
 
 bool ContenderKeys::predecessor_has_left(const std::vector<Event>& events) const {

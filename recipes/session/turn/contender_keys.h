@@ -25,7 +25,7 @@ struct OwnKey {
   WatchId watch;
   State state = State::unwatched;
   // Used by shared locks. The keys between this create revision and our key do not block us, so the
-  // next read of the queue skips them. 0 means that no keys are skipped.
+  // next read of the queue skips them. 0 means that no keys are skipped, and 1 that all are.
   std::int64_t skip_above = 0;
 };
 
@@ -86,6 +86,9 @@ class ContenderKeys {
   // Call this if no predecessor was found. Returns true if another read_txn() is needed, either to
   // read more of the older keys, or to delete a former holder's key that has no lease.
   bool needs_another_read(Reads queues);
+  // Call this when the search for a predecessor is over. A reader that has passed many readers
+  // notes `skip_above` in its key, for those behind it. Returns true if read_txn() will write that.
+  bool plan_note();
   bool predecessor_has_left(const std::vector<Event>& events) const;
 
   void start_watches(std::int64_t after);
@@ -119,9 +122,11 @@ class ContenderKeys {
   std::int64_t create_revision_ = 0;
   std::size_t lost_count_ = 0;
   bool keys_not_reusable_ = false;
+  bool writes_note_ = false;
   // The number of keys per read. It is more than 1 because keys of nested locks ("a/b" inside "a")
   // may lie between our key and its predecessor.
-  std::int64_t page_size_ = 4;
+  static constexpr std::int64_t kFirstPageSize = 4;
+  std::int64_t page_size_ = kFirstPageSize;
   std::string debris_;  // a former holder's key without a lease, which the next read_txn() deletes
 };
 

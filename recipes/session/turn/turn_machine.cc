@@ -78,6 +78,7 @@ void TurnMachine::find_predecessor(Moment moment, Reads queues) {
   phase_ = Phase::waiting;
   if (const auto predecessor = keys_.find_predecessor(queues)) {
     if (check_for_election(moment.now, queues)) return;
+    if (keys_.plan_note()) return reread_queue(moment.now);
     return wait_behind(moment.now, *predecessor);
   }
   if (keys_.needs_another_read(queues)) return reread_queue(moment.now);

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <future>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -82,6 +83,81 @@ TEST(Mutex, ABrokenLockIsLostButKeepsOthersOutUntilItIsReleased) {
   EXPECT_TRUE(session::advance_break(store, "n", lock->fence()).value());
   EXPECT_TRUE(mutex.try_acquire());
   EXPECT_TRUE(other->valid());
+}
+
+// Readers that join a queue one after another, each once the one before holds or waits.
+class Readers {
+ public:
+  Readers(Session& session, const std::string& name) : mutex_(session, name) {}
+  ~Readers() { stop_.request_stop(); }
+
+  void add(test::LocalStore& store, std::size_t count) {
+    for (; count > 0; --count) {
+      mutex_.async_acquire_shared({.stop = stop_.get_token()}, [held = held_](auto lock) {
+        if (lock) held->locks.push_back(*std::move(lock));
+        if (lock) ++held->count;
+      });
+      // Each of the reader's few requests is queued at the store when the one before is answered.
+      for (int i = 0; i < 8; ++i) session::read(store, {.key = "x"}).value();
+    }
+  }
+  std::size_t holding() const { return held_->count; }
+
+ private:
+  struct Held {
+    std::vector<ReadWriteLock> locks;
+    std::atomic<std::size_t> count = 0;
+  };
+  SharedMutex mutex_;
+  std::stop_source stop_;
+  std::shared_ptr<Held> held_ = std::make_shared<Held>();
+};
+
+TEST(SharedMutex, AReaderFetchesNoMoreBehindTenTimesTheReaders) {
+  for (const bool has_writer : {false, true}) {
+    const auto bytes_of_next_74 = [has_writer](std::size_t earlier) {
+      test::LocalStore store;
+      Session session = open(store);
+      std::optional<Lock> writer;
+      if (has_writer) writer = Mutex(session, "n").acquire().value();
+      Readers readers(session, "n");
+      readers.add(store, earlier);
+      const std::size_t before = store.bytes_fetched();
+      readers.add(store, 74);
+      const std::size_t bytes = store.bytes_fetched() - before;
+      EXPECT_EQ(readers.holding(), has_writer ? 0 : earlier + 74);
+      writer.reset();
+      while (readers.holding() < earlier + 74) std::this_thread::sleep_for(1ms);
+      return bytes;
+    };
+    EXPECT_LT(bytes_of_next_74(600), 2 * bytes_of_next_74(60)) << has_writer;
+  }
+}
+
+TEST(SharedMutex, NoReaderPassesAWriterInACrowd) {
+  test::LocalStore store;
+  Session session = open(store);
+  Readers first(session, "n");
+  first.add(store, 80);
+  // Two writers of another client. The readers' notes lead to the second, which then gives up.
+  const auto write = [&](Op op) { session::commit(store, {.success = {std::move(op)}}).value(); };
+  write(Put{"n/a", "", session.lease()});
+  Readers second(session, "n");
+  second.add(store, 80);
+  write(Put{"n/b", "", session.lease()});
+  second.add(store, 80);
+  write(Delete{"n/b"});
+  second.add(store, 80);
+  EXPECT_EQ(first.holding(), 80U);
+  EXPECT_EQ(second.holding(), 0U);
+  EXPECT_EQ(SharedMutex(session, "n").try_acquire_shared().error().code, Errc::would_block);
+  write(Delete{"n/a"});
+  while (second.holding() < 240) std::this_thread::sleep_for(1ms);
+  std::vector<ReadWriteLock> later;
+  for (int i = 0; i < 40; ++i) {
+    later.push_back(SharedMutex(session, "n").try_acquire_shared().value());
+    EXPECT_TRUE(later.back().txn().then(Put{"data", "1"}).commit()) << "a note spoils no guard";
+  }
 }
 
 TEST(Mutex, GoesToWhoAskedFirst) {
