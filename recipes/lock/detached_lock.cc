@@ -75,12 +75,8 @@ Result<Instant> call_with_token(Store& store, TokenRequest::Verb verb, const std
 // Returns the name of another lock that the same token still holds, or "" if there is none.
 Result<std::string> surviving_name(Store& store, const std::string& name, const Guard& held,
                                    Instant deadline) {
-  const Result<LeaseInfo> lease = session::await<Result<LeaseInfo>>(
-      store.executor(),
-      [&store, id = detached_lease_of(held), deadline](Store::Done<LeaseInfo> done) {
-        store.lease_info(id, /*with_keys=*/true, deadline, std::move(done));
-      },
-      {.deadline = deadline});
+  const auto lease = session::await_call<LeaseInfo>(store, deadline, &Store::lease_info,
+                                                    detached_lease_of(held), /*with_keys=*/true);
   if (!lease) return lease.error();
   if (lease->keys.empty()) return std::string();
   const std::string& key = lease->keys.front();

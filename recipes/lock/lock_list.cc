@@ -90,12 +90,7 @@ class ContenderScan {
   bool may_be_lease(LeaseId id) {
     if (!std::exchange(asked_for_leases_, true)) {
       const Instant deadline = store_.executor().now() + std::chrono::seconds(5);
-      const auto ids = session::await<Result<std::vector<LeaseId>>>(
-          store_.executor(),
-          [&store = store_, deadline](Store::Done<std::vector<LeaseId>> done) {
-            store.leases(deadline, std::move(done));
-          },
-          {.deadline = deadline});
+      const auto ids = session::await_call<std::vector<LeaseId>>(store_, deadline, &Store::leases);
       if (ids) leases_.emplace(ids->begin(), ids->end());
     }
     // If we could not list the leases, guess: an id that a server chose is longer than 40 bits.

@@ -31,6 +31,13 @@ T await(Executor& executor, Begin begin, const WaitLimit& limit = {}) {
   return reply->wait(executor, limit);
 }
 
+// Calls a method of the store with `args`, and waits for its answer until `deadline`.
+template <class T, class Method, class... Args>
+Result<T> await_call(Store& store, Instant deadline, Method method, Args... args) {
+  const auto call = [=, &store](auto done) { (store.*method)(args..., deadline, std::move(done)); };
+  return await<Result<T>>(store.executor(), call, {.deadline = deadline});
+}
+
 // Like await(), but faster. Only for tasks that lead to no user's code: see store/caller_runs.h.
 template <class T, class Begin>
 T await_inline(Store& store, Begin begin, const WaitLimit& limit) {

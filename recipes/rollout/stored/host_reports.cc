@@ -19,20 +19,10 @@ constexpr Duration kLongestRenewalInterval = std::chrono::seconds(3);
 LeaseId renewed_lease(Store& store, LeaseId lease, std::chrono::seconds ttl) {
   const Instant deadline = store.executor().now() + kReportTimeout;
   if (lease != 0) {
-    const auto renewal = session::await_inline<Result<Renewal>>(
-        store,
-        [&store, lease, deadline](Store::Done<Renewal> done) {
-          store.renew(lease, deadline, std::move(done));
-        },
-        {.deadline = deadline});
+    const auto renewal = session::await_call<Renewal>(store, deadline, &Store::renew, lease);
     if (renewal || renewal.error().code != Errc::not_found) return lease;
   }
-  const auto grant =
-      session::await_inline<Result<Grant>>(store,
-                                           [&store, ttl, deadline](Store::Done<Grant> done) {
-                                             store.grant(ttl, 0, deadline, std::move(done));
-                                           },
-                                           {.deadline = deadline});
+  const auto grant = session::await_call<Grant>(store, deadline, &Store::grant, ttl, LeaseId{0});
   return grant ? grant->id : 0;
 }
 

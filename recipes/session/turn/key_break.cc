@@ -44,18 +44,12 @@ Result<bool> advance_break(Store& store, const std::string& name, Fence fence) {
     if (holder == queue->contenders.end() || !holder->holds) return true;
     const Instant deadline = store.executor().now() + std::chrono::seconds(10);
     const LeaseId id = session_lease_of(*holder);
-    const auto ask = [=, &store](auto done) {
-      store.lease_info(id, false, deadline, std::move(done));
-    };
-    const auto lease = await<Result<LeaseInfo>>(store.executor(), ask, {.deadline = deadline});
+    const auto lease = await_call<LeaseInfo>(store, deadline, &Store::lease_info, id, false);
     if (!lease) return lease.error();
     std::optional<BreakWrite> write = next_break_write(*holder, lease->remaining);
     if (!write) return false;
     if (const std::optional<Duration> ttl = write->ttl) {
-      const auto grant = [=, &store](auto done) {
-        store.grant(*ttl, 0, deadline, std::move(done));
-      };
-      const auto granted = await<Result<Grant>>(store.executor(), grant, {.deadline = deadline});
+      const auto granted = await_call<Grant>(store, deadline, &Store::grant, *ttl, LeaseId{0});
       if (!granted && machine::is_store_full(granted.error()))
         return Error{Errc::refused, "the store is full, so only --force can break this lock"};
       if (!granted) return granted.error();
