@@ -88,9 +88,9 @@ Result<Snapshot> snapshot_in(Store& store, const Keys& keys, const std::string& 
 }
 
 Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timers,
-                               const RolloutOrder& order) {
+                               const RolloutOrder& order, bool is_brief = false) {
   if (Result<void> good = check_name(keys.name); !good) return good.error();
-  const Result<TxnResult> read = session::commit(store, rollout::order_request(keys, order));
+  const auto read = session::commit(store, rollout::order_request(keys, order, is_brief));
   return snapshot_in(store, keys, order.host, read, timers);
 }
 
@@ -99,9 +99,9 @@ Result<Snapshot> read_snapshot(Store& store, const Keys& keys, SeenTimers& timer
 // called again. `counted` receives the revision at which an overdue host was last recorded.
 Result<void> edit(Store& store, const Keys& keys, SeenTimers& timers, const RolloutOrder& order,
                   const std::function<Result<Edit>(const Snapshot&, std::int64_t)>& make,
-                  std::int64_t* counted = nullptr) {
+                  std::int64_t* counted = nullptr, bool is_brief = false) {
   for (int conflicts = 0; conflicts < kMostConflicts;) {
-    const Result<Snapshot> snapshot = read_snapshot(store, keys, timers, order);
+    const Result<Snapshot> snapshot = read_snapshot(store, keys, timers, order, is_brief);
     if (!snapshot) return snapshot.error();
     Result<Edit> made = make(*snapshot, store.executor().wall_clock_ms());
     if (!made) return made.error();
@@ -395,8 +395,8 @@ Result<bool> Rollout::release(const std::string& id) const {
     change.finish(*own, {});
     return Edit{change.txn()};
   };
-  const auto done =
-      edit(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::release, .host = id}, make);
+  const auto done = edit(*store_, keys, *timers_, {.kind = RolloutOrder::Kind::release, .host = id},
+                         make, nullptr, /*is_brief=*/true);
   if (!done) return done.error();
   if (freed && is_standing) rollout::HostReporter(*store_, name_, id).report_success();
   return freed;

@@ -225,8 +225,8 @@ Txn forced_erase_txn(const Keys& keys, std::int64_t round) {
   return txn;
 }
 
-Txn order_request(const Keys& keys, const RolloutOrder& order) {
-  Txn txn = Snapshot::request(keys, order.host);
+Txn order_request(const Keys& keys, const RolloutOrder& order, bool is_brief) {
+  Txn txn = Snapshot::request(keys, order.host, "", is_brief);
   if (has_plan(order)) {
     txn.success.emplace_back(Get{.key = keys.list, .range_end = prefix_end(keys.list)});
   }

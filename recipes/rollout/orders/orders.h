@@ -14,7 +14,7 @@ inline bool has_plan(const RolloutOrder& order) {
   return order.kind == RolloutOrder::Kind::start || order.kind == RolloutOrder::Kind::set;
 }
 
-Txn order_request(const Keys& keys, const RolloutOrder& order);
+Txn order_request(const Keys& keys, const RolloutOrder& order, bool is_brief = false);
 
 // Returns the plan with its list of hosts. The snapshot must have the plan and the whole list.
 RolloutPlan terms_of(const Snapshot& snapshot);

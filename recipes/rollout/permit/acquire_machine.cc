@@ -82,7 +82,7 @@ void AcquireMachine::send(Clocks clocks, Request sent, Txn txn) {
 
 void AcquireMachine::read(Clocks clocks, Request request) {
   is_read_stale_ = false;
-  Txn txn = Snapshot::request(keys_, request_.id);
+  Txn txn = Snapshot::request(keys_, request_.id, "", reads_briefly_);
   services_.request(txn);
   Needs::request(keys_, txn);
   if (!zone_.queue.empty()) txn.success.emplace_back(zone_.request(rank_));
@@ -120,6 +120,10 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   Result<Snapshot> snapshot =
       Snapshot::read(keys_, request_.id, answer, timers_, clocks.now, clocks.cluster_id);
   if (!snapshot) return end(clocks, snapshot.error());
+  if (needs_all_permits(*snapshot, clocks.wall_ms, waits_)) {
+    reads_briefly_ = false;
+    return read(clocks, sent);
+  }
   // If the store was restored from a backup, give upgrading hosts time to recreate their lost
   // permits, as after an outage. This host may have been idle during the restore and seen no error.
   if (restores_.has_gone_back(*snapshot)) had_outage_ = true;
@@ -509,6 +513,8 @@ void AcquireMachine::survey_groups(Clocks clocks, const Reading& reading) {
   const bool is_wanted =
       surveys_ == Surveys::always || (surveys_ == Surveys::for_keep_up && reading.capacity);
   if (!is_wanted) return admit(clocks, reading, {});
+  reads_briefly_ = false;  // The rules for groups look at each permit.
+  if (reading.snapshot.permit_count != 0) return read(clocks);
   pending_ = Request::survey;
   surveyed_ = reading;
   read_at_ = clocks.now + kSurveyPollInterval;
@@ -634,8 +640,7 @@ void AcquireMachine::check_admission(const Reading& reading, const Txn& txn) con
                  "a host that is not listed is admitted");
   CONCLAVE_CHECK(canaries_due(snapshot).empty() || goes_first(reading),
                  "a host is admitted before a canary");
-  CONCLAVE_CHECK(std::ssize(snapshot.holders) < plan.limit.of(plan.fleet),
-                 "a permit exceeds the limit");
+  CONCLAVE_CHECK(snapshot.permits() < plan.limit.of(plan.fleet), "a permit exceeds the limit");
   CONCLAVE_CHECK(request_.zone.empty() || !plan.zone_limit ||
                      std::ranges::count(snapshot.holders, request_.zone, &Holder::zone) <
                          plan.zone_limit->of(plan.fleet),

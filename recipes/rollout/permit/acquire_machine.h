@@ -174,6 +174,7 @@ class AcquireMachine {
   Request pending_ = Request::none;
   std::uint64_t request_id_ = 0;
   bool is_read_stale_ = false;  // The store may have changed since the latest read was sent.
+  bool reads_briefly_ = true;   // Until a rule needs all permits.
   Attempt attempt_{};
   bool done_as_other_machine_ = false;
   std::optional<RolloutRefusal> refusal_{};

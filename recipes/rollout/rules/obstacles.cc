@@ -86,7 +86,7 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
 void add_limits(const Snapshot& snapshot, const RolloutPlan& plan, const std::string& zone,
                 std::vector<RolloutRefusal>& found) {
   const std::int64_t limit = plan.limit.of(plan.fleet);
-  if (std::ssize(snapshot.holders) >= limit) {
+  if (snapshot.permits() >= limit) {
     found.push_back(
         {Reason::full, "the limit of " + std::to_string(limit) + " at once is reached"});
   }
@@ -191,6 +191,20 @@ std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& w
   if (wave && (!goes_first || snapshot.tally.past_first)) found.push_back(*std::move(wave));
   add_limits(snapshot, plan.terms, zone, found);
   return found;
+}
+
+bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits) {
+  if (!snapshot.plan || snapshot.permit_count + snapshot.timer_count == 0) return false;
+  const RolloutPlan& plan = snapshot.plan->terms;
+  const auto stands_out = [&](const Holder& one) {
+    return one.round != snapshot.round() || one.timer_ms != plan.deadline.count() ||
+           one.is_late(now_ms);
+  };
+  const bool minds_zones =
+      plan.zone_limit && (waits || snapshot.permits() < plan.limit.of(plan.fleet));
+  return minds_zones || !plan.keep_up.empty() || !canaries_due(snapshot).empty() ||
+         snapshot.timer_count != (plan.deadline.count() == 0 ? 0 : snapshot.permit_count) ||
+         std::ranges::any_of(snapshot.holders, stands_out);
 }
 
 std::chrono::milliseconds soak_of(const RolloutPlan& plan) {

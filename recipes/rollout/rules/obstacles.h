@@ -28,6 +28,9 @@ std::vector<RolloutRefusal> stops(const Snapshot& snapshot);
 std::vector<RolloutRefusal> obstacles(const Snapshot& snapshot, const Windows& windows,
                                       const std::string& zone, std::int64_t now_ms,
                                       bool is_needed = false);
+// Whether a brief snapshot has left out permits that the rules must look at. It has not if the plan
+// only counts permits, the oldest is of this plan, and each has a timer that is still running.
+bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits);
 
 // Returns the wait between waves. If the plan requires a second health check, the wait is at least
 // one second, because hosts run that check when the wait's timer expires.

@@ -41,14 +41,14 @@ bool has_word(const std::string& name) {
   return std::ranges::count_if(name, [](unsigned char c) { return std::isalpha(c) != 0; }) > 1;
 }
 
-void describe_notes(session::FieldCodec codec, Drain& drain) {
-  codec.if_set("late", drain.is_late);
-  codec.if_set("fingerprint", drain.fingerprint);
-  codec.if_set("script", drain.script);
-  codec.if_set("check", drain.check);
-}
-
 }  // namespace
+
+void Drain::describe(session::FieldCodec& codec) {
+  codec.if_set("late", is_late);
+  codec.if_set("fingerprint", fingerprint);
+  codec.if_set("script", script);
+  codec.if_set("check", check);
+}
 
 std::string Drain::permit_key() const {
   return Keys::of(Keys(rollout).holders, id);
@@ -108,13 +108,12 @@ std::vector<Drain> drains_in(const KeyValue& override_kv) {
     const std::size_t slash = mark.owner.find('/');
     if (mark.owner.starts_with(kOwnerPrefix) && slash != std::string::npos) {
       const std::string_view owner = mark.owner;
-      session::Fields fields = session::Fields::of(layer.value);
       drains.push_back({.host = mark.host,
                         .rollout = session::decode_part(
                             owner.substr(kOwnerPrefix.size(), slash - kOwnerPrefix.size())),
                         .id = session::decode_part(owner.substr(slash + 1)),
                         .mod_revision = override_kv.mod_revision});
-      describe_notes({fields, session::FieldCodec::Direction::read}, drains.back());
+      drains.back() = session::decode_record(session::Fields::of(layer.value), drains.back());
     }
     layer.value = mark.before;
   }
@@ -126,11 +125,8 @@ std::string with_drain(const KeyValue& override_kv, const Drain& drain) {
                            .reason = "rollout " + drain.rollout};
   // InstanceOverride::reason has a maximum length, so omit the rollout's name if it is too long.
   if (!drained.check()) drained.reason = "rollout";
-  session::Fields notes;
-  Drain written = drain;
-  describe_notes({notes, session::FieldCodec::Direction::write}, written);
   return registry::with_host_decision(override_kv, drain.host, drained, owner_of(drain)) +
-         notes.encode();
+         session::encode_record(drain);
 }
 
 std::string without_drain(const KeyValue& override_kv, const Drain& drain) {

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "conclave/session/fields.h"
 #include "conclave/store/types.h"
 
 // Encodes and decodes the marks which show that a rollout has drained a machine. Does no I/O.
@@ -42,6 +43,7 @@ struct Drain {
   // failed. `permit` is the result of reading permit_key(), with an empty value if it is absent.
   bool is_attended(const KeyValue& permit) const;
   bool is_same_run(const Drain& other) const;
+  void describe(session::FieldCodec& codec);  // The notes that it adds to an override.
   // Whether both the instance and the plan are gone, so that nothing is left to wait for. `plan` is
   // the result of reading plan_key(). A plan that was created after the drain only has its name.
   bool is_abandoned(const KeyValue& plan) const;

@@ -304,7 +304,10 @@ struct Snapshot {
   std::string list{};         // The pieces of the host list that were read, concatenated.
   std::uint64_t cluster = 0;  // The id of the cluster that answered, or 0 if unknown.
   std::string restored{};     // If a restore has paused the rollout, the reason to display.
+  // How many permits and timers of deadlines exist, if the read has left some of them out.
+  std::int64_t permit_count = 0, timer_count = 0;
 
+  std::int64_t permits() const { return std::max<std::int64_t>(permit_count, std::ssize(holders)); }
   const Holder* own() const;
   std::int64_t round() const { return plan ? plan->round : 0; }
   // Returns the last revision that changed the plan or the failures. An operator can make a command
@@ -313,13 +316,13 @@ struct Snapshot {
 
   // Returns the reads for a snapshot. The caller may append more reads. With a permit's `token`, it
   // reads only what is needed to check that one permit, and omits other hosts' permits.
-  static Txn request(const Keys& keys, const std::string& id, const std::string& token = "");
+  // If `is_brief`, it reads the oldest permit and the host's own, and only counts the others.
+  static Txn request(const Keys& keys, const std::string& id, const std::string& token = "",
+                     bool is_brief = false);
   // Builds a snapshot from the answer to request(). `timers` remembers the timers that this process
   // has seen so far, and `cluster` is the id of the cluster that answered. Errors: corrupt.
   static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
                                machine::TimerWatch& timers, Instant now, std::uint64_t cluster = 0);
-  static Result<Snapshot> read(const Keys& keys, const std::string& id, const TxnResult& answer,
-                               std::uint64_t cluster = 0);
 };
 
 // Detects a restore from a backup, by comparing successive snapshots.

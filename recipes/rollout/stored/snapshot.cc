@@ -14,8 +14,9 @@ using session::Fields;
 // Set `snapshot.plan` first. It is needed to ignore values that were stored under an earlier plan.
 void take_entry(Snapshot& snapshot, const Keys& keys, const KeyValue& kv) {
   if (kv.key.starts_with(keys.holders)) {
-    snapshot.holders.push_back(
-        Holder::decode(Keys::id_in(keys.holders, kv.key), kv.value, kv.mod_revision));
+    std::string id = Keys::id_in(keys.holders, kv.key);
+    if (id == snapshot.id && snapshot.own() != nullptr) return;  // It is also the oldest permit.
+    snapshot.holders.push_back(Holder::decode(std::move(id), kv.value, kv.mod_revision));
   } else if (kv.key == keys.tally) {
     snapshot.tally = Tally::decode(kv.value, snapshot.round());
     snapshot.tally_revision = kv.mod_revision;
@@ -81,22 +82,30 @@ const Holder* Snapshot::own() const {
   return found == holders.end() ? nullptr : &*found;
 }
 
-Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string& token) {
+Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string& token,
+                      bool is_brief) {
   Txn txn;
   const auto read = [&txn](std::string key, std::string end = "") {
     txn.success.emplace_back(Get{.key = std::move(key), .range_end = std::move(end)});
   };
   read(keys.deleted);
-  if (token.empty()) {
+  if (token.empty() && !is_brief) {
     read(keys.shared, prefix_end(keys.shared));
-    txn.success.emplace_back(Get{
-        .key = keys.rechecks, .range_end = prefix_end(keys.rechecks), .limit = kRechecksNamed + 1});
   } else {
     for (const std::string& key : {keys.plan, keys.tally, keys.failures, keys.ended}) read(key);
     read(Keys::of(keys.holders, id));
     read(Keys::of(keys.deadline_timers, id));
-    read(keys.receipt(id, token));
   }
+  if (is_brief) {
+    for (const std::string& key : {keys.restored, keys.soak_timer, keys.recheck_timer}) read(key);
+    for (const std::string& prefix : {keys.holders, keys.deadline_timers}) {
+      txn.success.emplace_back(Get{prefix, prefix_end(prefix), /*limit=*/1, /*revision=*/0,
+                                   SortOrder::ascending, SortTarget::create_revision});
+    }
+  }
+  txn.success.emplace_back(token.empty()
+                               ? Get{keys.rechecks, prefix_end(keys.rechecks), kRechecksNamed + 1}
+                               : Get{keys.receipt(id, token)});
   if (id.empty()) return txn;
   read(Keys::of(keys.records, id));
   read(Keys::of(keys.serials, id));
@@ -109,21 +118,18 @@ Txn Snapshot::request(const Keys& keys, const std::string& id, const std::string
 }
 
 Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer,
-                                std::uint64_t cluster) {
-  machine::TimerWatch timers;
-  return read(keys, id, answer, timers, Instant(), cluster);
-}
-
-Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const TxnResult& answer,
                                 machine::TimerWatch& timers, Instant now, std::uint64_t cluster) {
+  Snapshot snapshot{.revision = answer.revision, .id = id, .cluster = cluster};
   std::vector<const KeyValue*> entries;
   for (const OpResult& result : answer.results) {
     const auto* got = std::get_if<GetResult>(&result);
     if (got == nullptr)
       return Error{Errc::corrupt, "the server's answer does not match the request"};
     for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
+    if (!got->more || got->kvs.empty()) continue;
+    if (got->kvs[0].key.starts_with(keys.holders)) snapshot.permit_count = got->count;
+    if (got->kvs[0].key.starts_with(keys.deadline_timers)) snapshot.timer_count = got->count;
   }
-  Snapshot snapshot{.revision = answer.revision, .id = id, .cluster = cluster};
   for (const KeyValue* kv : entries) {
     if (kv->key != keys.plan) continue;
     snapshot.plan = StoredPlan::decode(kv->value);

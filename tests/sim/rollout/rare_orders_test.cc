@@ -31,7 +31,8 @@ class RareRolloutOrders : public testing::Test {
   static constexpr std::int64_t kNowMs = 1000;
 
   Snapshot snapshot(const std::string& id = "") {
-    return *Snapshot::read(keys_, id, *store_.txn(Snapshot::request(keys_, id)));
+    machine::TimerWatch timers;
+    return *Snapshot::read(keys_, id, *store_.txn(Snapshot::request(keys_, id)), timers, {});
   }
   Txn made(const RolloutOrder& order) {
     return *order_txn(keys_, snapshot(order.host), order, kNowMs);
@@ -107,7 +108,8 @@ class RareRolloutOrders : public testing::Test {
   RolloutState::Outcome outcome() {
     const TxnResult all =
         *store_.txn({.success = {Get{.key = keys_.root, .range_end = prefix_end(keys_.root)}}});
-    return state_in(keys_, *Snapshot::read(keys_, "", all),
+    machine::TimerWatch timers;
+    return state_in(keys_, *Snapshot::read(keys_, "", all, timers, {}),
                     std::get<GetResult>(all.results.at(0)).kvs, {}, kNowMs)
         .outcome;
   }

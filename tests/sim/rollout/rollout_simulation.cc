@@ -431,7 +431,8 @@ class RolloutSimulation final : public Simulation {
   rollout::Snapshot look(const std::string& id, const rollout::Keys& keys) {
     const Txn request =
         rollout::order_request(keys, {.kind = id.empty() ? Order::start : Order::hold, .host = id});
-    return rollout::Snapshot::read(keys, id, server.store().txn(request).value(),
+    machine::TimerWatch timers;
+    return rollout::Snapshot::read(keys, id, server.store().txn(request).value(), timers, {},
                                    server.identity().cluster_id)
         .value();
   }

@@ -79,6 +79,37 @@ TEST_F(RolloutTest, EachClientOfAProgramIsAdvisedForItsOwnNamespace) {
   }
 }
 
+TEST_F(RolloutTest, AQuestionCostsTheSameInTenTimesTheFleet) {
+  for (const std::chrono::milliseconds deadline : {0h, 1h}) {
+    const auto bytes_of_questions = [&](std::int64_t fleet) {
+      const Rollout large(store, "r" + std::to_string(fleet + deadline.count()));
+      large
+          .order({.kind = Order::start,
+                  .plan = {.fleet = fleet, .limit = {fleet / 10}, .deadline = deadline}})
+          .value();
+      const auto asks = [&](const std::string& id) {
+        return large.try_acquire({.id = id}).value();
+      };
+      for (std::int64_t i = 0; i < fleet / 10; ++i) EXPECT_TRUE(asks(std::to_string(i)).permit);
+      const std::size_t before = store.bytes_fetched();
+      EXPECT_EQ(asks("next").refusal.reason, Reason::full);
+      EXPECT_TRUE(asks("0").permit.value().resumed);
+      EXPECT_TRUE(large.release("3").value());
+      EXPECT_TRUE(asks("next").permit);
+      EXPECT_EQ(asks("last").refusal.reason, Reason::full);
+      return store.bytes_fetched() - before;
+    };
+    EXPECT_LT(bytes_of_questions(2000), bytes_of_questions(200) * 11 / 10);
+  }
+}
+
+TEST_F(RolloutTest, AQuestionFindsAnOverduePermitThatIsNotTheOldest) {
+  start({.fleet = 100, .limit = {10}, .deadline = 1h});
+  for (const char* id : {"a", "b", "c"}) EXPECT_TRUE(ask(id).permit);
+  end_timer(rollout::Keys::of(keys.deadline_timers, "b"));
+  EXPECT_EQ(ask("d").refusal.reason, Reason::stopped);
+}
+
 TEST_F(RolloutTest, ALateReportNeverReplacesANewerOne) {
   start({.version = "1", .fleet = 1, .limit = {1}});
   test::ForgetfulStore network(store);
