@@ -143,7 +143,6 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
                                          &Candidate::load, &Candidate::load);
     if (!same) group.turn.reset();
     group.size = size;
-    group.ring.clear();
   };
   renew(pool.preferred, preferred_size);
   renew(pool.all, candidates.size());
@@ -151,7 +150,10 @@ void Balancer::prepare(Pool& pool, const std::shared_ptr<const ServiceView>& ser
   // for a new preferred group, under every policy, and none for the other group.
   if (preferred_size > 0) turn_of(pool.preferred);
   pool.index_by_id = std::move(index_by_id);
-  pool.candidates = std::move(candidates);
+  pool.candidates.swap(candidates);
+  for (Group* group : {&pool.preferred, &pool.all}) {
+    if (!group->ring.empty()) pool.update_ring(*group, candidates);
+  }
   pool.view = service;
   find_avoided(pool);
 }
@@ -240,15 +242,34 @@ std::int64_t Balancer::Pool::total_weight(const Group& group, Skipped skipped) c
   return total;
 }
 
-void Balancer::Pool::prepare_ring(Group& group) const {
+// The ring refers to the candidates `before`. Only new or reweighted instances get new points.
+void Balancer::Pool::update_ring(Group& group, std::span<const Candidate> before) const {
+  const std::size_t gone = group.size;
+  std::vector<std::size_t> new_index;
+  for (const Candidate& old : before) {
+    const auto found = index_by_id.find(old.known->instance.id);
+    const bool stays =
+        found != index_by_id.end() &&
+        candidates[found->second].known->instance.weight == old.known->instance.weight;
+    new_index.push_back(stays ? std::min(found->second, gone) : gone);
+  }
+  std::vector<char> has_points(gone + 1);
+  for (RingPoint& point : group.ring) {
+    point.candidate = new_index[point.candidate];
+    has_points[point.candidate] = 1;
+  }
+  std::erase_if(group.ring, [gone](const RingPoint& point) { return point.candidate == gone; });
+  const auto kept = std::ssize(group.ring);
   for (std::size_t i = 0; i < group.size; ++i) {
+    if (has_points[i] != 0) continue;
     const Instance& instance = candidates[i].known->instance;
     const std::int64_t points = std::max<std::int64_t>(1, kRingPoints * instance.weight / 100);
     for (std::int64_t point = 0; point < points; ++point) {
       group.ring.push_back({place_of(instance.id + "#" + std::to_string(point)), i});
     }
   }
-  std::ranges::sort(group.ring, {}, &RingPoint::place);
+  std::ranges::sort(group.ring.begin() + kept, group.ring.end(), {}, &RingPoint::place);
+  std::ranges::inplace_merge(group.ring, group.ring.begin() + kept, {}, &RingPoint::place);
 }
 
 std::size_t Balancer::draw_by_weight(const Pool& pool, const Group& group, Skipped skipped) {
@@ -305,7 +326,7 @@ std::size_t Balancer::choose(Pool& pool, std::string_view key, Skipped skipped) 
       return pool.less_loaded(first, draw_rival(pool, group, skipped, first));
     }
     case BalancePolicy::consistent_hash:
-      if (group.ring.empty()) pool.prepare_ring(group);
+      if (group.ring.empty()) pool.update_ring(group, {});
       return choose_on_ring(pool, group, key, skipped);
     case BalancePolicy::weighted:
       break;

@@ -149,7 +149,7 @@ class Balancer {
     std::vector<std::size_t> skipped_by_retry(std::span<const InstancePointer> tried) const;
     Group& group_for(Skipped skipped);
     std::int64_t total_weight(const Group& group, Skipped skipped) const;
-    void prepare_ring(Group& group) const;
+    void update_ring(Group& group, std::span<const Candidate> before) const;
     std::size_t less_loaded(std::size_t one, std::size_t other) const;
   };
 

@@ -35,6 +35,35 @@ std::map<std::string, int> shares(Balancer& balancer,
   return picked;
 }
 
+TEST(Balancer, ARingThatFollowsChangesEqualsANewOne) {
+  for (const std::string zone : {"", "z0"}) {
+    const BalancerOptions options{.policy = BalancePolicy::consistent_hash, .zone = zone};
+    Balancer lasting(options);
+    Random random(7);
+    std::map<std::string, Instance> by_id;
+    for (int change = 0; change < 200; ++change) {
+      const std::string id = std::to_string(random.below(12));
+      by_id[id] = {.id = id, .weight = 50 * static_cast<std::int64_t>(random.below(4))};
+      by_id[id].zone = "z" + std::to_string(random.below(2));
+      if (random.below(4) == 0) by_id.erase(id);
+      std::vector<Instance> instances;
+      for (const auto& [name, instance] : by_id) instances.push_back(instance);
+      const auto view = service(instances);
+      Balancer fresh(options);
+      for (int key = 0; key < 50; ++key) {
+        const std::vector<InstancePointer> tried{
+            view->available().begin(),
+            view->available().begin() + (key % 2 == 0 ? 0 : std::ssize(view->available()) / 2)};
+        const auto chosen = [&](Balancer& by) {
+          const Pick pick = by.pick(view, std::to_string(key), tried);
+          return pick ? pick->id : "";
+        };
+        ASSERT_EQ(chosen(lasting), chosen(fresh)) << change;
+      }
+    }
+  }
+}
+
 TEST(Balancer, RoundRobinTakesTurns) {
   Balancer balancer({.policy = BalancePolicy::round_robin});
   const auto picked = shares(balancer, service({{.id = "a"}, {.id = "b", .weight = 5}}));
