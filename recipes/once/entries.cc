@@ -97,29 +97,23 @@ std::optional<JobRun> decode(const KeyValue& kv) {
   }
   const auto number = parse_integer<std::uint64_t>(key.substr(slash + 1), 16);
   const std::optional<Fields> fields = Fields::decode(kv.value);
-  if (!number || !fields) return std::nullopt;
   std::optional<HolderInfo> info = HolderInfo::decode(kv.value);
-  const std::optional<std::int64_t> tick_ms = fields->number("tick_ms", -1);
-  const std::optional<std::int64_t> regular_ms = fields->number("regular_ms", -1);
-  const std::optional<std::int64_t> attempt = fields->number("attempt", 1);
-  const std::optional<std::int64_t> status = fields->number("status");
-  const std::optional<std::int64_t> duration_ms = fields->number("duration_ms");
-  const std::optional<std::int64_t> fence = fields->number("fence");
-  if (!info || !tick_ms || *tick_ms < 0 || !regular_ms || *regular_ms < 0 || !attempt || !status ||
-      !duration_ms || !fence) {
-    return std::nullopt;
+  if (!number || !fields || !info) return std::nullopt;
+  for (const char* name : {"attempt", "status", "duration_ms", "fence"}) {
+    if (!fields->number(name)) return std::nullopt;
   }
   JobRun run{.number = static_cast<std::int64_t>(*number),
-             .tick_ms = *tick_ms,
-             .regular_ms = *regular_ms,
-             .attempt = *attempt,
-             .status = static_cast<int>(*status),
-             .duration = std::chrono::milliseconds(*duration_ms),
+             .tick_ms = fields->number("tick_ms", -1).value_or(-1),
+             .regular_ms = fields->number("regular_ms", -1).value_or(-1),
+             .attempt = fields->number("attempt", 1).value_or(1),
+             .status = static_cast<int>(fields->number("status").value_or(0)),
+             .duration = std::chrono::milliseconds(fields->number("duration_ms").value_or(0)),
              .info = *std::move(info),
-             .lock = Guard(fields->text("lock"), {.revision = *fence}),
+             .lock = Guard(fields->text("lock"), {fields->number("fence").value_or(0)}),
              .every_ms = fields->bounded_number("every_ms"),
              .terminated = fields->text("terminated"),
              .command_digest = fields->text("command")};
+  if (run.tick_ms < 0 || run.regular_ms < 0) return std::nullopt;
   for (const JobRun::State state : {JobRun::State::succeeded, JobRun::State::failed}) {
     if (fields->text("state") == name_of(state)) run.state = state;
   }

@@ -1,10 +1,11 @@
 #include "conclave/registry/entries.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/numbers.h"
+#include "conclave/base/text/split.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -231,16 +232,11 @@ Txn replace_override(const KeyValue& kv, const std::string& value) {
 }
 
 Announcer announcer_of(const KeyValue& kv) {
-  const std::optional<Fields> fields = fields_of(kv.value);
-  const std::string text = fields ? fields->text("process") : std::string();
-  const std::size_t dash = text.find('-');
-  if (dash == std::string::npos) return {};
-  Announcer announcer;
-  const char* const end = text.data() + text.size();
-  const auto began = std::from_chars(text.data(), text.data() + dash, announcer.began);
-  const auto nonce = std::from_chars(text.data() + dash + 1, end, announcer.nonce, 16);
-  if (began.ptr != text.data() + dash || nonce.ptr != end) return {};
-  return announcer;
+  const std::string text = fields_of(kv.value).value_or(Fields()).text("process");
+  std::string_view rest = text;
+  const auto began = parse_integer<decltype(Announcer::began)>(take_until(rest, '-'));
+  const auto nonce = parse_integer<decltype(Announcer::nonce)>(rest, 16);
+  return began && nonce ? Announcer{.began = *began, .nonce = *nonce} : Announcer();
 }
 
 Origin origin_of(const KeyValue& kv) {

@@ -8,7 +8,6 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/terminal_text.h"
-#include "conclave/base/text/text.h"
 #include "conclave/session/key_part.h"
 
 namespace conclave {

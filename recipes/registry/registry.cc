@@ -109,10 +109,9 @@ Result<bool> Registry::decide(Store& store, const std::string& service, const st
   for (;;) {
     const Result<GetResult> before = session::read(store, {.key = key});
     if (!before) return before.error();
-    Txn txn;
     const KeyValue old = before->kvs.empty() ? KeyValue() : before->kvs.front();
-    txn.compares.push_back(before->kvs.empty() ? absent(key) : modified_at(key, old.mod_revision));
-    txn.success.emplace_back(Put{.key = key, .value = registry::with_decision(old, decided)});
+    Txn txn{.compares = {modified_at(key, old.mod_revision)},
+            .success = {Put{key, registry::with_decision(old, decided)}}};
     txn.success.emplace_back(Get{.key = registry::instance_key(service, id), .count_only = true});
     const Result<TxnResult> answer = session::commit(store, std::move(txn));
     if (!answer) return answer.error();
@@ -123,10 +122,7 @@ Result<bool> Registry::decide(Store& store, const std::string& service, const st
 Result<void> Registry::undecide(Store& store, const std::string& service, const std::string& id) {
   if (Result<void> good = check_name(service, id); !good) return good;
   const std::string key = registry::override_key(service, id);
-  Txn txn;
-  txn.compares.push_back(exists(key));
-  txn.success.emplace_back(Delete{.key = key});
-  const Result<TxnResult> answer = session::commit(store, std::move(txn));
+  const auto answer = session::commit(store, {.compares = {exists(key)}, .success = {Delete{key}}});
   if (!answer) return answer.error();
   if (answer->succeeded) return {};
   return Error{Errc::not_found, "nothing was decided about " + service + "/" + id};
