@@ -174,6 +174,7 @@ void SessionMachine::note_header(Instant now, const ResponseHeader& header) {
   if (!is_due && !(has_released_ && may_have_lost_writes)) return;
   doubted_revision_ = header.revision;
   has_new_release_ = false;
+  search_after_release_at_ = now;      // A search that fails is repeated without a pause.
   search_anyway_at_ = Instant::max();  // for good, if the store refuses the search
 }
 
