@@ -9,7 +9,6 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/client/convert.h"
-#include "conclave/client/request_encoding.h"
 
 namespace conclave::client {
 

@@ -9,7 +9,6 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
-#include "conclave/client/request_encoding.h"
 #include "conclave/store/expected_refusal.h"
 
 namespace conclave::client {

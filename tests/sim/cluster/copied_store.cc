@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "conclave/client/convert.h"
-#include "conclave/client/request_encoding.h"
 
 namespace conclave::sim {
 namespace {
