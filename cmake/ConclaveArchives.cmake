@@ -27,8 +27,9 @@ endfunction()
 find_library(CONCLAVE_RE2_ARCHIVE libre2.a)
 
 # A command that cron or a script starts again and again spends a third of its time in the dynamic loader, on the sixty
-# libraries of gRPC, Abseil and Protocol Buffers. So it takes these from their archives, where the system has them all.
-# OpenSSL stays shared, and gets the system's updates.
+# libraries of gRPC, Abseil and Protocol Buffers. So it takes these from their archives, where the system has them all,
+# and also the C++ runtime, whose symbols take the loader longest. OpenSSL and the other C libraries stay shared, and get
+# the system's updates.
 option(CONCLAVE_COMMAND_ARCHIVES "link gRPC and its libraries into the command conclave, which then starts faster" ON)
 
 # conclave_link_archives(PROGRAM target): PROGRAM links `target`, with archives in the place of those libraries.
@@ -51,6 +52,11 @@ function(conclave_link_archives program target)
   if(CONCLAVE_COMMAND_ARCHIVES AND is_complete AND NOT CONCLAVE_STANDALONE AND NOT CONCLAVE_SHARED AND NOT CONCLAVE_SANITIZE)
     # The shared libraries still follow, but nothing needs them any more.
     target_link_options(${program} PRIVATE LINKER:--as-needed)
+    include(CheckLinkerFlag)
+    check_linker_flag(CXX "-static-libstdc++;-static-libgcc" CONCLAVE_HAS_RUNTIME_ARCHIVES)
+    if(CONCLAVE_HAS_RUNTIME_ARCHIVES)
+      target_link_options(${program} PRIVATE -static-libstdc++ -static-libgcc)
+    endif()
     target_link_libraries(${program} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group)
   endif()
   target_link_libraries(${program} PRIVATE ${target})

@@ -13,6 +13,7 @@
 #include <pthread.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/signal_mask.h"
 
 namespace conclave::client {
 namespace {
@@ -79,6 +80,7 @@ void keep_openssl_at_exit() {
 
 void keep_grpc_until_exit() {
   keep_openssl_at_exit();
+  const ScopedSignalMask blocked;
   // Unlike grpc_init(), a channel also keeps gRPC's event engine. Without a call it never connects.
   // Without `volatile` the compiler drops the pointer, and leak checkers report the channel.
   [[maybe_unused]] static const auto* const volatile idle = new std::shared_ptr<grpc::Channel>(

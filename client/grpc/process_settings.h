@@ -23,7 +23,7 @@ void turn_off_deadlock_search();
 void keep_openssl_at_exit();
 
 // Starts gRPC's threads and leaves them running, since ending them with the last client takes
-// milliseconds. They inherit this thread's signal mask. No child that is forked later may connect.
+// milliseconds. They block all signals. No child that is forked later may connect.
 void keep_grpc_until_exit();
 
 // gRPC follows each answer with a ping, to measure the bandwidth and widen its window. That adds to

@@ -19,6 +19,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/pipe/caches.h"
 #include "conclave/pipe/calls.h"
 #include "conclave/pipe/holds.h"
@@ -321,6 +322,7 @@ Result<void> serve(ServeOptions options) {
     events.report(event);
     if (server) server->observe(event);
   };
+  client::keep_grpc_until_exit();
   Result<Client> client = Client::connect(options.client);
   if (!client) return client.error();
   output.send({{"event", "hello"},

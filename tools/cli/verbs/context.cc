@@ -30,6 +30,7 @@
 #include "conclave/cli/verbs/recipe_rights.h"
 #include "conclave/client/core/failure_text.h"
 #include "conclave/client/endpoint.h"
+#include "conclave/client/grpc/process_settings.h"
 #include "conclave/client/settings/variables.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/supervisor/unreachable_notice.h"
@@ -320,6 +321,7 @@ Result<Client> connect(const Arguments& arguments,
   if (!options) return options.error();
   if (other_namespace) options->key_namespace = *other_namespace;
   if (advice().unreachable_notice) advice().unreachable_notice->start_timer();
+  client::keep_grpc_until_exit();
   return Client::connect(std::move(*options));
 }
 
