@@ -36,6 +36,7 @@ _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
 _USAGE_STATUS = 123
 _SPARE_SUBPROCESSES = {"op": "guard_subprocesses", "off": True}
+_to_json = json.JSONEncoder(ensure_ascii=False).encode
 
 _fork_locks: dict[int, threading.RLock] = {}
 _children: set[Child] = set()
@@ -238,7 +239,7 @@ class Child:
     def send(self, ticket: Ticket, request: Message) -> None:
         """Never blocks. The ticket is answered in any case."""
         try:
-            line = json.dumps({"id": ticket.id, **request}, ensure_ascii=False).encode() + b"\n"
+            line = _to_json({"id": ticket.id, **request}).encode() + b"\n"
         except (TypeError, ValueError) as error:
             raise InvalidArgument(f"an argument of {request['op']} is wrong: {error}") from None
         if len(line) > _LINE_MAX_BYTES:
@@ -374,7 +375,7 @@ class Child:
                     poll.unregister(self._errors)
                 readers = [self._readers.popleft() for _ in range(len(self._readers))]
                 self._is_busy = True
-                self._exchange()
+                self._exchange(self._output in ready, is_awaited=bool(readers))
             except Exception as error:
                 self._end("child_ended", f"cannot talk to the child process conclave: {error!r}")
             self._is_busy = False
@@ -382,18 +383,21 @@ class Child:
                 reader._set()
             self._log.start_logging()
 
-    def _exchange(self) -> None:
+    def _exchange(self, has_output: bool, *, is_awaited: bool) -> None:
         self._take_requests()
         self._own(self._input)  # Once it is closed, the child releases everything.
         self._write()
         # The clock is read first, so that a pause of this thread expires nothing.
         now_ns = _now_ns()
-        received = self._read()
+        is_silent = now_ns - self._heard_ns > self._silence_max_ns
+        is_overdue = bool(self._holds) and now_ns >= self._valid_until_ns
+        is_thorough = is_awaited or is_silent or is_overdue
+        received = self._read(is_thorough) if has_output or is_thorough else 0
         if received is None:
             self._end(*self._cause_of_exit())
         elif received:
             self._heard_ns = _now_ns()
-        elif now_ns - self._heard_ns > self._silence_max_ns:
+        elif is_silent:
             self._process.kill()
             self._end("child_ended", "the child process conclave has stopped answering")
         if now_ns >= self._valid_until_ns:
@@ -404,7 +408,7 @@ class Child:
 
     def _take_requests(self) -> None:
         with suppress(IndexError):
-            while True:
+            while self._outbox:
                 ticket, line = self._outbox.popleft()
                 self._unanswered[ticket.id] = ticket
                 self._unsent += line
@@ -421,7 +425,7 @@ class Child:
             return bool(chunk)
         return True
 
-    def _read(self) -> int | None:
+    def _read(self, is_thorough: bool) -> int | None:
         """Handles all pending lines. Returns their number of bytes, or None at the end."""
         count = 0
         while not self._ended:
@@ -441,6 +445,10 @@ class Child:
                 *lines, self._received = self._received.split(b"\n")
                 for line in lines:
                     self._handle(line)
+            # A short read has emptied the pipe. Another would hand the GIL to a caller that has
+            # just got its answer, and catch_up() would then have to wait for this thread.
+            if count < 32768 and not is_thorough:
+                break
         return count
 
     def _may_write(self) -> bool:
@@ -456,7 +464,7 @@ class Child:
         if not self._has_greeted:
             self._greet(line)
             return
-        message = json.loads(line)
+        message = json.loads(line.decode())
         self._valid_until_ns = message.get("valid_until_ns", self._valid_until_ns)
         if message.get("changed"):
             for listener in write_listeners.copy():

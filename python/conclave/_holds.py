@@ -366,8 +366,9 @@ _entered: weakref.WeakValueDictionary[object, Block[Any]] = weakref.WeakValueDic
 
 def _caller() -> object:
     """The running task, or else the thread."""
-    with suppress(KeyError, AttributeError, RuntimeError):  # This thread runs no event loop.
-        return sys.modules["asyncio"].current_task() or threading.current_thread()
+    if "asyncio" in sys.modules:
+        with suppress(AttributeError, RuntimeError):  # This thread runs no event loop.
+            return sys.modules["asyncio"].current_task() or threading.current_thread()
     return threading.current_thread()
 
 
