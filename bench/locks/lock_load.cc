@@ -37,6 +37,7 @@ Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
   put:N          N contenders write the key NAME
   lock:N         N contenders take the lock NAME and release it at once
   write:N        the same, with one guarded write in each turn
+  leave:N        as lock, but nobody waits for the answer to a release
   semaphore:N:P  as lock, with a semaphore of P permits
   names:N        N threads share one client and session, and each turn locks a new name
   busy:N         the same, while the process also leads an election and is registered
@@ -52,8 +53,8 @@ Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
   age:N          one contender takes the lock N times; nothing is measured
 
 Clients are spread over the ENDPOINTS (a,b,c); a+b gives one client two members. A round prints
-`begin` after its warm-up, `end`, its figures, and `done`. In lock, write and semaphore, only
-turns that follow another's turn are counted.
+`begin` after its warm-up, `end`, its figures, and `done`. In lock, write, leave and semaphore,
+only turns that follow another's turn are counted.
 Latency is that of acquire and release together. Exit status 1: an error, or too many holders.
 )";
 
@@ -145,6 +146,7 @@ enum class Kind : char {
   put,
   lock,
   write,
+  leave,
   semaphore,
   names,
   busy,
@@ -177,6 +179,7 @@ Plan plan_of(const std::string& text) {
   const auto at = [&](std::size_t i) { return static_cast<int>(number_of(parts[i], 1)); };
   if (is("lock", 1)) return {.contenders = at(1)};
   if (is("write", 1)) return {.kind = Kind::write, .contenders = at(1)};
+  if (is("leave", 1)) return {.kind = Kind::leave, .contenders = at(1)};
   if (is("put", 1)) return {.kind = Kind::put, .contenders = at(1)};
   if (is("age", 1)) return {.kind = Kind::age, .turns_max = at(1)};
   if (is("semaphore", 2)) return {.kind = Kind::semaphore, .contenders = at(1), .permits = at(2)};
@@ -338,6 +341,7 @@ class Round {
       has_counted_ = true;
       latencies_us.push_back(1e6 * Seconds(Clock::now() - began).count());
     }
+    while (open_releases_ > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 
   // Returns whether the try counts.
@@ -368,7 +372,15 @@ class Round {
     if (plan_.kind == Kind::write)
       write_last(
           handle.txn().then(conclave::Put{.key = settings_.name + "-data", .value = "value"}));
-    checked(handle.release());
+    if (plan_.kind == Kind::leave) {
+      ++open_releases_;
+      handle.async_release([this](conclave::Result<void> released) {
+        checked(std::move(released));
+        --open_releases_;
+      });
+    } else {
+      checked(handle.release());
+    }
     return counts;
   }
 
@@ -392,6 +404,7 @@ class Round {
   std::atomic<int> holders_ = 0;
   std::atomic<int> last_holder_ = -1;
   std::atomic<int> attempts_ = 0;
+  std::atomic<int> open_releases_ = 0;
   std::atomic<int> turns_ = 0;
   std::atomic<int> guarded_count_ = 0;  // read and written in two steps, so only the lock guards it
 };

@@ -157,7 +157,7 @@ void add_peers(Row& row, const LockRow& plan, const RoundFigures& ours,
   if (go != nullptr && curator != nullptr) add(kTimesBetterPeer);
   if (curator != nullptr && !plan.has_go) add(kTimesCurator);
   if (go == nullptr) return;
-  if (plan.on_etcd) return add(kTimesGo);
+  if (plan.on_etcd || plan.round.starts_with("leave")) return add(kTimesGo);
   row.metrics.push_back({kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
 }
 
@@ -210,6 +210,10 @@ std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen) {
        lock_rows(Parameters(), {"lock-1", "lock-2", "lock-16", "names", "permits"})) {
     rows.push_back(row);
   }
+  rows.push_back({.name = "leave",
+                  .title = "lock: acquire, and release in the background",
+                  .round = "leave:1",
+                  .has_go = true});
   for (const LockRow& row : std::vector(rows)) {
     // So many contenders are in all zones anyway.
     if (row.name != "lock-16") rows.push_back(beside_follower(row));
@@ -268,7 +272,8 @@ double limit_in_zones(const std::string& round, const ZoneDelays& delays) {
   const double via_follower_us = commit_us + delays.round_trip_us;
   const double write_us = round.ends_with(kBesideFollower) ? via_follower_us : commit_us;
   const int threads = std::stoi(round.substr(round.find(':') + 1));
-  if (round.starts_with("put")) return 1e6 * threads / write_us;
+  // A release that nobody waits for travels beside the next acquisition.
+  if (round.starts_with("put") || round.starts_with("leave")) return 1e6 * threads / write_us;
   // The guarded write shares the commit of the release.
   const bool is_one_lock = round.starts_with("lock") || round.starts_with("write");
   if (!is_one_lock || threads == 1) return 1e6 * threads / (kWritesPerTurn * write_us);

@@ -53,6 +53,7 @@ type round struct {
 	contenders int
 	puts       bool                 // each turn is a put
 	writes     bool                 // each holder makes one guarded write
+	leaves     bool                 // nobody waits for the answer to an Unlock
 	turnsMax   int64                // 0: the time ends the round
 	shared     *concurrency.Session // if there is one, each turn locks a new name with it
 
@@ -81,6 +82,14 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 		defer disconnect(session)
 	}
 	mutex := concurrency.NewMutex(session, r.name)
+	// A session has one key for each lock, which a late Unlock would delete. So two sessions alternate.
+	unlocked := make(chan *concurrency.Mutex, 2)
+	if r.leaves {
+		second := checked(concurrency.NewSession(session.Client(), concurrency.WithTTL(10)))
+		defer second.Close()
+		unlocked <- concurrency.NewMutex(second, r.name)
+		defer func() { <-unlocked }()
+	}
 	connected.Done()
 	connected.Wait()
 	for r.phase.Load() != over && (r.turnsMax == 0 || r.turns.Load() < r.turnsMax) {
@@ -112,7 +121,15 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 				check(fmt.Errorf("a holder's write was refused"))
 			}
 		}
-		check(mutex.Unlock(context.Background()))
+		if r.leaves {
+			go func(held *concurrency.Mutex) {
+				check(held.Unlock(context.Background()))
+				unlocked <- held
+			}(mutex)
+			mutex = <-unlocked
+		} else {
+			check(mutex.Unlock(context.Background()))
+		}
 		if counts {
 			r.hasCounted.Store(true)
 			latencies = append(latencies, time.Since(began))
@@ -174,10 +191,10 @@ func main() {
 		given.endpoints = strings.Split(endpoints, ",")
 		kind, number, _ := strings.Cut(text, ":")
 		count, err := strconv.Atoi(number)
-		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "write", "names", "age"}, kind) {
-			check(fmt.Errorf("'%s' is none of put:N, lock:N, write:N, names:N and age:N", text))
+		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "write", "leave", "names", "age"}, kind) {
+			check(fmt.Errorf("'%s' is none of put:N, lock:N, write:N, leave:N, names:N and age:N", text))
 		}
-		r := round{settings: given, contenders: count, puts: kind == "put", writes: kind == "write"}
+		r := round{settings: given, contenders: count, puts: kind == "put", writes: kind == "write", leaves: kind == "leave"}
 		if kind == "age" {
 			r.contenders, r.turnsMax = 1, int64(count)
 		}

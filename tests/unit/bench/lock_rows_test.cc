@@ -132,6 +132,7 @@ TEST(LockRows, TheLimitInZonesFollowsFromTheDelays) {
   EXPECT_DOUBLE_EQ(ms_per_turn("put:1@follower"), 5);
   EXPECT_DOUBLE_EQ(ms_per_turn("lock:1"), 6);
   EXPECT_DOUBLE_EQ(ms_per_turn("lock:1@follower"), 10);
+  EXPECT_DOUBLE_EQ(ms_per_turn("leave:1@follower"), 5);
   EXPECT_DOUBLE_EQ(ms_per_turn("lock:2"), 5);
   EXPECT_DOUBLE_EQ(ms_per_turn("write:2"), 5);
   EXPECT_DOUBLE_EQ(ms_per_turn("lock:16"), 3 + 2 * 10 / 16.0);
