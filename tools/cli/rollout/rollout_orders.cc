@@ -124,17 +124,16 @@ Result<void> check_minimums(Store& store, const RolloutPlan& before, const Rollo
 }
 
 // Refuses a safeguard that cannot work as it was typed.
-Result<void> check_safeguards(Store& store, const RolloutState& before, const OrderFlags& flags) {
-  const Result<RolloutPlan> plan = flags.settings.plan_after(flags.order.kind, {before.plan});
-  if (!plan) return plan.error();
+Result<void> check_safeguards(Store& store, const RolloutState& before, const RolloutPlan& plan,
+                              const OrderFlags& flags) {
   const RolloutPlan named = flags.settings.named();
-  if (plan->zone_limit && !flags.remarks.doubt.empty()) return usage_error(flags.remarks.doubt);
-  if (plan->version == before.plan.version && plan->recheck && !before.plan.recheck &&
+  if (plan.zone_limit && !flags.remarks.doubt.empty()) return usage_error(flags.remarks.doubt);
+  if (plan.version == before.plan.version && plan.recheck && !before.plan.recheck &&
       before.done > 0) {
     return usage_error(
         "--recheck cannot cover the hosts that are done already; give it with the next version");
   }
-  const Result<void> good = check_canaries_can_run(before, *plan, !named.canaries.empty());
+  const Result<void> good = check_canaries_can_run(before, plan, !named.canaries.empty());
   return good ? check_minimums(store, before.plan, named) : good;
 }
 
@@ -183,15 +182,17 @@ Result<void> give_order(Store& store, const Rollout& rollout, const OrderFlags& 
     const std::string why = is_known ? "" : why_unlisted(before->plan, order.host);
     return why.empty() ? rollout.order(order) : usage_error(why);
   }
-  Result<void> done = check_safeguards(store, *before, flags);
+  const Result<RolloutPlan> after = flags.settings.plan_after(order.kind, {before->plan});
+  if (!after) return after.error();
+  Result<void> done = check_safeguards(store, *before, *after, flags);
   if (done) done = flags.settings.commit(rollout, order.kind);
   if (!done) return done;
   std::ranges::for_each(flags.remarks.warnings, warn_operator);
   if (!flags.remarks.doubt.empty()) warn_operator(flags.remarks.doubt);
   const RolloutPlan named = flags.settings.named();
   if (named.windows.empty() && named.blackouts.empty()) return {};
-  const RolloutPlan after = flags.settings.plan_after(order.kind, {before->plan}).value();
-  std::ranges::for_each(rollout::Windows::warnings(after.windows, after.blackouts), warn_operator);
+  std::ranges::for_each(rollout::Windows::warnings(after->windows, after->blackouts),
+                        warn_operator);
   return {};
 }
 
