@@ -164,13 +164,6 @@ std::optional<TimeToLive> Lessor::time_to_live(std::int64_t id, bool with_keys,
   return answer;
 }
 
-std::vector<std::int64_t> Lessor::ids_by_expiry() const {
-  std::vector<std::int64_t> ids;
-  ids.reserve(by_expiry_.size());
-  for (const auto& [expiry_ms, id] : by_expiry_) ids.push_back(id);
-  return ids;
-}
-
 std::vector<std::int64_t> Lessor::due(std::int64_t now_ms, std::size_t max) const {
   std::vector<std::int64_t> ids;
   for (const auto& [expiry_ms, id] : by_expiry_) {

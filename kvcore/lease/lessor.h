@@ -124,7 +124,6 @@ class Lessor {
   // Empty if there is no such lease.
   std::optional<TimeToLive> time_to_live(std::int64_t id, bool with_keys,
                                          std::int64_t now_ms) const;
-  std::vector<std::int64_t> ids_by_expiry() const;
   // Calls visit(const Expiry&) for the leases from `first` on, in the order of their expiry, until
   // visit() returns false. A renewal moves a lease towards the end of that order, never back.
   template <class Visit>

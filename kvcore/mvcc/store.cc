@@ -17,29 +17,6 @@ Error corrupt_record(std::string_view key) {
   return {Errc::corrupt, "the store holds a record that cannot be read, under key " + digits};
 }
 
-template <class Walk>
-api::Reply<bool> walk_to_end(Walk walk) {
-  WalkBudget budget = WalkBudget::unlimited();
-  return walk.step(budget);
-}
-
-template <class Response>
-Applied<Response> published(Changes& changes) {
-  return {{}, changes.publish(), changes.take_lease_changes()};
-}
-
-template <class Response>
-api::Reply<Applied<Response>> in_one_go(WriteWalk walk, const LeaseChecker& leases) {
-  WalkBudget budget = WalkBudget::unlimited();
-  if (const api::Reply<bool> done = walk.step(leases, budget); !done) return done.error();
-  Applied<Response> applied = published<Response>(walk.changes());
-  std::optional<ResponseWalk> rest = walk.respond(applied.response);
-  const api::Reply<bool> read = rest ? rest->step(budget) : true;
-  if (!read && read.error() == api::Refusal::corrupt) return read.error();
-  applied.response_too_large = !read;
-  return applied;
-}
-
 // Keys in Table::meta. Both revisions are 8 bytes, little-endian.
 // "first_revision" gives the store's revision as long as no record has a higher one.
 constexpr std::string_view kFirstRevisionKey = "first_revision";
@@ -243,24 +220,9 @@ api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t m
 api::Reply<etcdserverpb::RangeResponse> Store::range(
     const etcdserverpb::RangeRequest& request) const {
   etcdserverpb::RangeResponse response;
-  const auto done =
-      walk_to_end(RangeWalk(*this, request, response, current_, compacted_, response_bytes_max_));
-  if (!done) return done.error();
-  return response;
-}
-
-api::Reply<etcdserverpb::TxnResponse> Store::read_txn(
-    const etcdserverpb::TxnRequest& request) const {
-  etcdserverpb::TxnResponse response;
-  const auto done = walk_to_end(ReadWalk(*this, request, response));
-  if (!done) return done.error();
-  return response;
-}
-
-api::Reply<etcdserverpb::HashKVResponse> Store::hash_kv(std::int64_t revision) const {
-  etcdserverpb::HashKVResponse response;
-  const auto done = walk_to_end(HashWalk(*this, revision, response));
-  if (!done) return done.error();
+  RangeWalk walk(*this, request, response, current_, compacted_, response_bytes_max_);
+  WalkBudget budget = WalkBudget::unlimited();
+  if (const api::Reply<bool> done = walk.step(budget); !done) return done.error();
   return response;
 }
 
@@ -296,23 +258,13 @@ api::Reply<Applied<std::monostate>> Store::put(const etcdserverpb::PutRequest& r
   Changes changes(*this);
   WalkBudget budget = WalkBudget::unlimited();
   const std::optional<Revision> replaced = changes.put(request, budget);
-  auto applied = published<std::monostate>(changes);
+  Applied<std::monostate> applied{{}, changes.publish(), changes.take_lease_changes()};
   if (response != nullptr) {
     response->mutable_header()->set_revision(current_);
     if (replaced && request.prev_kv()) read_record(*replaced, *response->mutable_prev_kv());
   }
   if (failure_) return api::Refusal::corrupt;
   return applied;
-}
-
-api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> Store::delete_range(
-    const etcdserverpb::DeleteRangeRequest& request) {
-  return in_one_go<etcdserverpb::DeleteRangeResponse>(WriteWalk(*this, request), {});
-}
-
-api::Reply<Applied<etcdserverpb::TxnResponse>> Store::txn(const etcdserverpb::TxnRequest& request,
-                                                          const LeaseChecker& leases) {
-  return in_one_go<etcdserverpb::TxnResponse>(WriteWalk(*this, request), leases);
 }
 
 // Compaction: compact() moves the oldest readable revision at once. The steps that follow take the

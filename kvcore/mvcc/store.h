@@ -46,7 +46,6 @@ struct Applied {
   Response response;    // its header has only the revision
   SharedEvents events;  // null if nothing changed, and then there is no new revision either
   std::vector<LeaseChange> lease_changes;
-  bool response_too_large = false;  // all changes were made, but the response is incomplete
 };
 
 // The multi-version key-value state of a node: every revision since the last compaction.
@@ -109,15 +108,13 @@ class Store {
   }
   std::uint64_t value_bytes(const KeyRange& range) const;
 
-  // Reads. Refusals: compacted, future_revision. range(), read_txn() and hash_kv() read everything
-  // in one call, however much it is; the walks of walk.h do the same in steps.
+  // Reads. Refusals: compacted, future_revision. range() reads everything in one call, however
+  // much it is; the walks of walk.h read in steps.
 
   api::Reply<etcdserverpb::RangeResponse> range(const etcdserverpb::RangeRequest& request) const;
   // Sets the size above which responses are refused as too large. The default is about the 2 GiB
   // that Protocol Buffers can encode.
   void set_response_bytes_max(std::uint64_t bytes) { response_bytes_max_ = bytes; }
-  // Answers a transaction that api::is_read_only(); it needs no log entry.
-  api::Reply<etcdserverpb::TxnResponse> read_txn(const etcdserverpb::TxnRequest& request) const;
   // The value that `key` had just before main revision `revision`, for an event's prev_kv. Empty if
   // the key had none, or if that revision is compacted.
   std::optional<mvccpb::KeyValue> value_before(std::string_view key, std::int64_t revision) const;
@@ -133,13 +130,8 @@ class Store {
   api::Reply<EventPage> events_from(std::int64_t from, std::size_t max_revisions,
                                     std::uint64_t max_bytes) const;
   void set_held_events_max(HeldEventsMax max) { held_events_max_ = max; }
-  // etcd's hash over the records up to `revision` (0: current); equal histories have equal hashes.
-  // The hash at a compacted revision that is still remembered is the one from before that
-  // compaction, and so is the compact revision in its response.
-  api::Reply<etcdserverpb::HashKVResponse> hash_kv(std::int64_t revision) const;
 
-  // Changes. delete_range() and txn() do everything in one call, however much it is; write_walk.h
-  // does the same in steps.
+  // Changes. Deletions and transactions are carried out in steps, by write_walk.h.
   //
   // Refusals: lease_not_found; key_not_found (ignore_value or ignore_lease on an absent key).
   api::Reply<Applied<etcdserverpb::PutResponse>> put(const etcdserverpb::PutRequest& request,
@@ -148,17 +140,6 @@ class Store {
   api::Reply<Applied<std::monostate>> put(const etcdserverpb::PutRequest& request,
                                           const LeaseChecker& leases,
                                           etcdserverpb::PutResponse* response);
-  // Deletes the keys of the range that exist. If there are none, that is no error and makes no
-  // revision.
-  api::Reply<Applied<etcdserverpb::DeleteRangeResponse>> delete_range(
-      const etcdserverpb::DeleteRangeRequest& request);
-  // All compares, also nested ones, see the state before the transaction. Then the operations of
-  // the chosen branches are checked, and only if none is refused are they carried out, each of
-  // which sees the changes of those before it. Refusals: those of put(), and of range() for a range
-  // with a revision; too_many_operations if the compares cover more keys than any transaction
-  // may look at.
-  api::Reply<Applied<etcdserverpb::TxnResponse>> txn(const etcdserverpb::TxnRequest& request,
-                                                     const LeaseChecker& leases);
   // Makes `revision` the oldest that can be read, at once. compaction_step() removes the records
   // later. Refusals: compacted (also for the compact revision itself), future_revision.
   api::Reply<etcdserverpb::CompactionResponse> compact(

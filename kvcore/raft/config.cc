@@ -71,15 +71,6 @@ void check_consistent(const ConfigState& config) {
                  "a simple configuration has remains of a joint one");
 }
 
-std::string list(const std::set<NodeId>& nodes) {
-  std::string out = "(";
-  for (const NodeId node : nodes) {
-    if (out.size() > 1) out += ' ';
-    out += std::to_string(node);
-  }
-  return out + ')';
-}
-
 }  // namespace
 
 std::string encode(const ConfigChange& change) {
@@ -157,15 +148,6 @@ Result<ConfigState> apply_change(const ConfigState& config, const ConfigChange& 
     return enter_joint(config, change.steps, change.transition != ConfigTransition::joint_explicit);
   }
   return apply_simple(config, change.steps);
-}
-
-std::string describe(const ConfigState& config) {
-  std::string out = "voters=" + list(config.voters);
-  if (config.joint()) out += "&&" + list(config.voters_outgoing);
-  if (!config.learners.empty()) out += " learners=" + list(config.learners);
-  if (!config.learners_next.empty()) out += " learners_next=" + list(config.learners_next);
-  if (config.auto_leave) out += " autoleave";
-  return out;
 }
 
 }  // namespace conclave::raft

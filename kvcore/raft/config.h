@@ -84,7 +84,4 @@ Result<ConfigState> leave_joint(const ConfigState& config);
 // Applies the one of the three above that the change asks for.
 Result<ConfigState> apply_change(const ConfigState& config, const ConfigChange& change);
 
-// "(1 2 3)&&(1) learners=(4) autoleave", for logs and tests.
-std::string describe(const ConfigState& config);
-
 }  // namespace conclave::raft

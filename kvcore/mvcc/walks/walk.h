@@ -268,7 +268,8 @@ class ResponseWalk {
 
 // Takes etcd's hash over the records up to a revision (0: current), in steps; equal histories have
 // equal hashes. As in etcd, a negative revision is before every record, so there is nothing to
-// hash. Store and response must outlive it.
+// hash. The hash at a compacted revision that is still remembered is the one from before that
+// compaction, and so is the compact revision in its response. Store and response must outlive it.
 class HashWalk {
  public:
   HashWalk(const Store& store, std::int64_t revision, etcdserverpb::HashKVResponse& response);

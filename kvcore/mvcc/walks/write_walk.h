@@ -60,13 +60,18 @@ class Changes {
 // Carries out a delete or a transaction in steps: the compares, the checks, and then the changes.
 // It reads nothing that only the response needs; a ResponseWalk does that afterwards. Between the
 // steps the store may be read, but nothing else may change it. Request and store must outlive it.
+//
+// All compares, also nested ones, see the state before the transaction. Only if no operation of the
+// chosen branches is refused are they carried out, and each sees the changes of those before it.
+// A delete that finds no keys is no error and makes no revision.
 class WriteWalk {
  public:
   WriteWalk(Store& store, const etcdserverpb::DeleteRangeRequest& request);
   WriteWalk(Store& store, const etcdserverpb::TxnRequest& request);
 
   // Returns true once all changes are made; changes().publish() then shows them. Refusals: those of
-  // Store::txn(); after one the walk is over.
+  // Store::put(), and of Store::range() for a range with a revision; too_many_operations if the
+  // compares cover more keys than any transaction may look at. After one the walk is over.
   api::Reply<bool> step(const LeaseChecker& leases, WalkBudget& budget);
   Changes& changes() { return changes_; }
 

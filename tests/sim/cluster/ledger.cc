@@ -6,6 +6,8 @@
 
 #include "conclave/base/crc32c.h"
 
+#include "tests/support/raft_config_text.h"
+
 namespace conclave::sim {
 namespace {
 

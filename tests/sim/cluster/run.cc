@@ -19,6 +19,8 @@
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/operator.h"
 #include "tests/sim/cluster/space_keeper.h"
+#include "tests/support/raft_config_text.h"
+#include "tests/support/whole_walks.h"
 
 namespace conclave::sim {
 
@@ -242,8 +244,8 @@ class Run {
       return trace_.violation("node ", node.id(), " has applied ", state.applied_index(), " of ",
                               witness.applied_index(), " entries");
     }
-    const auto hash = state.store().hash_kv(0);
-    const auto expected = witness.store().hash_kv(0);
+    const auto hash = mvcc::whole::hash_kv(state.store(), 0);
+    const auto expected = mvcc::whole::hash_kv(witness.store(), 0);
     if (digest_of(state) != digest_of(witness) || !hash || hash->hash() != expected->hash()) {
       trace_.violation("node ", node.id(), " differs from the witness at the end");
     }

@@ -10,6 +10,10 @@ namespace conclave::lease {
 namespace {
 
 using Ids = std::vector<std::int64_t>;
+
+Ids ids_by_expiry(const Lessor& lessor) {
+  return lessor.due(INT64_MAX, lessor.size());
+}
 using Keys = std::vector<std::string>;
 
 Ids ids_of(const std::vector<Revoked>& revoked) {
@@ -143,12 +147,12 @@ TEST(Lessor, OrdersByExpiry) {
   ASSERT_TRUE(lessor.grant(1, 30, 0));
   ASSERT_TRUE(lessor.grant(2, 10, 0));
   ASSERT_TRUE(lessor.grant(3, 20, 0));
-  EXPECT_EQ(lessor.ids_by_expiry(), (Ids{2, 3, 1}));
+  EXPECT_EQ(ids_by_expiry(lessor), (Ids{2, 3, 1}));
   EXPECT_EQ(lessor.due(20000, 10), (Ids{2, 3}));
   EXPECT_EQ(lessor.due(20000, 1), Ids{2});
   EXPECT_TRUE(lessor.due(9999, 10).empty());
   lessor.renew(Ids{2}, 25000);
-  EXPECT_EQ(lessor.ids_by_expiry(), (Ids{3, 1, 2}));
+  EXPECT_EQ(ids_by_expiry(lessor), (Ids{3, 1, 2}));
 }
 
 TEST(Lessor, WritesEachChangedLeaseOnce) {
@@ -181,7 +185,7 @@ TEST(Lessor, RecordsSortIntoTheOrderOfTheirKeys) {
     EXPECT_TRUE(i == 0 || records[i - 1].key < records[i].key) << i;
     ASSERT_TRUE(restored.restore(records[i].key, records[i].value.value()));
   }
-  EXPECT_EQ(restored.ids_by_expiry(), lessor.ids_by_expiry());
+  EXPECT_EQ(ids_by_expiry(restored), ids_by_expiry(lessor));
 }
 
 TEST(Lessor, RecordsFollowTheLeasesWhenOthersEnd) {
@@ -247,7 +251,7 @@ TEST(Lessor, ARestartChangesNothing) {
           for (const auto& [key, value] : table) ASSERT_TRUE(restarted->restore(key, value));
         }
       }
-      ASSERT_EQ(steady.ids_by_expiry(), restarted->ids_by_expiry()) << "seed " << seed;
+      ASSERT_EQ(ids_by_expiry(steady), ids_by_expiry(*restarted)) << "seed " << seed;
       ASSERT_EQ(steady.next_expiry_ms(), restarted->next_expiry_ms()) << "seed " << seed;
     }
   }

@@ -1,12 +1,13 @@
 #include "conclave/base/random.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
 namespace {
 
 std::uint32_t hash(StoreUnderTest& store, std::int64_t revision = 0) {
-  auto reply = store->hash_kv(revision);
+  auto reply = whole::hash_kv(*store, revision);
   EXPECT_TRUE(reply);
   return reply ? reply->hash() : 0;
 }
@@ -25,7 +26,8 @@ TEST(Hash, EqualsEtcds) {
   EXPECT_EQ(hash(store), 4147084260U);
   store.put("a", "3");
   store.put("c", "1");
-  ASSERT_TRUE(store->txn(txn_request({}, {op(put_request("d", "4")), op(put_request("e", "5"))}),
+  ASSERT_TRUE(whole::txn(*store,
+                         txn_request({}, {op(put_request("d", "4")), op(put_request("e", "5"))}),
                          StoreUnderTest::any_lease()));
   store.del("c");
   store.put("f", "l", 77);
@@ -39,8 +41,8 @@ TEST(Hash, EqualsEtcds) {
     EXPECT_EQ(hash(store), 2430325324U);
     EXPECT_EQ(hash(store, 6), 1289816128U);
     EXPECT_EQ(hash(store, 8), 80463698U);
-    EXPECT_EQ(store->hash_kv(4).error(), api::Refusal::compacted);
-    EXPECT_EQ(store->hash_kv(11).error(), api::Refusal::future_revision);
+    EXPECT_EQ(whole::hash_kv(*store, 4).error(), api::Refusal::compacted);
+    EXPECT_EQ(whole::hash_kv(*store, 11).error(), api::Refusal::future_revision);
   }
   ASSERT_TRUE(store->compact(compaction_request(8)));
   EXPECT_EQ(hash(store), 2906664518U);
@@ -60,9 +62,9 @@ TEST(Hash, ACompactionAtZeroHoldsUpNothing) {
   ASSERT_TRUE(store->compact(compaction_request(40)));
   for (int step = 0; step < 1000 && store->compaction_pending(); ++step) store->compaction_step(3);
   EXPECT_FALSE(store->compaction_pending());
-  const std::uint32_t before = store->hash_kv(0)->hash();
+  const std::uint32_t before = whole::hash_kv(*store, 0)->hash();
   store.put("b", "1");
-  EXPECT_NE(store->hash_kv(0)->hash(), before);
+  EXPECT_NE(whole::hash_kv(*store, 0)->hash(), before);
 }
 
 TEST(Hash, StaysTheSameAfterACompaction) {
@@ -81,12 +83,12 @@ TEST(Hash, StaysTheSameAfterACompaction) {
     store.commit();
     const std::int64_t revision =
         store->current_revision() - static_cast<std::int64_t>(random.below(5));
-    const auto expected = store->hash_kv(revision);
+    const auto expected = whole::hash_kv(*store, revision);
     ASSERT_TRUE(expected);
     EXPECT_EQ(expected->compact_revision(), before_last);
     ASSERT_TRUE(store->compact(compaction_request(revision)));
     const auto check = [&, before = before_last](const char* when) {
-      const auto found = store->hash_kv(revision);
+      const auto found = whole::hash_kv(*store, revision);
       ASSERT_TRUE(found) << when;
       EXPECT_EQ(found->hash(), expected->hash()) << when << ", at " << revision;
       EXPECT_EQ(found->compact_revision(), before) << when;
@@ -115,7 +117,7 @@ TEST(Hash, NamesTheRevisionsThatItCovers) {
   store.put("a", "1");
   store.put("a", "2");
   ASSERT_TRUE(store->compact(compaction_request(2)));
-  auto reply = store->hash_kv(0);
+  auto reply = whole::hash_kv(*store, 0);
   ASSERT_TRUE(reply);
   EXPECT_EQ(reply->header().revision(), 3);
   EXPECT_EQ(reply->hash_revision(), 3);

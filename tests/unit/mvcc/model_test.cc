@@ -3,6 +3,7 @@
 
 #include "conclave/base/random.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -143,7 +144,7 @@ class ModelRun {
       }
     }
     model_.end();
-    ASSERT_TRUE(store_->txn(request, StoreUnderTest::any_lease()));
+    ASSERT_TRUE(whole::txn(*store_, request, StoreUnderTest::any_lease()));
   }
 
   void move_batches() {
@@ -190,10 +191,10 @@ class ModelRun {
 
   void restart() {
     commit_all();
-    const std::uint32_t hash = store_->hash_kv(0)->hash();
+    const std::uint32_t hash = whole::hash_kv(*store_, 0)->hash();
     store_.restart();
     ASSERT_EQ(store_->compact_revision(), compacted_);
-    ASSERT_EQ(store_->hash_kv(0)->hash(), hash);
+    ASSERT_EQ(whole::hash_kv(*store_, 0)->hash(), hash);
   }
 
   void check_some_revision() {

@@ -1,5 +1,6 @@
 #include "conclave/mvcc/walks/write_walk.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -39,7 +40,7 @@ TEST(Store, CountsRevisions) {
 TEST(Store, DeletingNothingIsNoRevision) {
   StoreUnderTest store;
   store.put("a", "1");
-  auto applied = store->delete_range(delete_request("b", "z"));
+  auto applied = whole::delete_range(*store, delete_request("b", "z"));
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->response.deleted(), 0);
   EXPECT_EQ(applied->response.header().revision(), 2);
@@ -53,7 +54,7 @@ TEST(Store, DeletesARangeInOneRevision) {
   for (const char* key : {"a", "b", "c"}) store.put(key, key);
   auto request = delete_request("a", "c");
   request.set_prev_kv(true);
-  auto applied = store->delete_range(request);
+  auto applied = whole::delete_range(*store, request);
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->response.deleted(), 2);
   ASSERT_EQ(applied->response.prev_kvs_size(), 2);
@@ -121,7 +122,8 @@ TEST(Store, ReportsWhichKeysALeaseHas) {
   EXPECT_EQ(store->put(put_request("a", "2", 6), leases)->lease_changes, (Changes{{"a", 5, 6}}));
   EXPECT_EQ(store->put(put_request("a", "2"), leases)->lease_changes, (Changes{{"a", 6, 0}}));
   store.put("a", "1", 7);
-  EXPECT_EQ(store->delete_range(delete_request("a"))->lease_changes, (Changes{{"a", 7, 0}}));
+  EXPECT_EQ(whole::delete_range(*store, delete_request("a"))->lease_changes,
+            (Changes{{"a", 7, 0}}));
   store.put("b", "1", 8);
   store.put("c", "1", 8);
   store.put("d", "1");
@@ -325,7 +327,8 @@ TEST(Store, AFailedReadInATransactionIsFinal) {
   store.commit();
   store.storage.failing = true;
   const auto request = txn_request({}, {op(put_request("b", "1")), op(range_request("a"))});
-  EXPECT_EQ(store->txn(request, StoreUnderTest::any_lease()).error(), api::Refusal::corrupt);
+  EXPECT_EQ(whole::txn(*store, request, StoreUnderTest::any_lease()).error(),
+            api::Refusal::corrupt);
   EXPECT_EQ(store->take_batch(), nullptr);
 }
 

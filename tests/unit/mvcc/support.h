@@ -12,6 +12,8 @@
 #include "conclave/mvcc/store.h"
 #include "conclave/mvcc/validate.h"
 
+#include "tests/support/whole_walks.h"
+
 namespace conclave::mvcc::testing {
 
 inline const std::string kNoEnd(1, '\0');
@@ -138,7 +140,7 @@ class StoreUnderTest {
     return applied ? note(*applied).response.header().revision() : 0;
   }
   std::int64_t del(std::string key, std::string end = "") {
-    auto applied = store_->delete_range(delete_request(std::move(key), std::move(end)));
+    auto applied = whole::delete_range(*store_, delete_request(std::move(key), std::move(end)));
     EXPECT_TRUE(applied);
     return applied ? note(*applied).response.header().revision() : 0;
   }

@@ -1,3 +1,4 @@
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -45,14 +46,14 @@ Compare compare_value(std::string key, Compare::CompareResult result, std::strin
 class Txn : public ::testing::Test {
  protected:
   TxnResponse run(const TxnRequest& request) {
-    auto applied = store->txn(request, leases);
+    auto applied = whole::txn(*store, request, leases);
     EXPECT_TRUE(applied);
     if (!applied) return {};
     last = *applied;
     return applied->response;
   }
   bool holds(Compare wanted) {
-    auto reply = store->read_txn(txn_request({std::move(wanted)}, {}));
+    auto reply = whole::read_txn(*store, txn_request({std::move(wanted)}, {}));
     EXPECT_TRUE(reply);
     return reply && reply->succeeded();
   }
@@ -115,7 +116,8 @@ TEST_F(Txn, ComparesThatCoverTooManyKeysAreRefused) {
   const Compare all = compare("k", Compare::VERSION, Compare::GREATER, 0, "l");
   const auto refusal_of = [&](int count) {
     const auto reply =
-        store->txn(txn_request(std::vector<Compare>(static_cast<std::size_t>(count), all),
+        whole::txn(*store,
+                   txn_request(std::vector<Compare>(static_cast<std::size_t>(count), all),
                                {op(put_request("x", ""))}),
                    leases);
     return reply ? std::nullopt : std::optional(reply.error());
@@ -220,12 +222,12 @@ TEST_F(Txn, ARefusedOperationMeansThatNothingHappened) {
         Case{op(put_request("b", "1", 100)), api::Refusal::lease_not_found},
         Case{op(keep_value), api::Refusal::key_not_found}}) {
     const auto plain = txn_request({}, {op(put_request("x", "1")), operation});
-    EXPECT_EQ(store->txn(plain, leases).error(), refusal);
+    EXPECT_EQ(whole::txn(*store, plain, leases).error(), refusal);
     const auto nested =
         txn_request({}, {op(put_request("x", "1")), op(txn_request({}, {operation}))});
-    EXPECT_EQ(store->txn(nested, leases).error(), refusal);
+    EXPECT_EQ(whole::txn(*store, nested, leases).error(), refusal);
     // In the branch that is not taken, the operation does no harm.
-    EXPECT_TRUE(store->read_txn(txn_request({}, {}, {operation})));
+    EXPECT_TRUE(whole::read_txn(*store, txn_request({}, {}, {operation})));
   }
   EXPECT_EQ(store->current_revision(), 3);
   EXPECT_TRUE(store->pending_batch().writes.empty());
@@ -237,7 +239,7 @@ TEST_F(Txn, TheFirstOfSeveralRefusalsIsReturned) {
   auto keep_value = put_request("absent", "", 100);
   keep_value.set_ignore_value(true);
   const auto refusal = [this](std::initializer_list<etcdserverpb::RequestOp> operations) {
-    return store->txn(txn_request({}, operations), leases).error();
+    return whole::txn(*store, txn_request({}, operations), leases).error();
   };
   EXPECT_EQ(refusal({op(keep_value)}), api::Refusal::lease_not_found);
   EXPECT_EQ(store->put(keep_value, leases).error(), api::Refusal::lease_not_found);
@@ -250,9 +252,9 @@ TEST_F(Txn, TheFirstOfSeveralRefusalsIsReturned) {
 
 TEST_F(Txn, ReadsWithoutALogEntry) {
   store.put("a", "1");
-  auto reply = store->read_txn(
-      txn_request({compare("a", Compare::VERSION, Compare::EQUAL, 1)},
-                  {op(range_request("a")), op(txn_request({}, {op(range_request("a"))}))}));
+  auto reply = whole::read_txn(
+      *store, txn_request({compare("a", Compare::VERSION, Compare::EQUAL, 1)},
+                          {op(range_request("a")), op(txn_request({}, {op(range_request("a"))}))}));
   ASSERT_TRUE(reply);
   EXPECT_TRUE(reply->succeeded());
   EXPECT_EQ(reply->header().revision(), 2);
@@ -269,15 +271,16 @@ TEST_F(Txn, AResponseThatBecomesTooLargeStopsNothing) {
   const auto request =
       txn_request({}, {op(put_request("a", "1")), op(range_request("k", "l")), op(std::move(all)),
                        op(range_request("a")), op(put_request("b", "2"))});
-  const auto applied = store->txn(request, leases);
+  const auto applied = whole::txn(*store, request, leases);
   ASSERT_TRUE(applied);
   EXPECT_TRUE(applied->response_too_large);
   EXPECT_LT(applied->response.ByteSizeLong(), 2000U);
   EXPECT_EQ(applied->events->events.size(), 22U);
   EXPECT_EQ(store.keys(range_request("", kNoEnd)), (std::vector<std::string>{"a", "b"}));
-  EXPECT_FALSE(
-      store->txn(txn_request({}, {op(put_request("a", "3")), op(range_request("a"))}), leases)
-          ->response_too_large);
+  EXPECT_FALSE(whole::txn(*store,
+                          txn_request({}, {op(put_request("a", "3")), op(range_request("a"))}),
+                          leases)
+                   ->response_too_large);
 }
 
 TEST_F(Txn, PreviousAndSortedValuesCountTowardsTheResponseSize) {
@@ -289,7 +292,7 @@ TEST_F(Txn, PreviousAndSortedValuesCountTowardsTheResponseSize) {
     put.set_prev_kv(true);
     *request.add_success() = op(std::move(put));
   }
-  const auto applied = store->txn(request, leases);
+  const auto applied = whole::txn(*store, request, leases);
   ASSERT_TRUE(applied);
   EXPECT_TRUE(applied->response_too_large);
   EXPECT_LT(applied->response.ByteSizeLong(), 2000U);

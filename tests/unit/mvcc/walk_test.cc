@@ -4,6 +4,7 @@
 
 #include "conclave/base/random.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -123,7 +124,7 @@ TEST(Walk, ATransactionInStepsEqualsTheSameInOneGo) {
     const auto nested = txn_request({}, {op(random_range(*store, random)), op(past)});
     const auto request = txn_request(
         {}, {op(random_range(*store, random)), op(nested), op(random_range(*store, random))});
-    const auto expected = store->read_txn(request);
+    const auto expected = whole::read_txn(*store, request);
     ASSERT_TRUE(expected);
     etcdserverpb::TxnResponse response;
     ReadWalk walk(*store, request, response);
@@ -181,7 +182,7 @@ TEST(Walk, ComparesInStepsEqualTheSameInOneGo) {
     const auto first = txn_request(compares(), {op(range_request("k1", "k3"))});
     const auto second = txn_request(compares(), {}, {op(range_request("k3", "k5"))});
     const auto request = txn_request(compares(), {op(first), op(second)}, {op(second), op(first)});
-    const auto expected = store->read_txn(request);
+    const auto expected = whole::read_txn(*store, request);
     ASSERT_TRUE(expected);
     etcdserverpb::TxnResponse response;
     ReadWalk walk(*store, request, response);
@@ -212,7 +213,7 @@ TEST(Walk, AHashInStepsEqualsTheSameInOneGo) {
       ASSERT_TRUE(store->compact(compaction_request(at)));
       store->compaction_step(10);
     }
-    const auto expected = store->hash_kv(0);
+    const auto expected = whole::hash_kv(*store, 0);
     ASSERT_TRUE(expected);
     etcdserverpb::HashKVResponse response;
     HashWalk walk(*store, 0, response);

@@ -2,6 +2,7 @@
 
 #include "conclave/mvcc/event_encoding.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -267,8 +268,9 @@ TEST_F(WatchHubTest, ACreationHasNoPreviousValueThoughItsRevisionDeletedTheKey) 
   spec.prev_kv = true;
   hub.add(1, spec);
   put("a", "1");
-  auto applied = store->txn(txn_request({}, {op(delete_request("a")), op(put_request("a", "2"))}),
-                            StoreUnderTest::any_lease());
+  auto applied =
+      whole::txn(*store, txn_request({}, {op(delete_request("a")), op(put_request("a", "2"))}),
+                 StoreUnderTest::any_lease());
   ASSERT_TRUE(applied);
   hub.notify(applied->events);
   const auto response = decoded(hub.take(1, 10), spec);

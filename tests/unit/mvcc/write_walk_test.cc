@@ -5,6 +5,7 @@
 
 #include "conclave/base/random.h"
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/mvcc/support.h"
 
 namespace conclave::mvcc::testing {
@@ -107,7 +108,8 @@ TEST(WriteWalk, NobodySeesAStepAndEachOperationSeesThoseBeforeIt) {
       store.commit();
     }
     for (std::size_t i = 0; i < operations.size(); ++i) {
-      const auto alone = twin->txn(txn_request({}, {operations[i]}), StoreUnderTest::any_lease());
+      const auto alone =
+          whole::txn(*twin, txn_request({}, {operations[i]}), StoreUnderTest::any_lease());
       EXPECT_EQ(gist(response.responses(0).response_txn().responses(static_cast<int>(i))),
                 gist(alone->response.responses(0)))
           << "seed " << seed << ", operation " << i;

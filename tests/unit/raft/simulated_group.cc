@@ -5,6 +5,8 @@
 #include <sstream>
 #include <utility>
 
+#include "tests/support/raft_config_text.h"
+
 namespace conclave::raft {
 
 SimulatedGroup::SimulatedGroup(Setup setup) : setup_(setup), random_(setup.seed) {

@@ -6,6 +6,8 @@
 
 #include "conclave/raft/quorum.h"
 
+#include "tests/support/raft_config_text.h"
+
 namespace conclave::scenarios {
 namespace {
 

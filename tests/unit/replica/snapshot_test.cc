@@ -9,6 +9,7 @@
 #include "tests/support/simulated/memory_storage.h"
 #include "tests/support/simulated/simulated_disk.h"
 #include "tests/support/simulated/simulated_member.h"
+#include "tests/support/whole_walks.h"
 
 namespace conclave::replica {
 namespace {
@@ -45,7 +46,7 @@ class SnapshotTest : public ::testing::Test {
   }
 
   static std::uint32_t hash_of(const StateMachine& state) {
-    return (*state.store().hash_kv(0)).hash();
+    return (*mvcc::whole::hash_kv(state.store(), 0)).hash();
   }
 
   test::SimulatedDisk disk_;

@@ -9,6 +9,7 @@
 #include "conclave/watch/streams.h"
 
 #include "tests/support/simulated/memory_storage.h"
+#include "tests/support/whole_walks.h"
 
 namespace conclave::watch {
 
@@ -45,7 +46,7 @@ class WatchStreamsTest : public testing::Test {
     etcdserverpb::DeleteRangeRequest request;
     request.set_key(key);
     request.set_range_end(range_end);
-    auto applied = store_.delete_range(request);
+    auto applied = mvcc::whole::delete_range(store_, request);
     ASSERT_TRUE(applied);
     streams_.notify(applied->events);
   }

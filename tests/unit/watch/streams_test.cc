@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "tests/support/whole_walks.h"
 #include "tests/unit/watch/streams_fixture.h"
 
 namespace conclave::watch {
@@ -60,7 +61,7 @@ TEST_F(WatchStreamsTest, FiltersAndPreviousValuesAreNotShared) {
   put("a", "2");
   etcdserverpb::DeleteRangeRequest one;
   one.set_key("a");
-  streams_.notify(store_.delete_range(one)->events);
+  streams_.notify(mvcc::whole::delete_range(store_, one)->events);
   const auto responses = read_all();
   ASSERT_EQ(responses.size(), 3U);
   EXPECT_FALSE(responses[0]->events(0).has_prev_kv());
@@ -242,7 +243,7 @@ TEST_F(WatchStreamsTest, ACatchUpIsSplitBetweenRevisionsWhenPreviousValuesMakeIt
   for (int i = 0; i < 20; ++i) {
     etcdserverpb::DeleteRangeRequest one;
     one.set_key("key" + std::to_string(i));
-    auto applied = store_.delete_range(one);
+    auto applied = mvcc::whole::delete_range(store_, one);
     ASSERT_TRUE(applied);
     streams_.notify(applied->events);
   }
