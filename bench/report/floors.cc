@@ -119,6 +119,8 @@ constexpr Floor kFloors[] = {
     {"W34", "status", ours_at_most, 1'000},
     {"W35/lock-1", kTimesKazoo, ours_at_least, 1.5},
     {"W35/first", kMedian, ours_at_most, 100'000},
+    {"W36/threads", kTimesCurator, ours_at_least, 2},
+    {"W36/threads", kTimesRiver, ours_at_least, 0.7},
     {"W36/grouped", kTimesCurator, ours_at_least, 2},
     {"W36/grouped", kTimesRiver, ours_at_least, 0.7},
     {"W36/work", kTimesCurator, ours_at_least, 1},

@@ -30,7 +30,7 @@ enum class Recovery : std::uint8_t {
 
 struct AttemptState;
 
-// A task that one take() call has started for another call; see TaskWorkerOptions::group_starts.
+// A task that one take() call has started for another call.
 struct GroupMember {
   std::uint64_t nonce = 0;  // the random part of AttemptState::slot
   std::shared_ptr<AttemptState> state{};
@@ -52,6 +52,7 @@ struct AttemptState {
   Instant granted_at{};
 
   std::vector<GroupMember> group{};
+  std::vector<Op> unreserve{};  // deletes the group's unused claims; goes with deleting `lock_key`
   // Set if another take() call has already started this task, so that no lock or search is needed.
   std::optional<StartOutcome> start{};
 

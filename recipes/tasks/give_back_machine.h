@@ -29,7 +29,9 @@ class GiveBackMachine final : public machine::TxnLoop<void>, public session::Ses
   Txn next(machine::Clocks) override {
     is_reading_ = !write_;
     if (auto write = std::exchange(write_, std::nullopt)) return *std::move(write);
-    return {.success = {Get{state_->keys.task(state_->record.id)}, Delete{state_->lock_key}}};
+    Txn read{.success = {Get{state_->keys.task(state_->record.id)}, Delete{state_->lock_key}}};
+    append(read.success, state_->unreserve);
+    return read;
   }
   void on_answer(machine::Clocks clocks, const TxnResult& answer) override {
     if (!is_reading_) return answer.succeeded ? end({}) : void();

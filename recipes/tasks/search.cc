@@ -181,7 +181,7 @@ SearchResult Search::start(std::span<const KeyValue> places, const GetResult& st
     Record task = Record::of(place);
     task.place = place.key.substr(keys_.root().size());
     if (!found.tasks.empty()) {
-      // Tasks that start together share a fence. Start a task alone if it was just put back,
+      // Tasks that start together may share a fence. Start a task alone if it was just put back,
       // because after_yielding() may then need a unique fence to build the task's new key.
       if (task.quick_put_backs > 0 || found.tasks.front().quick_put_backs > 0) break;
       // Check that no task was added between the previous task and this one. Searches begin at

@@ -11,8 +11,9 @@
 // number cannot grow between steps 2 and 3, and the limit holds. When a worker dies, its claims
 // expire with its lease. Step 2 finds started tasks without a claim, and queues them again.
 //
-// With TaskWorkerOptions::group_starts, a worker's waiting take() calls form a group. Only one
-// call, the leader, runs steps 1 to 3. Its step 3 also starts tasks for the other calls.
+// A worker's waiting take() calls form a group. Only one call, the leader, runs steps 1 to 3. Its
+// step 3 also starts tasks for the other calls. A fence is a claim's create revision, so the leader
+// first reserves their claims, each in a transaction of its own, unless `group_starts` is set.
 
 #include "conclave/tasks/task_machine.h"
 
@@ -65,6 +66,7 @@ TaskMachine::TaskMachine(WorkerConfig worker, TakeConfig take, std::shared_ptr<A
       hints_(std::move(hints)),
       keys_(state_->keys),
       lease_(lease),
+      lock_lease_(lock_lease),
       claim_key_(keys_.claim(slot_of(lease, nonce))),
       lock_({.name = keys_.lock_name(),
              .value = worker_.owner.encode(),
@@ -135,6 +137,11 @@ void TaskMachine::on_answer(Moment moment, const Result<TxnResult>& answer) {
     follow_lock(moment);
     if (went_back && underway()) on_restore();
     return;
+  }
+  if (open_reservations_ > 0) {
+    // Errors need no handling here, because the start fails if a reservation is missing.
+    pending_ = --open_reservations_ > 0;
+    return pending_ ? void() : send(moment.now, start_txn_);
   }
   if (!answer) return on_request_failed(moment.now, answer.error());
   answered_ = true;
@@ -244,7 +251,28 @@ void TaskMachine::start_task(Moment moment, SearchResult found) {
   stop_watches();
   step_ = Step::start;
   look_at_ = Instant::max();
-  send(moment.now, txn);
+  if (state_->group.empty() || worker_.options.group_starts) return send(moment.now, txn);
+  reserve_claims(moment.now);
+}
+
+// Creates empty claims, in any order. They must go with the lock's key unless the start fills them,
+// or they would hide dead workers from the next search. So they begin on the lock's lease.
+void TaskMachine::reserve_claims(Instant now) {
+  using enum Compare::Target;
+  for (const GroupMember& member : state_->group) {
+    const std::string claim = keys_.claim(member.state->slot);
+    send(now, {.compares = {created_at(lock_.key(), lock_fence_.revision)},
+               .success = {Put{.key = claim, .lease = lock_lease_}}});
+    start_txn_.compares.push_back(
+        {claim, "", create_revision, Compare::Relation::greater, lock_fence_.revision});
+    state_->unreserve.emplace_back(
+        Txn{.compares = {absent(keys_.started(member.state->slot))}, .success = {Delete{claim}}});
+    start_txn_.failure.insert(start_txn_.failure.begin() + 1, state_->unreserve.back());
+  }
+  // Give all these requests the id of the last one, so that on_answer() hears of each.
+  open_reservations_ = state_->group.size();
+  for (session::ClaimAction& sent : std::span(actions_).last(open_reservations_))
+    std::get<session::SendTxn>(sent).request = std::get<session::SendTxn>(actions_.back()).request;
 }
 
 // Avoids nested transactions, because etcd 3.4 does not check permissions inside them.
@@ -270,6 +298,7 @@ void TaskMachine::on_start_answered(Moment moment, const TxnResult& answer) {
   // If a delayed request may still recreate the lock's key, ask the session to clean that key up.
   if (lock_removal_ && lock_removal_->uncertain) actions_.emplace_back(*lock_removal_);
   lock_removal_.reset();
+  state_->unreserve.clear();
   std::size_t next = answer.results.size() - (1 + state_->group.size()) * kReadsOfStart;
   const auto next_reads = [&answer, &next] {
     TxnResult reads{answer.revision, answer.succeeded, {}};
@@ -434,9 +463,11 @@ void TaskMachine::take_again(Error error, Recovery recovery) {
 }
 
 void TaskMachine::leave(Error error) {
-  if (step_ == Step::start && (pending_ || is_start_in_doubt_)) {
+  if (step_ == Step::start && (pending_ || is_start_in_doubt_ || !state_->unreserve.empty())) {
     state_->owes_give_back = true;
+    if (lock_removal_) lock_removal_->with = state_->unreserve;
     for (const GroupMember& member : state_->group) {
+      member.state->unreserve = state_->unreserve;
       if (!member.state->start) member.state->owes_give_back = true;
     }
   }

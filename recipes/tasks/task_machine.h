@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -60,6 +61,7 @@ class TaskMachine final : public session::ClaimMachine {
   void wait_for_change(Moment moment, std::int64_t revision, const SearchResult& found);
   void start_task(Moment moment, SearchResult found);
   void add_to_start(Moment moment, AttemptState& state, Record task);
+  void reserve_claims(Instant now);
   void on_start_answered(Moment moment, const TxnResult& answer);
   void on_started(Moment moment, const TxnResult& answer);
 
@@ -83,6 +85,7 @@ class TaskMachine final : public session::ClaimMachine {
   std::shared_ptr<Hints> hints_;
   const Keys& keys_;
   LeaseId lease_;
+  LeaseId lock_lease_;
   std::string claim_key_;
   Step step_ = Step::lock;
 
@@ -98,6 +101,7 @@ class TaskMachine final : public session::ClaimMachine {
   std::int64_t changed_revision_ = 0;  // revision of the latest watch event
 
   Txn start_txn_;
+  std::size_t open_reservations_ = 0;  // `start_txn_` is sent when all have been answered
   bool is_start_in_doubt_ = false;
   bool has_watched_claim_ = false;
 };

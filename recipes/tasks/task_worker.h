@@ -31,10 +31,8 @@ struct TaskWorkerOptions {
   // The pause after the first failure. It doubles with each attempt, but not beyond an hour.
   std::chrono::milliseconds retry_pause{5000};
   std::string label{};  // describes this worker in TaskQueue::list()
-  // Lets one transaction start tasks for up to 13 concurrent take() calls. This is several times as
-  // fast if many threads share this worker and tasks are short. Caveat: tasks that start together
-  // have the same fence, so do not use the fence as a unique id. Each new attempt at a task still
-  // gets a higher fence than the previous attempt.
+  // Lets the tasks of up to 13 concurrent take() calls share a fence, which saves a write for each
+  // task. Each new attempt at a task still gets a higher fence than the previous attempt.
   bool group_starts = false;
 };
 

@@ -97,10 +97,11 @@ void Worker::list_keys(session::KeySet& keys) const {
 }
 
 void Worker::advance() {
+  if (!hints_) return;
   const Instant now = store_.executor().now();
-  const bool has_groups = config_.options.group_starts && hints_ && now >= hints_->no_groups_until;
+  const bool has_groups = now >= hints_->no_groups_until;
   std::vector<std::shared_ptr<Take>> takes = takes_;
-  // With group_starts, one call (the leader) takes the lock and starts tasks for the other calls.
+  // One call (the leader) takes the lock and starts tasks for the other calls.
   // Calls with `until_empty` have a separate leader, so this array is indexed by that option.
   std::array<bool, 2> has_leader{};
   if (has_groups) {
@@ -117,7 +118,7 @@ void Worker::advance() {
     if (const std::optional<Error> loss = take->session->why_lost()) {
       finish(take, *loss);
     } else if (is_late && (now >= take->first_attempt_end() || pause_timer_ != 0)) {
-      const bool is_in_group = config_.options.group_starts && is_registered_ && pause_timer_ == 0;
+      const bool is_in_group = is_registered_ && pause_timer_ == 0;
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, take->timeout()));
     } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
@@ -131,13 +132,12 @@ void Worker::advance() {
       has_leader[take->config.until_empty] |= has_groups && take->leads_group();
     }
   }
-  if (!hints_) return;
   std::vector<std::uint64_t>& nonces = hints_->group_nonces;
   for (; nonces.size() > group_size; nonces.pop_back()) session_->return_nonce(nonces.back());
   while (nonces.size() < group_size) nonces.push_back(session_->borrow_nonce());
 }
 
-// With group_starts, a call may send no requests itself. It learns of an outage from `hints_`.
+// A call in a group may send no requests itself. It learns of an outage from `hints_`.
 Error Worker::timeout_of(const Take& take) const {
   const std::optional<Error>& outage = hints_->outage;
   if (!outage) return {Errc::timed_out, "the wait for a task of " + config_.name + " timed out"};
@@ -168,6 +168,8 @@ void Worker::open_lock_session() {
                                       .open_timeout = machine::kRequestTimeout,
                                       .close_timeout = std::chrono::seconds(1)};
   lock_session_ = std::make_shared<session::SessionCore>(store_, config, session_->draw_nonce());
+  // A restore can bring back reserved claims, which the session then has to delete.
+  lock_session_->add_member_prefix(Keys(config_.name).claim());
   lock_session_->open(machine::if_alive(
       *this, [this, weak = std::weak_ptr(lock_session_)](const Result<void>& opened) {
         if (!lock_session_ || lock_session_ != weak.lock()) return;
@@ -311,14 +313,12 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
                      .fail = [self = shared_from_this(), session = take->session,
                               state](const Error&) { self->clean_up(session, state); }});
     finish(take, std::make_shared<Attempt>(claim, state));
-    if (config_.options.group_starts && !state->start) advance();
+    if (!state->start) advance();
     return;
   }
   Error error = granted.error();
-  // With group_starts, this call may have missed an outage that the worker's other calls have seen.
-  if (config_.options.group_starts && error.code == Errc::timed_out && !take->config.only_if_free) {
-    error = timeout_of(*take);
-  }
+  // This call may have missed an outage that the worker's other calls have seen.
+  if (error.code == Errc::timed_out && !take->config.only_if_free) error = timeout_of(*take);
   const bool has_lost_lock_lease = state->recovery == Recovery::reopen_lock_session;
   // close_lock_session() cancels claims, and those calls must be retried. If the user has cancelled
   // the call, `is_cancelled` prevents the retry below.
@@ -332,7 +332,7 @@ void Worker::on_taken(const std::shared_ptr<Take>& take, const std::shared_ptr<A
   // Begin to requeue an unused task before we reply, because the user may call take() right away.
   clean_up(take->session, state);
   if (!takes_again || take->is_cancelled) finish(take, take->is_cancelled ? cancelled() : error);
-  if (config_.options.group_starts && error.code == Errc::not_found) {
+  if (error.code == Errc::not_found) {
     // The queue is empty, so also end the `until_empty` calls that began before this search.
     for (const std::shared_ptr<Take>& other : std::vector(takes_)) {
       if (!other->claim && other->config.until_empty && other->began_at <= take->queued_at)
@@ -347,7 +347,7 @@ void Worker::cancel(const std::shared_ptr<Take>& take) {
   take->is_cancelled = true;
   if (const auto claim = take->claim) return claim->cancel();
   finish(take, cancelled());
-  if (config_.options.group_starts) advance();
+  advance();
 }
 
 void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<Attempt>> result) {

@@ -92,13 +92,21 @@ void TasksChecker::changed(const std::vector<Event>& events) {
     if (history == ledger_.histories.end() || !event_for(events, keys_.task(history->second.id)))
       fail("the writes of " + payload + " have committed without its finish");
   });
-  each(erase, keys_.claim(), [&](Text, const KeyValue& kv) { on_claim_gone(kv.key, events); });
+  each(erase, keys_.claim(), [&](Text, const KeyValue& kv) {
+    if (ledger_.reserved.erase(kv.key) == 0) return on_claim_gone(kv.key, events);
+    simulation_.count("reservation dropped");
+  });
   each(erase, keys_.task(), [&](Text id, const KeyValue&) { on_departure(id, events); });
-  each(put, keys_.claim(), [&](Text, const KeyValue& kv) { on_start(kv); });
+  each(put, keys_.claim(), [&](Text, const KeyValue& kv) {
+    if (!kv.value.empty()) return on_start(kv);
+    if (ledger_.claims.contains(kv.key)) fail("a reservation has replaced a claim");
+    ledger_.reserved.insert(kv.key);
+  });
   each(put, keys_.task(), [&](Text id, const KeyValue& kv) { on_record(id, kv); });
   if (simulation_.failed()) return;
   check_group(events);
   check_keys();
+  check_reservations();
   check_batch();
   last_empty_ = unfinished_task() ? std::min(last_empty_, now()) : Instant::max();
 }
@@ -236,11 +244,18 @@ void TasksChecker::on_departure(const std::string& id, const std::vector<Event>&
 
 void TasksChecker::on_start(const KeyValue& claim) {
   const std::string& id = claim.value;
-  if (claim.version > 1 || !ledger_.records.contains(id))
+  const bool was_reserved = ledger_.reserved.erase(claim.key) > 0;
+  if (was_reserved) simulation_.count("started with a reservation");
+  if ((claim.version > 1 && !was_reserved) || !ledger_.records.contains(id))
     return fail("the claim of " + id + " has replaced another, or has no task");
   History& history = history_of(id);
   if (!history.runs.empty() && history.runs.back().fate == Fate::running)
     return fail(id + " has two claims");
+  if (!history.runs.empty() && claim.create_revision <= history.runs.back().id.fence)
+    return fail("the fence of " + id + " has not grown");
+  if (!grouping_leases_.contains(claim.lease) &&
+      !ledger_.fences.insert(claim.create_revision).second)
+    return fail("two tasks share a fence");
   if (!has_room(ledger_.claims.size()))
     return fail(id + " has started beyond the limit, or while the queue is paused");
   const auto used = std::ranges::count_if(history.runs, [&](auto& run) { return must_count(run); });
@@ -299,19 +314,33 @@ void TasksChecker::check_group(const std::vector<Event>& events) {
   if (event_for(events, keys_.timer()) != nullptr) ledger_.generation_starts = 0;
   std::vector<KeyValue> claims;
   for (const Event& event : events) {
-    if (event.type == Event::Type::put && event.kv.key.starts_with(keys_.claim()))
+    if (event.type == Event::Type::put && event.kv.key.starts_with(keys_.claim()) &&
+        !event.kv.value.empty())
       claims.push_back(event.kv);
   }
   if (claims.empty()) return;
-  ledger_.last_start = claims.front().create_revision;
+  ledger_.last_start = claims.front().mod_revision;
   if (event_for(events, keys_.head()) != nullptr) {
     if (ledger_.generation_starts >= rules_.done_bounds.tasks)
       fail("a generation of finished ids has outgrown its bound");
     ledger_.generation_starts += std::ssize(claims);
   }
-  if (claims.size() == 1) return;
-  simulation_.count("started in a group");
-  if (!grouping_leases_.contains(claims.front().lease)) fail("two tasks share a fence");
+  if (claims.size() > 1) simulation_.count("started in a group");
+}
+
+// A search of any release takes a reserved claim for a running task, so none may outlast the lock.
+// After a restore, a session removes the keys that have come back one by one.
+void TasksChecker::check_reservations() {
+  if (ledger_.reserved.empty()) return;
+  const GetResult lock = *simulation_.server.store().get(read_prefix(keys_.lock_name() + "/"));
+  for (const std::string& key : ledger_.reserved) {
+    const KeyValue& claim = *find(key);
+    const auto is_its_lock = [&claim](const KeyValue& kv) {
+      return kv.lease == claim.lease && kv.create_revision < claim.create_revision;
+    };
+    if (now() - 1min > restored_at_ && std::ranges::none_of(lock.kvs, is_its_lock))
+      return fail("a reserved claim has outlasted the lock");
+  }
 }
 
 // Each task has exactly one place, and nothing else has one.

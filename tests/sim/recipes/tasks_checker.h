@@ -28,7 +28,7 @@ struct QueueRules {
   Duration clock_error_max{};  // of each wall clock, in either direction
   // How long a handle may stay valid without its claim. A watch may break several times in a row.
   Duration loss_noticed_within = std::chrono::seconds(20);
-  bool has_groups = false;  // some workers have TaskWorkerOptions::group_starts
+  bool has_groups = false;  // some workers have many threads, with or without `group_starts`
 };
 
 // Checks the promises of a task queue. It compares each revision of the store, read as KEYS.md
@@ -116,6 +116,8 @@ class TasksChecker {
     std::map<std::string, tasks::Record> records;
     std::map<std::string, std::string> claims;   // the payload, by key
     std::map<std::string, Instant> finished_at;  // by id, if the queue has to remember that
+    std::set<std::string> reserved;              // the claims that have no task yet
+    std::set<std::int64_t> fences;               // of workers without `group_starts`
     std::int64_t last_start = 0;         // the revision of the last start before this revision
     std::int64_t generation_starts = 0;  // the starts that the generation of done/ has to count
     std::int64_t stale_start = 0;  // the revision of a batch/start that was read before a restore
@@ -175,6 +177,7 @@ class TasksChecker {
   void check_pause(const History& history, std::int64_t used);
   void check_group(const std::vector<Event>& events);
   void check_keys();
+  void check_reservations();
   void check_batch();
   void on_yield(History& history);
 

@@ -1,8 +1,9 @@
-// How long the takes of a worker with group_starts wait, on virtual time.
+// How the concurrent takes of one worker fare, on virtual time.
 
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@
 #include "planted_bugs.h"
 #include "tests/sim/recipes/recipe_process.h"
 #include "tests/sim/recipes/seeds.h"
+#include "tests/sim/recipes/store_faults.h"
 
 namespace conclave::sim {
 namespace {
@@ -38,16 +40,16 @@ class GroupingProcess final : public RecipeProcess {
   }
 
   // Counts the result under the name of its error, and keeps a task.
-  void take(tasks::TakeConfig config) {
-    worker_->take(session_, config, {}, [this](const auto& taken) {
+  void take(tasks::TakeConfig config, const std::stop_token& stop = {}) {
+    worker_->take(session_, config, stop, [this](const auto& taken) {
       simulation_.count(taken ? "taken" : std::string(name_of(taken.error().code)));
     });
   }
 
  private:
   Simulation& simulation_;
-  std::shared_ptr<tasks::Worker> worker_ = std::make_shared<tasks::Worker>(
-      client_, tasks::WorkerConfig{.name = "q", .options = {.group_starts = true}});
+  std::shared_ptr<tasks::Worker> worker_ =
+      std::make_shared<tasks::Worker>(client_, tasks::WorkerConfig{.name = "q"});
 };
 
 // A take arrives every 2 ms, and waits for 200 ms. A start takes far longer than 2 ms.
@@ -73,6 +75,32 @@ SimReport run_idle_group(std::uint64_t seed) {
   }
   if (simulation.server.store().revision() > 50) simulation.fail("the leader keeps changing");
   return simulation.report;
+}
+
+// The second take is cancelled while the leader's request starts a task for it.
+SimReport run_with_cancelled_member(std::uint64_t seed) {
+  Simulation simulation(seed);
+  GroupingProcess process(simulation);
+  const tasks::Keys keys("q");
+  std::stop_source stop;
+  simulation.server.on_write = [&](const Txn& txn) {
+    if (checked_puts(txn, keys.claim()) > 1) stop.request_stop();
+    return simulation.server.store().txn(txn);
+  };
+  process.take({});
+  process.take({}, stop.get_token());
+  process.add_tasks(2);
+  simulation.advance(2s);
+  const KeyValue* task = simulation.server.store().find(keys.task("1"));
+  if (task == nullptr || tasks::Record::of(*task).attempts != 0)
+    simulation.fail("a task has used an attempt that no take has got");
+  return simulation.report;
+}
+
+TEST(TaskGroups, TheTaskOfACancelledTakeIsGivenBack) {
+  expect_no_violation(10, run_with_cancelled_member, {"taken", "cancelled"});
+  expect_bugs_found(10, run_with_cancelled_member,
+                    {{PLANTED_BUG(tasks, drop_task_without_take), "no take has got"}});
 }
 
 TEST(TaskGroups, TakesWithStaggeredDeadlinesGetTheTasks) {

@@ -54,7 +54,8 @@ class QueueSimulation : public Simulation {
  protected:
   void add_process() {
     if (checker_.rules().has_groups && world.chance(3, 4)) {
-      processes_.emplace_back(setting_, weather_, 2 + below(7), /*group_starts=*/true);
+      processes_.emplace_back(setting_, weather_, 2 + below(7),
+                              /*group_starts=*/world.chance(1, 3));
     } else {
       processes_.emplace_back(setting_, weather_, 1 + below(3));
     }
@@ -445,7 +446,8 @@ TEST(TasksSimulation, ABatchEndsAlthoughAllWorkersFail) {
 TEST(TasksSimulation, HoldsWithGroups) {
   expect_no_violation(60, run_stormy_groups,
                       {"started in a group", "group refused", "right missing", "filled by a group",
-                       "given back", "yielded", "sessions lost", "restored"});
+                       "given back", "yielded", "sessions lost", "restored",
+                       "started with a reservation", "reservation dropped"});
 }
 
 TEST(TasksSimulation, NobodyInAGroupOversleeps) {
@@ -455,12 +457,14 @@ TEST(TasksSimulation, NobodyInAGroupOversleeps) {
 TEST(TasksGroupSimulation, FindsEachPlantedBug) {
   expect_bugs_found(300, run_stormy_groups,
                     {{PLANTED_BUG(tasks, group_without_option), "share a fence"},
+                     {PLANTED_BUG(tasks, start_without_reservation), "share a fence"},
+                     {PLANTED_BUG(tasks, failed_start_keeps_reservations), "outlasted the lock"},
+                     {PLANTED_BUG(tasks, leave_without_reservations), "outlasted the lock"},
                      {PLANTED_BUG(tasks, group_beyond_limit), "beyond the limit"},
                      {PLANTED_BUG(tasks, count_group_once), "outgrown"},
                      {PLANTED_BUG(tasks, nest_claims), "without the right"},
                      {PLANTED_BUG(tasks, group_after_refusal), "keeps sending"},
-                     {PLANTED_BUG(tasks, forget_unanswered_group), "survived an outage"},
-                     {PLANTED_BUG(tasks, drop_task_without_take), "no take has got"}});
+                     {PLANTED_BUG(tasks, forget_unanswered_group), "survived an outage"}});
   expect_bugs_found(
       20,
       [](std::uint64_t seed) {

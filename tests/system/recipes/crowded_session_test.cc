@@ -69,12 +69,12 @@ class CrowdedSession : public ::testing::Test {
   }
 
   // Lets 20 takes wait for 20 tasks. Returns how many different fences the tasks had.
-  static std::size_t take_at_once(Client& client) {
+  static std::size_t take_at_once(Client& client, bool group_starts = true) {
     Session session = Session::open(client, {.ttl = 10min}).value();
     const TaskQueue queue(client, "q");
     EXPECT_TRUE(queue.pause());
     for (int i = 0; i < 20; ++i) EXPECT_TRUE(queue.add(std::to_string(i), std::to_string(-i)));
-    TaskWorker worker(session, "q", {.group_starts = true});
+    TaskWorker worker(session, "q", {.group_starts = group_starts});
     std::vector<std::future<Result<Task>>> results;
     for (int i = 0; i < 20; ++i) worker.async_take({}, handler_for(results));
     EXPECT_TRUE(wait_until([&] { return queue.status().value().workers == 1; }));
@@ -110,6 +110,11 @@ TEST_F(CrowdedSession, LockRequestsMergeOnlyOnEtcdAndStillObeyPermissions) {
 TEST_F(CrowdedSession, TheLargestGroupOfTasksFitsTheDefaultMaxTxnOps) {
   Client client = start({}, "team/");
   EXPECT_LT(take_at_once(client), 8U);
+}
+
+TEST_F(CrowdedSession, EachTaskOfAGroupHasItsOwnFenceByDefault) {
+  Client client = start({}, "team/");
+  EXPECT_EQ(take_at_once(client, /*group_starts=*/false), 20U);
 }
 
 TEST_F(CrowdedSession, TasksStartOneAtATimeIfTheStoreRefusesAGroup) {
