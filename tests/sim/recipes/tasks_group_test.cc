@@ -77,8 +77,9 @@ SimReport run_idle_group(std::uint64_t seed) {
   return simulation.report;
 }
 
-// The second take is cancelled while the leader's request starts a task for it.
-SimReport run_with_cancelled_member(std::uint64_t seed) {
+// The second take, or both, are cancelled while the leader's request starts their tasks.
+template <bool CancelsLeader>
+SimReport run_with_cancel(std::uint64_t seed) {
   Simulation simulation(seed);
   GroupingProcess process(simulation);
   const tasks::Keys keys("q");
@@ -87,7 +88,7 @@ SimReport run_with_cancelled_member(std::uint64_t seed) {
     if (checked_puts(txn, keys.claim()) > 1) stop.request_stop();
     return simulation.server.store().txn(txn);
   };
-  process.take({});
+  process.take({}, CancelsLeader ? stop.get_token() : std::stop_token());
   process.take({}, stop.get_token());
   process.add_tasks(2);
   simulation.advance(2s);
@@ -97,9 +98,42 @@ SimReport run_with_cancelled_member(std::uint64_t seed) {
   return simulation.report;
 }
 
+// The queue is paused between a reservation and the start.
+SimReport run_with_failed_start(std::uint64_t seed) {
+  Simulation simulation(seed);
+  GroupingProcess process(simulation);
+  const tasks::Keys keys("q");
+  simulation.server.on_write = [&](Txn txn) {
+    if (checked_puts(txn, keys.claim()) == 1) {
+      txn.success.emplace_back(Put{keys.paused(), "1"});
+      simulation.count("reserved");
+    }
+    return simulation.server.store().txn(txn);
+  };
+  process.take({});
+  process.take({});
+  process.add_tasks(2);
+  simulation.advance(200ms);
+  if (simulation.server.store().get(count_prefix(keys.claim())).value().count != 0)
+    simulation.fail("a reserved claim has outlasted the lock");
+  return simulation.report;
+}
+
+TEST(TaskGroups, AFailedStartLeavesNoClaim) {
+  expect_no_violation(10, run_with_failed_start, {"reserved"});
+  expect_bugs_found(10, run_with_failed_start,
+                    {{PLANTED_BUG(tasks, failed_start_keeps_reservations), "outlasted the lock"}});
+}
+
+TEST(TaskGroups, TheTasksOfACancelledLeaderAreGivenBack) {
+  expect_no_violation(10, run_with_cancel<true>, {"cancelled"});
+  expect_bugs_found(10, run_with_cancel<true>,
+                    {{PLANTED_BUG(tasks, forget_unanswered_group), "no take has got"}});
+}
+
 TEST(TaskGroups, TheTaskOfACancelledTakeIsGivenBack) {
-  expect_no_violation(10, run_with_cancelled_member, {"taken", "cancelled"});
-  expect_bugs_found(10, run_with_cancelled_member,
+  expect_no_violation(10, run_with_cancel<false>, {"taken", "cancelled"});
+  expect_bugs_found(10, run_with_cancel<false>,
                     {{PLANTED_BUG(tasks, drop_task_without_take), "no take has got"}});
 }
 

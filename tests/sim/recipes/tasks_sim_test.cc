@@ -458,13 +458,11 @@ TEST(TasksGroupSimulation, FindsEachPlantedBug) {
   expect_bugs_found(300, run_stormy_groups,
                     {{PLANTED_BUG(tasks, group_without_option), "share a fence"},
                      {PLANTED_BUG(tasks, start_without_reservation), "share a fence"},
-                     {PLANTED_BUG(tasks, failed_start_keeps_reservations), "outlasted the lock"},
                      {PLANTED_BUG(tasks, leave_without_reservations), "outlasted the lock"},
                      {PLANTED_BUG(tasks, group_beyond_limit), "beyond the limit"},
                      {PLANTED_BUG(tasks, count_group_once), "outgrown"},
                      {PLANTED_BUG(tasks, nest_claims), "without the right"},
-                     {PLANTED_BUG(tasks, group_after_refusal), "keeps sending"},
-                     {PLANTED_BUG(tasks, forget_unanswered_group), "survived an outage"}});
+                     {PLANTED_BUG(tasks, group_after_refusal), "keeps sending"}});
   expect_bugs_found(
       20,
       [](std::uint64_t seed) {
