@@ -39,8 +39,9 @@ Error lacks(const std::string& path, const std::string& text, PemKind kind) {
   const bool wants_key = kind == PemKind::private_key;
   const std::string wanted = wants_key ? "private key" : "certificate";
   if (!has("-----BEGIN")) {
-    return unusable(path, "is not in PEM form; convert a DER file with: openssl " +
-                              std::string(wants_key ? "pkey" : "x509") + " -inform der");
+    return unusable(path,
+                    "is not in PEM form; save it as UTF-8, or convert a DER file with: openssl " +
+                        std::string(wants_key ? "pkey" : "x509") + " -inform der");
   }
   if (wants_key && has("ENCRYPTED")) {
     return unusable(path, "is encrypted; take the password off with: openssl pkey");

@@ -64,7 +64,8 @@ class Limits(Rig):
                 ("conclave get $(cat input)", "k " * 100_000, "unexpected argument"),
                 (CONFIG, f"? {'k' * 900_000}\n: 1\n", "is no flag of conclaved"),
                 (CONFIG, "".join(f"key-{number}: 1\n" for number in range(9000)), "over 200 keys"),
-                (RENDER, "a" * 900_000 + "".join(f"{{{{value.{number}}}}}" for number in range(5000)), "over 1000 keys are missing"),
+                (RENDER, "a" * 900_000 + "".join(f"{{{{value.{number}}}}}" for number in range(5000)), "exceed 64 MiB"),
+                (RENDER, "".join(f"{{{{value.{number}}}}}\n" for number in range(5000)), "over 1000 keys are missing"),
                 ("conclave tasks add q < input", "a\n" * 1_000_001, "a list may have 1000000 tasks"),
                 (f"conclave tasks add q --payload {'p' * 60_000} < input", "a\n" * 100_000, "limit of 256 MiB"),
                 (f"conclave tasks add q --payload {'p' * 60_000} $(cat input)", "a\n" * 100_000, "limit of 256 MiB")):

@@ -125,9 +125,11 @@ TEST(TaskList, ThatIsAmbiguousIsRefusedWithItsLine) {
 }
 
 TEST(TaskList, MayHaveCommasAndQuotesThatAreClear) {
-  for (const char* text : {"Doe, J.pdf\nRoe, R.pdf\n", "a,b\nc\n", "1,2\tp\n3,4\tq\n", "en\nid\n",
-                           "{\"a\":1,\"b\":2}\n{\"a\":3,\"b\":4}\n", "a\t\"text\"\nb\t\"\"\n",
-                           "a\t\"say \\\"b\\\"\"\n9.41\u202fAM.png\n"}) {
+  for (const char* text :
+       {"./Photos,2020/a\n./Photos,2020/b\n", "https://x/t?b=1,2\nhttps://x/t?b=3,4\n",
+        "[1,2]\n[3,4]\n", "Doe, J.pdf\nRoe, R.pdf\n", "a,b\nc\n", "1,2\tp\n3,4\tq\n", "en\nid\n",
+        "{\"a\":1,\"b\":2}\n{\"a\":3,\"b\":4}\n", "a\t\"text\"\nb\t\"\"\n",
+        "a\t\"say \\\"b\\\"\"\n9.41\u202fAM.png\n"}) {
     EXPECT_EQ(cli::tasks_in_lines(text).value().size(), 2U) << text;
   }
 }

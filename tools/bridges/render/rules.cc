@@ -13,6 +13,7 @@ namespace {
 
 // The old file is searched for the line of each.
 constexpr int kNewlyMissingMax = 1000;
+constexpr std::size_t kMissingLinesBytesMax = std::size_t{64} << 20;  // a line counts for each key
 
 enum class OldLine : std::uint8_t { none, without_value, with_value };
 
@@ -101,6 +102,7 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
   const bool loses_some =
       is_recorded && !std::ranges::includes(filled.present_keys, record.present_keys);
   int newly_missing = 0;
+  std::size_t line_bytes = 0;
   std::string old_lines = "\n" + text + "\n";
   std::ranges::replace(old_lines, '\r', '\n');
   for (const auto& [name, missing] : filled.missing_keys) {
@@ -108,6 +110,11 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
     if (++newly_missing > kNewlyMissingMax)
       return Error{Errc::refused,
                    "over 1000 keys are missing; if that is meant, give --allow-missing"};
+    line_bytes += missing.line_end - missing.line_begin;
+    if (line_bytes > kMissingLinesBytesMax)
+      return Error{
+          Errc::refused,
+          "the lines with missing keys exceed 64 MiB; if that is meant, give --allow-missing"};
     std::string whole =
         filled.text.substr(missing.line_begin, missing.line_end - missing.line_begin);
     std::ranges::replace(whole, '\r', '\n');

@@ -72,11 +72,13 @@ std::string doubt_about_task(std::string_view line, std::string_view id, bool is
   return is_header || is_remark ? "this may be a header or a comment; remove it" : "";
 }
 
-// A name such as "Doe, J." has a blank after its comma, and an object of JSON ends in a brace.
+// A name such as "Doe, J." has a blank after its comma. Paths, URLs with a query and JSON are
+// known by what follows their last comma.
 bool may_be_csv_row(const NewTask& task) {
-  const std::size_t at = task.id.find_last_of(",;");
-  return task.payload.empty() && at != task.id.npos && task.id[at + 1] != ' ' &&
-         task.id.back() != '}';
+  const std::string& id = task.id;
+  const std::size_t at = id.find_last_of(",;");
+  return task.payload.empty() && at != id.npos && id[at + 1] != ' ' &&
+         id.find_first_of("/]}", at) == id.npos && id.find('=') == id.npos;
 }
 
 }  // namespace
@@ -106,7 +108,7 @@ Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {
     std::string flaw =
         valid ? doubt_about_task(line, id, tasks.size() == 1) : valid.error().message;
     if (flaw.empty()) continue;
-    if (valid || id.find('\0') != id.npos) flaw += kExactIdsHint;
+    if ((valid && payload.empty()) || id.find('\0') != id.npos) flaw += kExactIdsHint;
     return bad_entry("line " + std::to_string(number), line, flaw);
   }
   if (tasks.size() < 2 || !std::ranges::all_of(tasks, may_be_csv_row)) return tasks;
