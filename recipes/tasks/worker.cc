@@ -15,6 +15,8 @@ namespace {
 // How long to wait before a retry if no lease was granted, the store was full, or we stepped back.
 constexpr Duration kPauseAfterSetback = std::chrono::milliseconds(500);
 
+constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
+
 Error cancelled() {
   return {Errc::cancelled, "the wait for a task was cancelled"};
 }
@@ -30,10 +32,11 @@ struct Worker::Take {
   TakeConfig config;
   Taken done;
   Instant began_at;
-  // Worker::start() sets the next four fields, once this take() call can begin its search.
+  // Worker::start() sets the next five fields, once this take() call can begin its search.
   std::shared_ptr<session::Claim> claim{};
   Core lock_session{};
   std::shared_ptr<const AttemptState> state{};
+  std::int64_t began_after_revision = 0;
   Instant queued_at{};
   bool is_cancelled = false;
   Executor::TimerId deadline_timer = 0;
@@ -194,8 +197,46 @@ void Worker::register_worker() {
                if (!lock_session_ || lock_session_->lease() != lease) return;
                if (!answer) return on_setback(answer.error());
                is_registered_ = true;
+               look_for_stray_keys(lease, {});
                advance();
              }));
+}
+
+// An undetected restore of etcd can bring back a lock key that we deleted, which blocks the queue.
+// So check regularly for lock keys that no take() call owns, and revoke the lease if a key is found
+// twice in a row. `suspects` has the create revisions that the previous check found.
+void Worker::look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects) {
+  const auto is_current = [this, lease] {
+    return lock_session_ && lock_session_->lease() == lease;
+  };
+  const auto judge = [this, lease, is_current,
+                      suspects = std::move(suspects)](const Result<TxnResult>& answer) {
+    if (!is_current()) return;
+    if (!answer) return look_for_stray_keys(lease, suspects);
+    std::vector<std::int64_t> strays;
+    for (const KeyValue& kv : read_at(*answer, 0).kvs) {
+      const auto owns_it = [&kv](const auto& take) {
+        return take->state && take->state->lock_key == kv.key &&
+               kv.create_revision > take->began_after_revision;
+      };
+      if (std::ranges::none_of(takes_, owns_it)) strays.push_back(kv.create_revision);
+    }
+    if (std::ranges::find_first_of(strays, suspects) == strays.end()) {
+      return look_for_stray_keys(lease, std::move(strays));
+    }
+    close_lock_session();
+    advance();
+  };
+  Executor& executor = store_.executor();
+  executor.run_at(executor.now() + kStrayKeyInterval,
+                  machine::if_alive(*this, [this, lease, is_current, judge] {
+                    if (!is_current()) return;
+                    const std::string own = Keys(config_.name).lock_name() + "/" +
+                                            hex(static_cast<std::uint64_t>(lease)) + "+";
+                    store_.txn({.success = {read_prefix(own)}},
+                               store_.executor().now() + machine::kRequestTimeout,
+                               machine::if_alive(*this, judge));
+                  }));
 }
 
 void Worker::on_setback(const Error& error) {
@@ -253,6 +294,7 @@ void Worker::start(const std::shared_ptr<Take>& take, const GroupMember* member)
   take->lock_session = lock_session_;
   take->state = state;
   take->queued_at = store_.executor().now();
+  take->began_after_revision = hints_->revision;
   claim->start([self = shared_from_this(), take,
                 state](const Result<void>& granted) { self->on_taken(take, state, granted); },
                nullptr);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <stop_token>
@@ -37,6 +38,7 @@ class Worker final : public session::SessionMember, public std::enable_shared_fr
   void advance();
   void open_lock_session();
   void register_worker();
+  void look_for_stray_keys(LeaseId lease, std::vector<std::int64_t> suspects);
   void on_setback(const Error& error);
   void close_lock_session();
   void close_session(const Core& session, const Error& reason);
