@@ -202,7 +202,11 @@ bool needs_all_permits(const Snapshot& snapshot, std::int64_t now_ms, bool waits
   };
   const bool minds_zones =
       plan.zone_limit && (waits || snapshot.permits() < plan.limit.of(plan.fleet));
-  return minds_zones || !plan.keep_up.empty() || !canaries_due(snapshot).empty() ||
+  // If the plan has had a deadline since the oldest permit, a timer may have ended without a trace.
+  const bool may_hide_timer =
+      plan.deadline.count() == 0 && snapshot.oldest_permit_revision < snapshot.plan_revision;
+  return may_hide_timer || minds_zones || !plan.keep_up.empty() ||
+         !canaries_due(snapshot).empty() ||
          snapshot.timer_count != (plan.deadline.count() == 0 ? 0 : snapshot.permit_count) ||
          std::ranges::any_of(snapshot.holders, stands_out);
 }

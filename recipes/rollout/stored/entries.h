@@ -306,6 +306,7 @@ struct Snapshot {
   std::string restored{};     // If a restore has paused the rollout, the reason to display.
   // How many permits and timers of deadlines exist, if the read has left some of them out.
   std::int64_t permit_count = 0, timer_count = 0;
+  std::int64_t oldest_permit_revision = 0;  // its create revision; set with `permit_count`
 
   std::int64_t permits() const { return std::max<std::int64_t>(permit_count, std::ssize(holders)); }
   const Holder* own() const;

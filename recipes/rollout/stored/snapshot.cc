@@ -127,7 +127,10 @@ Result<Snapshot> Snapshot::read(const Keys& keys, const std::string& id, const T
       return Error{Errc::corrupt, "the server's answer does not match the request"};
     for (const KeyValue& kv : got->kvs) entries.push_back(&kv);
     if (!got->more || got->kvs.empty()) continue;
-    if (got->kvs[0].key.starts_with(keys.holders)) snapshot.permit_count = got->count;
+    if (got->kvs[0].key.starts_with(keys.holders)) {
+      snapshot.permit_count = got->count;
+      snapshot.oldest_permit_revision = got->kvs[0].create_revision;
+    }
     if (got->kvs[0].key.starts_with(keys.deadline_timers)) snapshot.timer_count = got->count;
   }
   for (const KeyValue* kv : entries) {

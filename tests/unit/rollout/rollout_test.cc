@@ -110,6 +110,19 @@ TEST_F(RolloutTest, AQuestionFindsAnOverduePermitThatIsNotTheOldest) {
   EXPECT_EQ(ask("d").refusal.reason, Reason::stopped);
 }
 
+TEST_F(RolloutTest, AQuestionFindsAnOverduePermitOfADeadlineThatWasRemoved) {
+  RolloutPlan plan{.fleet = 100, .limit = {10}};
+  start(plan);
+  EXPECT_TRUE(ask("a").permit);
+  plan.deadline = 1h;
+  rollout.order({.kind = Order::set, .plan = plan}).value();
+  EXPECT_TRUE(ask("b").permit);
+  plan.deadline = {};
+  rollout.order({.kind = Order::set, .plan = plan}).value();
+  end_timer(rollout::Keys::of(keys.deadline_timers, "b"));
+  EXPECT_EQ(ask("c").refusal.reason, Reason::stopped);
+}
+
 TEST_F(RolloutTest, ALateReportNeverReplacesANewerOne) {
   start({.version = "1", .fleet = 1, .limit = {1}});
   test::ForgetfulStore network(store);
