@@ -108,7 +108,13 @@ SimReport run_with_failed_start(std::uint64_t seed) {
       txn.success.emplace_back(Put{keys.paused(), "1"});
       simulation.count("reserved");
     }
-    return simulation.server.store().txn(txn);
+    auto answer = simulation.server.store().txn(txn);
+    const auto has = [&](const std::string& prefix) {
+      return simulation.server.store().get(count_prefix(prefix)).value().count != 0;
+    };
+    if (has(keys.claim()) && !has(keys.lock_name() + "/"))
+      simulation.fail("a reserved claim has outlasted the lock");
+    return answer;
   };
   process.take({});
   process.take({});
