@@ -396,7 +396,8 @@ class Parser {
           flag != nullptr && (flag->kind == ValueKind::password || flag->kind == ValueKind::login);
       part += " " + (is_secret ? dashed(*flag) + " …" : shell_word(words_[i]));
       const bool has_value = flag != nullptr && flag->kind != ValueKind::boolean &&
-                             names(words_[i], *flag) && ++i < words_.size();
+                             names(words_[i], *flag) && i + 1 < words_.size();
+      if (has_value) ++i;
       if (has_value && !is_secret) part += " " + shell_word(words_[i]);
     }
     if (has_dashes_ && !are_flags_ours) theirs += " --";
