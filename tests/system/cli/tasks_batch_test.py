@@ -201,7 +201,7 @@ class OnConclaved(TasksRig):
 
     def test_no_steering_character_reaches_the_terminal(self) -> None:
         odd = "a" + STEERING[:-1]
-        printed = self.run_conclave("tasks", "add", "q", "--payload", STEERING, data=odd.encode())
+        printed = self.run_conclave("tasks", "add", "q", "-0", "--payload", STEERING, data=odd.encode())
         printed += self.run_conclave("tasks", "work", "q", "--until-empty", "--retries", 0, "--keep-errors", "--", "false", status=119)
         for line, status in (("list q", 0), ("list q -w json", 0), (f"show q {odd}", 0), (f"show q {odd} -w json", 0), (f"retry q {odd}x", 1)):
             printed += self.run_conclave("tasks", *line.split(" "), status=status)

@@ -120,7 +120,9 @@ TEST(TaskList, ThatIsAmbiguousIsRefusedWithItsLine) {
     const auto tasks = cli::tasks_in_lines(text);
     ASSERT_FALSE(tasks) << text;
     EXPECT_THAT(tasks.error().message, testing::StartsWith("line " + line + ","));
-    EXPECT_THAT(tasks.error().message, testing::HasSubstr("-0"));
+    // A list for -0 has no payloads, so that flag is no way on for a line with a tab.
+    EXPECT_EQ(tasks.error().message.find("-0") == std::string::npos,
+              text.find('\t') != std::string::npos);
   }
 }
 

@@ -78,7 +78,8 @@ bool may_be_csv_row(const NewTask& task) {
   const std::string& id = task.id;
   const std::size_t at = id.find_last_of(",;");
   return task.payload.empty() && at != id.npos && id[at + 1] != ' ' &&
-         id.find_first_of("/]}", at) == id.npos && id.find('=') == id.npos;
+         id.find_first_of("/]}", at) == id.npos &&
+         (id.find('=') == id.npos || id.starts_with("sep="));
 }
 
 }  // namespace
