@@ -127,7 +127,8 @@ void TasksChecker::on_arrival(const std::string& id, std::int64_t revision) {
   offer.was_stored = true;
   ledger_.payloads[id] = payload->value;
   last_queued_[id] = Instant::max();
-  // A producer may have counted the tasks before a restore, and write after it; see docs/tasks.md.
+  // A producer may have counted the tasks before a restore, and write after it; see
+  // recipes/tasks/README.md.
   if (call.began <= restored_at_ &&
       first_writes_.try_emplace(offer.call, revision).first->second == revision) {
     const KeyValue* start = find(keys_.batch() + "start");

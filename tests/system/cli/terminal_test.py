@@ -1,4 +1,4 @@
-"""The same situations at a terminal, under flock and under `conclave lock`. docs/lock.md lists the differences."""
+"""The same situations at a terminal, under flock and under `conclave lock`. tools/runner/README.md lists the differences."""
 import dataclasses
 import os
 import pathlib
