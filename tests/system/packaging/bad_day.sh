@@ -126,7 +126,7 @@ on 7 'cp -r /etc/conclave stolen'
 as_thief() { on 7 "conclave --endpoints https://10.0.0.$1:2379 --cacert stolen/ca.pem --cert stolen/client.pem --key stolen/client.key put deploy/x y"; }
 as_thief 4
 conclave del deploy/x
-on 100 "$(example revocation.md 'setup revoke app'); conclave setup client app --for 'lock deploy'"
+on 100 "$(example security.md 'setup revoke app'); conclave setup client app --for 'lock deploy'"
 install_bundle 7 app
 for machine in 4 5 6; do refuses 'refused the certificate' as_thief $machine; done
 check older
@@ -156,7 +156,7 @@ check older
 echo "$SECONDS s: a majority is lost"
 # force MACHINE: the manual's lines return once the member serves alone, and leave no flag.
 force() {
-  on "$1" "$(example server.md set-environment)"
+  on "$1" "$(example recovery.md set-environment)"
   on "$1" "grep -c FORCE /proc/\$(systemctl show --value -p MainPID conclaved)/environ | grep -qx 0"
 }
 # replace MACHINE: gives the machine a new member in place of its former one.
@@ -176,11 +176,11 @@ for machine in 4 5 6; do on $machine 'systemctl stop conclaved'; done
 on 4 'tar -C / -c var/lib/conclave etc/conclave etc/default/conclaved' > /run/member.tar
 power_off 4
 add_machine 9 '{,d}'
-moved() { example server.md "$1" | grep -v ^scp | sed 's/10.0.0.4/10.0.0.9/; s/10.0.0.1:/10.0.0.4:/'; }
+moved() { example recovery.md "$1" | grep -v ^scp | sed 's/10.0.0.4/10.0.0.9/; s/10.0.0.1:/10.0.0.4:/'; }
 on 9 'systemctl stop conclaved; rm -r /var/lib/conclave; tar -C / -x --no-same-owner' < /run/member.tar
-on 9 "$(moved 'sed -i')"
+on 9 "$(moved chgrp)"
 force 9
-on 100 "$(moved for-restore)"
+on 100 "$(moved 'a=10.0.0.4 --for-restore')"
 says 'is healthy' install_bundle 9 a
 for machine in 5 6; do replace $machine; done
 for machine in 7 8; do
