@@ -6,8 +6,8 @@
 
 namespace conclave::cli {
 
-// The table for --help. `holding` adds the statuses that only `lock` and `elect` have, and
-// `reporting` adds the one that only `status` has.
+// Returns the table of exit statuses for --help. `holding` adds the statuses of verbs that run a
+// command, such as `lock` and `elect`. `reporting` adds status 2, which only `status` uses.
 std::string exit_status_help(bool holding, bool reporting = true);
 
 }  // namespace conclave::cli

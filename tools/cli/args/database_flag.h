@@ -8,19 +8,18 @@
 #include "conclave/base/result.h"
 #include "conclave/cli/args/parse.h"
 
-// `conclave elect --database` abbreviates the recommended flags for a database. The parser expands
-// it, so no other code knows of it. What it stands for is released like any flag.
+// `conclave elect --database` is shorthand for the recommended flags for a database. Only the
+// parser knows it. Its expansion must stay compatible between releases, like any other flag.
 namespace conclave::cli {
 
 inline constexpr TextFlag kDatabaseFlag{"database", ValueKind::word};
 
-// The values that the parser must set, by the name of their flag. There are none for a line
-// without --database, or with an action such as --list. Errors: invalid_argument, naming the word
-// that is wrong.
+// Returns the flag values that --database implies, by flag name. Returns none without --database,
+// or with an action such as --list. Errors: invalid_argument, naming the wrong argument.
 Result<std::map<std::string_view, std::string>> flags_of_database(const Arguments& arguments);
 
-// The shipped hooks for `database` that belong to the program at the path `program`. If it has none
-// of its own, the result is the folder of the packages, which may not exist.
+// Returns the folder of the hooks for `database` that were installed with the executable `program`.
+// If there is no such folder, returns the packages' folder, which may not exist.
 std::filesystem::path shipped_hooks(const std::filesystem::path& program,
                                     std::string_view database);
 

@@ -7,14 +7,12 @@
 
 namespace conclave::cli {
 
-// In the place of a group, this word asks for the list of all commands: `conclave help all`.
+// `conclave help all` lists all commands. This word takes the place of a group's name.
 inline constexpr std::string_view kAllCommands = "all";
 
-// Parts of --help that the generated reference has, too.
-
-// "-w, --write-out TEXT"
+// Returns a flag as --help and the generated reference show it: "-w, --write-out TEXT".
 std::string flag_form(const Flag& flag);
-// "conclave lock NAME [FLAGS] [-- COMMAND…]"
+// Returns a verb's usage line, such as "conclave lock NAME [FLAGS] [-- COMMAND…]".
 std::string usage_of(const Verb& verb);
 
 }  // namespace conclave::cli

@@ -5,22 +5,22 @@
 
 namespace conclave::cli {
 
-// How the help of a main command is arranged. The names are separated by blanks. They are flags, or
-// for a group such as `rollout`, the second words of its verbs.
+// Describes the layout of a main command's help. Each list of names is separated by spaces. It
+// names flags or, for a group such as `rollout`, subcommands.
 struct HelpOutline {
   struct Section {
     std::string_view title;
-    std::string_view names;  // empty: all that no other section has
+    std::string_view names;  // if empty, the section gets all names that no other section lists
   };
 
   std::string_view command;
-  std::string_view common;          // -h shows only these
-  std::vector<Section> sections{};  // none: one list
-  std::string_view summary{};       // only of a group
+  std::string_view common;          // the names that the short help (-h) shows
+  std::vector<Section> sections{};  // if empty, the help has a single list
+  std::string_view summary{};       // set only for a group of commands
 };
 
 const std::vector<HelpOutline>& help_outlines();
-// Null if it is no main command.
+// Returns null if `command` is not a main command.
 const HelpOutline* outline_of(std::string_view command);
 
 }  // namespace conclave::cli

@@ -9,25 +9,22 @@
 
 namespace conclave::cli {
 
-// Applies the rules that ValueKind describes to one word of a command line.
-
-// The text without the characters that its kind loses.
+// Returns `text` without the characters that ValueKind says to strip from a value of this kind.
 std::string cleaned_input(ValueKind kind, std::string_view text);
 
-// The warning that the text deserves; empty if it deserves none. Errors: invalid_argument if its
-// kind refuses it. Both begin with `subject`, and never contain a password.
+// Checks `text` against the rules of its kind. Returns a warning, or "" if the text is fine.
+// Errors: invalid_argument. All messages begin with `subject`, and never contain a password.
 Result<std::string> warning_about(ValueKind kind, std::string_view text,
                                   const std::string& subject);
 
-// The parts of a text between the separators, empty ones too, without the blanks and line ends
-// around them.
+// Splits `text` at `separator`, and trims white space from each item. Empty items are kept.
 std::vector<std::string_view> items_of(std::string_view text, char separator);
 
-// The API carries passwords as UTF-8, so the store could not read a request with other bytes.
-// Errors: invalid_argument.
+// Fails with invalid_argument unless `password` is UTF-8. The API carries passwords as UTF-8, so
+// the store could not parse a request with other bytes.
 Result<void> check_new_password(std::string_view password);
 
-// The first line of a password file, in any form of saved_text(). Empty: there is none.
+// Returns the first line of a password file, which may be empty. saved_text() decodes the file.
 std::string password_in(std::string_view bytes);
 
 }  // namespace conclave::cli

@@ -7,8 +7,8 @@
 
 namespace conclave::cli {
 
-// Hints about a command line that is valid, but probably means something else to its author, such
-// as `conclave lock list`. The line still does what it says. `arguments` must name a verb.
+// Returns hints if a valid command line probably does not do what its author meant, such as
+// `conclave lock list`. The command still runs as written. `arguments` must name a verb.
 std::vector<std::string> likely_mistakes(const Arguments& arguments);
 
 }  // namespace conclave::cli

@@ -6,16 +6,16 @@
 
 namespace conclave::cli {
 
-// Fits the texts of --help into a terminal, so that their authors need not count columns. Every
-// line of a result ends with a newline. A word that is too long for a line is not divided.
+// These functions wrap help texts to the terminal's width, so that authors need not count columns.
+// Every returned line ends with a newline. A word that is too long for a line is not split.
 
 inline constexpr std::size_t kHelpColumns = 80;
 
 // Returns `head`, followed by the words of `text`. Further lines are indented by `indent` blanks.
 std::string wrapped_words(std::string head, std::string_view text, std::size_t indent);
 
-// Unindented lines that follow each other form a paragraph, which is filled anew. An indented line
-// is a row of a table, such as "  TERM  text", and continues below its text.
+// Wraps paragraphs and tables. Consecutive unindented lines are refilled as one paragraph. An
+// indented line such as "  TERM  text" is a table row, and wraps within its text column.
 std::string wrapped_prose(std::string_view text);
 
 // Breaks long shell commands with a backslash, before a flag or an operator.

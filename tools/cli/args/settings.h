@@ -7,9 +7,9 @@
 
 namespace conclave::cli {
 
-// Like parse_arguments(), but takes what is missing from the machine's settings file. If the
-// settings leave open which cluster or namespace is meant, it sets Arguments::settings_error, so
-// that a verb which connects nowhere still works. Errors: also io, if a value in the file is wrong.
+// Like parse_arguments(), but fills in missing values from the machine's settings file. If the
+// cluster or the namespace is ambiguous, it sets Arguments::settings_error instead of failing, so
+// that verbs which never connect still work. Fails with `io` if a value in the file is invalid.
 Result<Arguments> parse_with_settings(std::span<const std::string> words,
                                       std::span<const Verb> verbs, const Environment& environment);
 

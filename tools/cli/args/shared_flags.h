@@ -4,7 +4,7 @@
 
 namespace conclave::cli {
 
-// The flags of every verb. Their rows are global_flags().
+// Every verb accepts these flags. global_flags() has their defaults and help texts.
 inline constexpr TextFlag kEndpointsFlag{"endpoints", ValueKind::addresses};
 inline constexpr TextFlag kNamespaceFlag{"namespace", ValueKind::exclusive_name};
 inline constexpr BooleanFlag kBareNamespaceFlag{"bare-namespace"};
@@ -21,8 +21,8 @@ inline constexpr TextFlag kPasswordFlag{"password", ValueKind::password};
 inline constexpr TextFlag kPasswordFileFlag{"password-file", ValueKind::path};
 inline constexpr BooleanFlag kHelpFlag{"help"};
 
-// Flags of some verbs, which the parser, the hints or the rights look at too. Unless the verb is
-// known, ask Arguments::takes() first.
+// Only some verbs accept these flags, but the parser, the hints and the table of rights read them
+// too. Code that may run for any verb must call Arguments::takes() before reading such a flag.
 inline constexpr ListFlag kAlsoFlag{"also", ValueKind::exclusive_name};
 inline constexpr TextFlag kDestPasswordFileFlag{"dest-password-file", ValueKind::path};
 inline constexpr TextFlag kDestUserFlag{"dest-user", ValueKind::login};

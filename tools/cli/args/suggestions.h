@@ -8,19 +8,18 @@
 
 namespace conclave::cli {
 
-// What to add to the complaint about a word that is not known: "; did you mean lock?", or nothing.
-
-// `group` is the first word ("lease") if `typed` is the second; otherwise empty.
+// Returns a suffix for the error about an unknown verb, such as "; did you mean lock?", or "". If
+// `typed` is a subcommand, `group` is the word before it, such as "lease". Otherwise it is empty.
 std::string suggested_verb(std::span<const Verb> verbs, std::string_view group,
                            std::string_view typed);
-// `typed` is as on the command line: "--tll", "-ttl", "--tll=5".
+// Suggests a flag for a typo, or returns "". `typed` may look like "--tll", "-ttl" or "--tll=5".
 std::string suggested_flag(std::span<const Flag> flags, std::string_view typed);
 
-// What to add to the complaint about a flag that flock, kubectl or Consul has: "; for JSON, write
-// -w json", or nothing. `verb` is null if the line names none. `typed` has no "=VALUE".
+// If `typed` is a flag of flock, kubectl or Consul, returns advice such as "; for JSON, write -w
+// json". Otherwise returns "". `verb` may be null. `typed` must not include "=VALUE".
 std::string pointer_for_flag(const Verb* verb, std::string_view typed);
-// In flock, -w limits the wait, and in kubectl it watches. Returns a sentence that names our flag
-// for that if `value`, the word after -w, suggests such a meaning; otherwise nothing.
+// -w means a timeout in flock, and "watch" in kubectl. If `value`, the word after -w, suggests that
+// the user meant either, returns a sentence that names the right flag. Otherwise returns "".
 std::string pointer_for_write_out(const Verb& verb, std::string_view value);
 
 }  // namespace conclave::cli

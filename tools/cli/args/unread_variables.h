@@ -6,11 +6,10 @@
 
 namespace conclave::cli {
 
-// etcdctl's variables, such as ETCDCTL_ENDPOINTS, are not read: a script that
-// has them set for another cluster must not take its locks there. But who expects them to count
-// should learn why the store cannot be reached.
-//
-// Returns a sentence that names them; empty if none is set to something else than what is used.
+// conclave ignores etcdctl's variables, such as ETCDCTL_ENDPOINTS, because a script that has set
+// them for another cluster must not take its locks there. A user who expects them to work needs to
+// learn why the store is unreachable. So this function returns a sentence that names the ignored
+// variables, or "" if none of them differs from the value in use.
 std::string unread_variables(const Arguments& arguments, const Environment& environment);
 
 }  // namespace conclave::cli

@@ -15,8 +15,7 @@ inline constexpr BooleanFlag kClusterFlag{"cluster"};
 inline constexpr Flag kClusterFlags[] = {
     {kClusterFlag, {.help = "ask every member of the cluster, not only --endpoints"}}};
 
-// The endpoints that a verb with the flag --cluster asks: with the flag the client URLs of all
-// members, without it --endpoints.
+// Returns the endpoints to query: all members' client URLs with --cluster, or else --endpoints.
 inline Result<std::vector<inspect::MemberLink>> asked_endpoints(Client& client,
                                                                 const Arguments& arguments) {
   std::vector<inspect::MemberLink> links;
@@ -39,9 +38,9 @@ inline Result<std::vector<inspect::MemberLink>> asked_endpoints(Client& client,
   return links;
 }
 
-// Makes a linearizable read at this endpoint: it succeeds only if the member reaches a quorum and
-// has applied every write acknowledged before. A refusal for lack of permission counts as success,
-// since the member needs the quorum for that too.
+// Makes a linearizable read at this endpoint. The read succeeds only if the member reaches a quorum
+// and has applied all acknowledged writes. "Permission denied" counts as success, because the
+// member needs a quorum for that response too.
 inline Result<void> read_linearizably(inspect::MemberLink& link) {
   etcdserverpb::RangeRequest request;
   request.set_key("health");
@@ -50,8 +49,8 @@ inline Result<void> read_linearizably(inspect::MemberLink& link) {
   return {};
 }
 
-// Fails with the member's own words if it is stalled, and also if it does not answer. A member that
-// refuses to tell its status, for example to this user, counts as not stalled.
+// Fails if the member reports that it is stalled, or if it does not respond. A member that refuses
+// the status request, for example because the user lacks a permission, passes the check.
 inline Result<void> check_not_stalled(inspect::MemberLink& link) {
   const auto reply = link.call<api::StatusCall>();
   if (!reply) {

@@ -8,11 +8,11 @@
 
 namespace conclave::cli {
 
-// The lines of any queue, with host and priority at their ends.
+// Formats the candidates like queue_text(), and appends each candidate's host and priority.
 std::string election_text(const ElectionStatus& status);
 Json election_json(const ElectionStatus& status);
 
-// A table with a heading, and one line for each term.
+// Formats the terms as a table with a heading.
 std::string history_text(const std::vector<TermRecord>& terms);
 Json history_json(const std::string& name, const std::vector<TermRecord>& terms);
 

@@ -10,8 +10,6 @@
 
 namespace conclave::cli {
 
-// Texts about members, endpoints and snapshots; see printer.h.
-
 struct EndpointStatus {
   std::string endpoint;
   etcdserverpb::StatusResponse status;
@@ -33,7 +31,7 @@ struct EndpointHash {
 struct MemberChange {
   std::string_view what;  // "removed from", "updated in" or "promoted in"
   std::uint64_t member = 0;
-  // The reply's header, and the members as they are now. The three replies have the same fields.
+  // The responses to all three calls have the same fields: a header and the resulting members.
   etcdserverpb::MemberListResponse reply{};
 };
 
@@ -47,12 +45,12 @@ struct SavedSnapshot {
   std::string path;
   std::string endpoint;  // the member that sent it
   std::uint64_t size = 0;
-  std::string sha256{};  // of the whole file, in hexadecimal
+  std::string sha256{};  // the whole file's digest, in hexadecimal
 };
 
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::MemberListResponse& reply);
-// `name`: of the new member; the reply does not contain it.
+// The caller passes the new member's `name`, because the reply does not contain it.
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::MemberAddResponse& reply,
                               const std::string& name);
@@ -63,12 +61,11 @@ Result<std::string> formatted(const PrintOptions& options, const std::vector<End
 Result<std::string> formatted(const PrintOptions& options, const std::vector<EndpointHealth>& all);
 Result<std::string> formatted(const PrintOptions& options, const std::vector<EndpointHash>& all);
 
-// The flags of etcd and conclaved with which a member that has just been added must be started,
-// quoted for a shell where necessary, without a line end. `name` is the new member's; the reply has
-// the names of the others.
+// Returns the flags with which etcd or conclaved must be started as the newly added member `name`.
+// They are quoted for a shell, and have no trailing newline.
 std::string start_flags(const std::string& name, const etcdserverpb::MemberAddResponse& reply);
-// The peer URLs, with commas between, of other members that have not been started yet: the cluster
-// learns a member's name when it starts, so the operator has to fill these names in.
+// Returns the comma-separated peer URLs of the other members that have never started. The cluster
+// learns a member's name only when the member starts, so the operator has to fill in these names.
 std::string nameless_peers(const etcdserverpb::MemberAddResponse& reply);
 
 }  // namespace conclave::cli

@@ -9,7 +9,7 @@
 
 namespace conclave::cli {
 
-// The lines of --write-out fields:  "Name" : value
+// These functions format the lines of `--write-out fields`, which have the form `"Name" : value`.
 
 inline std::string unquoted_field(std::string_view name, std::string_view value) {
   return std::string("\"").append(name).append("\" : ").append(value).append("\n");
@@ -25,7 +25,6 @@ inline std::string bool_field(std::string_view name, bool value) {
   return unquoted_field(name, value ? "true" : "false");
 }
 
-// One line for each text, all with the same name.
 inline std::string repeated_field(std::string_view name,
                                   const google::protobuf::RepeatedPtrField<std::string>& texts) {
   std::string out;

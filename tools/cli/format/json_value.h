@@ -7,15 +7,15 @@
 
 namespace conclave::cli {
 
-// The JSON that the command prints. Members keep the order in which they are added, integers keep
-// all 64 bits, and a text may hold any bytes.
+// Builds the JSON that the command prints. An object's members keep their insertion order, integers
+// keep all 64 bits, and a string may hold any bytes.
 //
 //   Json out = Json::object().add("name", name).add("holders", Json::array(holders, holder_json));
 //   if (frozen) out.add("frozen", true);
 //   return print(out.line());
 class Json {
  public:
-  // Texts, numbers and booleans turn into Json by themselves.
+  // Strings, integers and booleans convert to Json implicitly.
   // NOLINTBEGIN(google-explicit-constructor)
   Json() = default;  // null
   Json(std::string_view text);
@@ -24,12 +24,12 @@ class Json {
   Json(bool value) : text_(value ? "true" : "false") {}
   template <std::integral Number>
   Json(Number number) : text_(std::to_string(number)) {}
-  Json(double number) = delete;  // it would become a boolean
+  Json(double number) = delete;  // a double would otherwise convert to bool
   // NOLINTEND(google-explicit-constructor)
 
   static Json object() { return written_as("{}"); }
   static Json array() { return written_as("[]"); }
-  // Of the items themselves, or of what `to_json` makes of each.
+  // Builds an array from `items`. The second overload converts each item with `to_json`.
   template <class Items>
   static Json array(const Items& items) {
     return array(items, [](const auto& item) { return Json(item); });
@@ -41,14 +41,14 @@ class Json {
     return all;
   }
 
-  // Of an object, which must not have this name yet.
+  // Adds a member. This value must be an object that has no member called `name` yet.
   Json& add(std::string_view name, const Json& value) &;
   Json add(std::string_view name, const Json& value) && { return std::move(add(name, value)); }
-  // Of an array.
+  // Appends an item. This value must be an array.
   void push(const Json& value) { append(value.text_, ']'); }
 
-  // Without blanks, and escaped as by Go, so that it equals what etcdctl prints: also & < >, and
-  // each byte that is no UTF-8 as \ufffd. Characters that could steer a terminal are escaped too.
+  // Returns compact JSON. To match etcdctl's output, it escapes & < > as Go does, and prints bytes
+  // that are not UTF-8 as \ufffd. Characters that could control a terminal are escaped too.
   std::string text() const { return text_; }
   std::string line() const { return text_ + '\n'; }
 

@@ -14,9 +14,9 @@ struct Progress {
   std::int64_t done = 0;
   std::int64_t failed = 0;
   std::int64_t running = 0;
-  std::int64_t total = 1;  // at least 1, and at least the sum of the others
+  std::int64_t total = 1;  // must be at least 1, and at least done + failed + running
 
-  // "[####!>>....] "
+  // Returns a bar such as "[####!>>....] ", where # is done, ! is failed and > is running.
   std::string bar(std::int64_t width = kWidth) const {
     std::string marks;
     std::int64_t sum = 0;
@@ -29,7 +29,7 @@ struct Progress {
     return "[" + marks + "] ";
   }
 
-  // The text, after as much of the bar as fits into `columns`.
+  // Returns the bar followed by `text`. The bar is shortened or omitted to fit into `columns`.
   std::string line(const std::string& text, std::size_t columns) const {
     constexpr std::int64_t kNarrowest = 5;
     const std::int64_t room =

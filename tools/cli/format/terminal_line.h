@@ -35,7 +35,7 @@ class TerminalLine {
     if (is_shown_) std::fputs((kErase + text.substr(0, room)).c_str(), stderr);
   }
 
-  // Takes the line off. Call it before anything else is printed.
+  // Erases the line. Call this before printing anything else.
   void clear() {
     if (std::exchange(is_shown_, false)) std::fputs(kErase, stderr);
   }

@@ -6,7 +6,7 @@
 
 namespace conclave::cli {
 
-// A line for each job and one for each of its runs. `name`: the job that was asked for, or empty.
+// Formats one line per job and one per run. `name` is the requested job, or empty for all jobs.
 std::string jobs_text(const std::string& name, const JobList& list);
 std::string jobs_json(const JobList& list);
 

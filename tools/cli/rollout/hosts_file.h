@@ -9,14 +9,14 @@
 
 namespace conclave::cli {
 
-// What the file of `rollout start --hosts FILE` says.
+// The parsed contents of the file of `rollout start --hosts FILE`.
 struct HostsFile {
-  using Host = RolloutPlan::Host;  // its zone is empty if the file gives none
+  using Host = RolloutPlan::Host;  // a host's zone is empty if the file gives none
 
-  std::vector<Host> hosts{};            // at least one, each id once, in the order of the file
-  std::vector<std::string> warnings{};  // each begins with "line N: "
-  // One more such line, if the zones may not be what the file means. That does harm only under
-  // --zone-limit, so the caller makes it an error or a warning.
+  std::vector<Host> hosts{};            // in file order; never empty, and without duplicate ids
+  std::vector<std::string> warnings{};  // each warning begins with "line N: "
+  // A message of the same form as a warning, set if the zones may have been misread. Wrong zones do
+  // harm only under --zone-limit, so the caller decides whether this is an error or a warning.
   std::string doubt_about_zones{};
 };
 
@@ -26,8 +26,8 @@ struct HostsFile {
 // also use blanks. A `#` begins a comment. The lines of an Ansible inventory without groups are
 // a list too, whose zones are in a variable `zone`.
 //
-// A file that could be read in two ways is an invalid_argument. The message begins with "line N: "
-// if one line is the cause. The caller adds the name of the file.
+// If the file is ambiguous, this function fails with invalid_argument. The message begins with
+// "line N: " if one line is the cause. The caller adds the name of the file.
 Result<HostsFile> parse_hosts_file(std::string_view bytes);
 
 }  // namespace conclave::cli

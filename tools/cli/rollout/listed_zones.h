@@ -7,16 +7,16 @@
 
 namespace conclave::cli {
 
-// What the form of a file says about its zones.
+// Facts about the layout of a hosts file, which help to tell whether its zones were read correctly.
 struct ZoneColumn {
-  bool has_heading = false;  // the file itself says which column has the zones
-  // Some host without a zone has no empty cell for it either, so no spreadsheet has saved the file.
+  bool has_heading = false;  // true if the file has a header, which says where the zones are
+  // True if a host without a zone has no empty cell either, so the file is not from a spreadsheet.
   bool lacks_cells = false;
 };
 
-// Looks for zones that would let several hosts of one real zone upgrade at once. It gives all
-// spellings of a zone the first one's name, and adds the file's warnings and its doubt. `lines` has
-// the line of each host.
+// Looks for mistakes that would let several hosts of one real zone upgrade at once. It merges
+// different spellings of a zone into the first spelling, and fills in `file.warnings` and
+// `file.doubt_about_zones`. `lines` has each host's line number.
 void check_zones(HostsFile& file, const std::vector<std::size_t>& lines, const ZoneColumn& column);
 
 }  // namespace conclave::cli

@@ -61,7 +61,7 @@ inline constexpr Flag kResetFlags[] = {
     {kResetFlag, {.help = "do not inherit the safeguards of the previous plan"}}};
 inline constexpr auto kRolloutStartFlags = concatenated(kRolloutPlanFlags, kResetFlags);
 
-// `set` accepts these two flags so that one list of flags serves both `start` and `set`.
+// `set` accepts --version and --canary so that one list of flags serves both `start` and `set`.
 inline constexpr auto kRolloutSetFlags = [] {
   auto flags = std::to_array(kRolloutPlanFlags);
   for (Flag& flag : flags) {
@@ -72,16 +72,15 @@ inline constexpr auto kRolloutSetFlags = [] {
   return flags;
 }();
 
-// What is doubtful in the file of --hosts; see HostsFile. Each line begins with the file's name.
+// The warnings about the file of --hosts; see HostsFile. Each message begins with the file's name.
 struct HostsRemarks {
   std::vector<std::string> warnings{};
   std::string doubt{};
 };
 
-// The settings that the flags of `rollout start` and `rollout set` name. Errors are
-// invalid_argument and name the flag; whether the plan makes sense as a whole is for
-// RolloutPlan::check(). It reads the file of --hosts, and adds what is doubtful in it to
-// `remarks`.
+// Returns the plan settings that the flags of `rollout start` or `rollout set` give. It reads the
+// file of --hosts, and adds warnings about that file to `remarks`. Errors: invalid_argument, naming
+// the flag. The plan as a whole is validated later, by RolloutPlan::check().
 Result<rollout::PlanChange> plan_flags(const Arguments& arguments, HostsRemarks& remarks);
 
 }  // namespace conclave::cli

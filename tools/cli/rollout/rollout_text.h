@@ -9,23 +9,23 @@
 
 namespace conclave::cli {
 
-// Texts about a rollout, for people and, as JSON, for programs. Times are milliseconds since 1970.
+// These functions format a rollout as text or as JSON. Times in JSON are milliseconds since 1970.
 
-// "upgrades 2026-12: 17 of 20 done, 2 running"
+// Returns a summary such as "upgrades 2026-12: 17 of 20 done, 2 running".
 std::string rollout_line(const RolloutState& state);
-// That line, a progress bar, the plan, the obstacles, and each host that is not done. Nothing in it
-// changes with the time alone.
+// Returns the summary, a progress bar, the plan, the obstacles, and each host that is not done. The
+// text changes only when `state` changes, and not as time passes.
 std::string rollout_text(const RolloutState& state);
-// "[####>>....] 4 of 10 done, 2 running, 0 failed", with as much of the bar as fits into `columns`.
-// The line has no text that a user has chosen. The plan must have a fleet size.
+// Returns a line such as "[####>>....] 4 of 10 done, 2 running, 0 failed". The bar is shortened to
+// fit into `columns`. The line contains no user input. The plan must have a fleet size.
 std::string rollout_progress_line(const RolloutState& state, std::size_t columns);
 Json rollout_json(const RolloutState& state);
-// "; never asked: db-1, db-2; due, but not asking: web-3", and a line for each blocked host.
+// Lists the due hosts, as in "; never asked: db-1", and adds a line for each blocked host.
 std::string due_hosts_text(const RolloutState& state);
-// A sentence for each service of --keep-up that the user may not read.
+// Returns a sentence for each service of --keep-up that the user may not read.
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state);
 
-// "upgrades 2026-12: failure web-3: exit status 1"
+// Returns a line such as "upgrades 2026-12: failure web-3: exit status 1".
 std::string rollout_event_line(const std::string& name, const RolloutEvent& event);
 Json rollout_event_json(const std::string& name, const RolloutEvent& event);
 

@@ -9,7 +9,6 @@
 
 namespace conclave::cli {
 
-// The command line of `conclave semaphore`.
 struct SemaphoreFlags {
   enum class Action : std::uint8_t {
     run,
@@ -24,12 +23,12 @@ struct SemaphoreFlags {
     remove,
   };
   Action action = Action::run;
-  runner::SemaphoreRunOptions options{};  // the other actions have only its name and its limit
+  runner::SemaphoreRunOptions options{};  // actions other than `run` use only the name and limit
   std::string value{};                    // the id to release or forget, or the reason to freeze
   bool json = false;
 };
 
-// Errors: invalid_argument, naming the flag.
+// Parses the command line of `conclave semaphore`. Errors: invalid_argument, naming the flag.
 Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments);
 
 int run_semaphore(const Arguments& arguments);

@@ -7,11 +7,10 @@
 
 namespace conclave::cli {
 
-// The operands of `conclave silence` that name the problem, quoted for a shell.
+// Returns the operands of `conclave silence` that identify the problem, quoted for a shell.
 std::string problem_text(const console::ProblemId& id);
-// "silenced by ann@web-1 until 2027-01-11 03:23 UTC: the disks are ordered"
+// Returns a text such as "silenced by ann@web-1 until 2027-01-11 03:23 UTC: the disks are ordered".
 std::string silence_text(const console::Silence& silence);
-// Adds the silence's fields to an object.
 Json with_silence(Json out, const console::Silence& silence);
 
 }  // namespace conclave::cli

@@ -11,15 +11,13 @@
 
 namespace conclave::cli {
 
-// Texts about the queue of a lock or an election, for people and, as JSON, for programs.
-
 using runner::contender_text;
 using runner::holder_text;
 using runner::name_text;
 using runner::ordinal;
 using runner::process_text;
 
-// One line for the name and one for each contender.
+// Formats the queue of a lock or an election: a heading, and then one line per contender.
 std::string queue_text(const std::string& name, const QueueState& queue);
 Json queue_object(const std::string& name, const QueueState& queue);
 std::string queue_json(const std::string& name, const QueueState& queue);

@@ -8,7 +8,7 @@
 
 namespace conclave::cli {
 
-// The flags that the verbs share which wait for a turn and run a command under it.
+// These flags are shared by the verbs that run a command under a lock, a leadership or a permit.
 inline constexpr TextFlag kLabelFlag{"label"};
 inline constexpr BooleanFlag kLeaveRunningFlag{"leave-running"};
 inline constexpr TextFlag kUntilFlag{"until", ValueKind::line};
@@ -46,7 +46,7 @@ inline constexpr Flag kKillAfterRow{
 // Reads --ttl. Errors: invalid_argument.
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
 
-// Reads the flags that the supervised verbs share, as far as the verb has them. `arguments` must
+// Reads the shared flags above, skipping those that the verb does not accept. `arguments` must
 // outlive the result. Errors: invalid_argument, naming the flag.
 Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments);
 

@@ -8,12 +8,12 @@
 
 namespace conclave::cli {
 
-// The store's record of a key at a revision (0: the newest), for formatted().
+// Reads `key` at `revision` (0 means the latest), and returns the raw response for formatted().
 Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& key,
                                              std::int64_t revision = 0);
 
-// Takes the turn from the holder with that fence. If another holds it by now, nothing is
-// changed. Returns the exit status. Without `take`, the holder's key is deleted at once.
+// Takes the lock or leadership from the holder with `fence`, if it still holds it. Calls `take` to
+// do so, or deletes the holder's key at once if `take` is null. Returns the exit status.
 int break_holder(Client& client, const std::string& name, std::int64_t fence,
                  const std::function<Result<void>()>& take = nullptr);
 

@@ -10,7 +10,7 @@
 
 namespace conclave::cli {
 
-// For the verbs that print the store's replies as etcdctl does.
+// These helpers serve the verbs that print the store's replies as etcdctl does.
 
 // Checks --write-out, connects, and prints the text that `ask` returns.  Returns the exit status.
 inline int print_answer(
@@ -23,7 +23,7 @@ inline int print_answer(
   return print(ask(*client, *options));
 }
 
-// Makes one call, whose error counts as the store's answer.
+// Makes one API call. The store's "invalid argument" becomes a refusal, not a usage error.
 template <class Call>
 Result<typename Call::Response> call(Client& client, const typename Call::Request& request = {}) {
   auto reply = client::call<Call>(client, request);
@@ -31,7 +31,7 @@ Result<typename Call::Response> call(Client& client, const typename Call::Reques
   return reply;
 }
 
-// The whole of a verb that makes one call. `more`: what formatted() needs beside the reply.
+// Implements a verb that makes one call and prints the reply. `more` is passed on to formatted().
 template <class Call, class... More>
 int call_and_print(const Arguments& arguments, const Result<typename Call::Request>& request,
                    const More&... more) {

@@ -7,7 +7,7 @@
 
 namespace conclave::cli {
 
-// The flags of a health check, the same for `register` and `elect`.
+// `register` and `elect` share these flags, which configure a health check.
 inline constexpr RepeatedFlag kCheckFlag{"check", ValueKind::line};
 inline constexpr NumberFlag kRiseFlag{"rise"};
 inline constexpr NumberFlag kFallFlag{"fall"};
@@ -48,7 +48,7 @@ inline constexpr Flag kCheckFlags[] = {
     {kCheckKeyFlag, {.help = "PEM file: the key of --check-cert", .needs = "check-cert"}},
 };
 
-// Errors: invalid_argument, naming the flag.
+// Reads the health check's flags. Errors: invalid_argument, naming the flag.
 Result<runner::CheckOptions> check_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

@@ -6,7 +6,7 @@
 
 namespace conclave::cli {
 
-// Of every verb that follows a directory of services.
+// Every verb that follows the service registry accepts these flags.
 inline constexpr TextFlag kCopyFlag{"copy", ValueKind::path};
 inline constexpr Flag kCopyRow{
     kCopyFlag,
@@ -20,11 +20,10 @@ inline constexpr Flag kKeepMissingRow{
      .help = "if many instances vanish at once without draining, keep listing them for this long; "
              "0 drops them at once"}};
 
-// Of the verbs that write keys into files.
+// The verbs that write keys into files accept these flags.
 inline constexpr TextFlag kOwnerFlag{"owner", ValueKind::word};
 inline constexpr TextFlag kModeFlag{"mode", ValueKind::word};
 
-// The directory options for which all these verbs have flags.
 inline DirectoryOptions directory_options(const Arguments& arguments) {
   DirectoryOptions options;
   options.open_timeout = arguments.get(kCommandTimeoutFlag);

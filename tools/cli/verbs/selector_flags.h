@@ -12,7 +12,7 @@
 
 namespace conclave::cli {
 
-// Of the verbs that show some of a service's instances.
+// These flags filter the instances of a service.
 inline constexpr RepeatedFlag kTagFlag{"tag", ValueKind::name};
 inline constexpr Flag kSelectTagRow{
     kTagFlag,
@@ -26,14 +26,14 @@ inline constexpr TextFlag kSelectVersionFlag{"version", ValueKind::name};
 inline constexpr Flag kSelectVersionRow{kSelectVersionFlag,
                                         {.help = "only instances of this version"}};
 
-// One for each --tag. Tags have commas, as in Traefik's rules, so the parser separates them by NUL.
+// Returns one tag per --tag flag. Values are not split at commas, because Traefik's tags have some.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
   std::vector<std::string> tags = arguments.get(kTagFlag);
   for (std::string& tag : tags) tag = std::string(trimmed(tag));
   return tags;
 }
 
-// Errors: invalid_argument, naming the flag.
+// Builds a selector from the flags above. Errors: invalid_argument, naming the flag.
 inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
   auto metadata = arguments.pairs(kMetaFlag);
   if (!metadata) return metadata.error();
@@ -51,7 +51,7 @@ inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
   return selector;
 }
 
-// For messages: " with --tag a --zone b"; empty if it selects all.
+// Formats `selector` for messages, as in " with --tag a --zone b". Returns "" if it selects all.
 inline std::string selector_text(const InstanceSelector& selector) {
   std::string text;
   for (const std::string& tag : selector.tags) text.append(" --tag ").append(tag);

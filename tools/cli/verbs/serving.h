@@ -12,14 +12,12 @@
 
 namespace conclave::cli {
 
-// What the verbs that serve have in common: their flags, and the way they run and end.
-
 inline constexpr TextFlag kListenFlag{"listen", ValueKind::word};
 constexpr Flag listen_row(std::string_view fallback) {
   return {kListenFlag, {.fallback = fallback, .help = "HOST:PORT to serve on"}};
 }
-// TLS for the verb's own clients, by the names that conclaved has for it. --cert, --key and
-// --cacert are for the connection to the store.
+// These flags configure TLS for the verb's own clients, and have the same names as in conclaved. In
+// contrast, --cert, --key and --cacert configure the connection to the store.
 inline constexpr TextFlag kCertFileFlag{"cert-file", ValueKind::path};
 inline constexpr Flag kCertFileRow{
     kCertFileFlag,
@@ -30,28 +28,29 @@ inline constexpr TextFlag kTrustedCaFileFlag{"trusted-ca-file", ValueKind::path}
 inline constexpr Flag kTrustedCaFileRow{
     kTrustedCaFileFlag,
     {.help = "PEM file: serve only clients with a certificate of this authority"}};
-// For a verb whose own protocol is not HTTP.
+// A verb whose own protocol is not HTTP needs this flag to serve /health and /metrics.
 inline constexpr TextFlag kListenMetricsFlag{"listen-metrics", ValueKind::word};
 inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
                                         {.help = "HOST:PORT for /health and /metrics"}};
 
-// From --listen and the three flags of TLS. ":PORT" means every address; with port 0 the system
-// chooses one. Errors: invalid_argument, naming the flag.
+// Reads --listen and the three TLS flags. ":PORT" means all addresses, and port 0 lets the system
+// choose a port. Errors: invalid_argument, naming the flag.
 Result<http::ServerOptions> listener_options(const Arguments& arguments);
-// The address of --listen alone, and that of --listen-metrics if it is given. Errors: as above.
+// These two parse the addresses of --listen and --listen-metrics. Errors: invalid_argument.
 Result<Url> listen_url(const Arguments& arguments, TextFlag flag = kListenFlag);
 Result<std::optional<Url>> metrics_url(const Arguments& arguments);
-// Writes to stderr; with --quiet, only the warnings.
+// Returns a log that writes to stderr. With --quiet, it writes only warnings.
 http::OperatorLog operator_log(const Arguments& arguments);
 
-// run_until_signal() for a verb that serves. Start servers inside `serve`, and stop them there.
-// If `listener` checks certificates, it gets the cluster's revocations, kept beside `copy`. `serve`
-// starts once they are known, unless it passes `knows_revocations` and waits for that by itself.
+// Like run_until_signal(), for a verb that runs servers. `serve` must start and stop the servers.
+// If `listener` checks client certificates, the cluster's revocations are followed and saved beside
+// the file `copy`. `serve` is then called only once the revocations are known. To start earlier,
+// pass `knows_revocations`, and wait for that flag in `serve`.
 int run_serving(const Arguments& arguments, const StoppableWork& serve,
                 const http::ServerOptions& listener = {}, const std::string& copy = "",
                 std::atomic<bool>* knows_revocations = nullptr);
 
-// The whole of a bridge's verb: runs `serve` with the options that were parsed from the flags.
+// Implements a bridge's verb: runs `serve` with the parsed `options`, and returns the exit status.
 template <class Options>
 int run_bridge(const Arguments& arguments, const Result<Options>& options,
                Result<void> (*serve)(Store&, const Options&, const std::stop_token&)) {

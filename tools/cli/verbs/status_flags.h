@@ -5,7 +5,6 @@
 
 namespace conclave::cli {
 
-// The flags that `status` and `console` share.
 inline constexpr ListFlag kExpectElectionsFlag{"expect-elections", ValueKind::name};
 inline constexpr Flag kExpectElectionsRow{
     kExpectElectionsFlag, {.help = "elections that must have a leader, separated by commas"}};

@@ -9,14 +9,14 @@
 
 namespace conclave::cli {
 
-// Work that returns its exit status, at the latest once a stop is requested.
+// A function that returns an exit status. It must return soon after `stop` is requested.
 using StoppableWork = std::function<int(Client& client, const std::stop_token& stop)>;
 
-// Connects, and calls `work` with a token that a signal stops. After such a signal the process ends
-// by it, once `work` has returned. Otherwise returns the exit status. Call it while the process has
-// one thread.
+// Connects, and calls `work` with a token that fires when a termination signal arrives. Returns the
+// exit status of `work`, unless a signal has arrived: then the process dies by that signal once
+// `work` has returned. Call this while the process has only one thread.
 inline int run_until_signal(const Arguments& arguments, const StoppableWork& work) {
-  // This may ask for a password, which ^C must be able to end.
+  // This may prompt for a password, so it runs before signals are blocked: ^C must end the prompt.
   auto options = client_options(arguments);
   if (!options) return fail(options.error());
   const Signals signals(/*with_command=*/false);
@@ -29,7 +29,7 @@ inline int run_until_signal(const Arguments& arguments, const StoppableWork& wor
   return status;
 }
 
-// Prints the error of such work, unless it comes from the stop. Returns the exit status.
+// Returns the exit status for `done`, and prints its error. After a stop request, it returns 0.
 inline int exit_status_of(const Result<void>& done, const std::stop_token& stop) {
   return done || stop.stop_requested() ? 0 : fail(done.error());
 }
