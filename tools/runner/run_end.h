@@ -11,73 +11,73 @@
 
 namespace conclave::runner {
 
-// What follows from the way in which a run has ended. Pure; docs/semaphore.md has a table of cases.
+// These pure functions decide what follows when a command ends. docs/semaphore.md lists the cases.
 
-// The exit statuses that stand for what has happened to the command.
 inline constexpr int kGuardianKilledStatus = static_cast<int>(ExitStatus::failed);
 inline constexpr int kLostStatus = static_cast<int>(ExitStatus::lost);
 
-// How the runner's process ends after its command: with an exit status or, if not 0, by a signal.
+// How `conclave` ends after its command: by `signal` if that is not 0, and otherwise with `status`.
 struct Outcome {
   int status = 0;
   int signal = 0;
-  std::optional<Error> failed_wait{};  // why the turn was not acquired, for the caller to print
+  std::optional<Error> failed_wait{};  // the error of a failed wait, which the caller must print
 };
 
 struct Report {
   Outcome outcome{};
-  std::string line{};  // for stderr; may be empty
+  std::string line{};  // a message for stderr; may be empty
 };
-// `lost`: what was held ("the lock deploy") if it is known to be lost; otherwise empty.
-// `handed_over`: the same if it was asked back.
+// Returns the outcome and the message for a command's end. `lost` names what is known to be lost,
+// such as "the lock deploy", and `handed_over` names what was asked back. Both may be empty.
 Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
                  const std::string& handed_over = "");
-// For `once` and `semaphore`, whose status 0 says that the work is done: `outcome`, unless the
-// command was stopped and has exited with 0.
+// Returns `outcome`, unless a signal stopped the command and it still exited with 0. The result is
+// then death by that signal, because under `once` and `semaphore`, 0 means that the work is done.
 Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome);
-// For a wait that has not acquired `what`. If its time has run out, `obstacle` is asked who holds
-// the turn, and may return "".
+// Returns the outcome and the message for a failure to acquire `what`. After a timeout, it calls
+// `obstacle` for a text that names the current holder. `obstacle` may return "".
 Report report_of_failed_wait(const std::string& what, const Error& error, int timeout_status,
                              const std::function<std::string()>& obstacle);
 
-// How the wait between the command's success and the release has ended.
+// The result of settling, which is the wait between the command's success and the permit's release.
 enum class Settled : std::uint8_t {
-  yes,  // or there was no such wait
+  yes,  // the wait has completed, or none was needed
   interrupted,
   lost,
   check_cannot_run,
 };
 
 struct RunEnding {
-  CommandEnd end{};  // its `signal` also stands for one that came for the runner at the same time
+  CommandEnd end{};  // `end.signal` is also set if the runner itself was signalled meanwhile
   bool durable = false;
   Settled settled = Settled::yes;
 };
 
-// What the store is to learn of a run.
+// The result of a run, as it is to be recorded in the store.
 struct RunResult {
-  std::string failure{};    // why it has failed; empty: it has not
-  bool frees = true;        // the permit passes on
-  bool is_stopped = false;  // the permit passes on, but the run and its checkpoint stay
+  std::string failure{};    // why the run failed, or empty if it did not fail
+  bool frees = true;        // true if the permit is released
+  bool is_stopped = false;  // true if the permit is released, but the run and its checkpoint stay
 
   bool is_success() const { return frees && failure.empty() && !is_stopped; }
-  // The run is neither over nor has it failed: the next process with its id goes on with it.
+  // Returns true if the run was only interrupted. The next process with the same id resumes it.
   bool is_pause() const { return !frees && failure.empty(); }
   friend bool operator==(const RunResult&, const RunResult&) = default;
 };
 
-// Whether the command was ended because its turn was lost, or was not renewed in time.
+// Returns whether the command was terminated because its lease was lost or not renewed in time.
 bool is_cut_off(const CommandEnd& end);
-// Whether the permit ran out before the command could begin. Such a run has no result.
+// Returns whether the permit expired before the command could start. Such a run has no result.
 bool came_too_late(const CommandEnd& end);
 
-// A durable permit is freed only by the command's own end. Whatever else ends the run may leave the
-// machine in the middle of its work.
+// Returns the result to record. A durable permit is released only if the command exits by itself,
+// because any other ending may leave the machine in the middle of its work.
 RunResult result_of(const RunEnding& ending);
 
-// For a task of a queue. A pause means that the task is put back without using an attempt.
+// Like result_of(), but for a task of a queue. If the result is a pause, the task is put back
+// without using up an attempt.
 RunResult task_result_of(const CommandEnd& end);
-// Whether the worker could not run its command for any further task either.
+// Returns true if the worker must exit, because it could not run the command for any other task.
 bool ends_worker(const CommandEnd& end);
 
 }  // namespace conclave::runner

@@ -5,21 +5,21 @@
 
 namespace conclave {
 
-// Lines on standard error from a process that must go on although nobody reads them: a pipe may be
-// full, a terminal stopped by ^S. Both functions drop what they cannot write in time.
+// These functions write to stderr from a process that must keep running even if nobody reads it, as
+// when a pipe is full or ^S has stopped the terminal. They drop what they cannot write in time.
 
-// Waits up to a second for room. It may still block if another process takes that room first, so it
-// is for the keeper, whose command the guardian ends in any case. Threads: any.
+// Writes `line` if stderr becomes writable within a second. It can still block if another process
+// fills the pipe first, so a guardian must use tell_in_passing() instead. Any thread may call it.
 void try_to_tell(std::string_view line);
 
-// try_to_tell() with the program's name before the text.
+// Like try_to_tell(), but prefixes the text with "conclave: ".
 void remark(const std::string& text);
-// After each later remark(), prints what `explain` returns for it, unless that is empty.
-// Call it before any thread starts.
+// Registers a callback that can add an explanation to each later remark(). An empty result adds
+// nothing. Call this before any thread starts.
 void explain_remarks_with(std::string (*explain)(const std::string& remark));
 
-// Returns within 20 ms. Only for a process with one thread that blocks SIGALRM and has no other use
-// for it.
+// Writes `line`, and returns within 20 ms. The process must be single-threaded, must block SIGALRM,
+// and must not use that signal for anything else.
 void tell_in_passing(std::string_view line);
 
 }  // namespace conclave

@@ -10,29 +10,29 @@
 
 namespace conclave {
 
-// Lets COMMAND clean up after a key has killed the reader of its output, as Ctrl-C kills the `tee`
-// of a script's log. COMMAND would otherwise die of SIGPIPE at its next `echo`.
+// Lets COMMAND clean up after a keypress has killed the reader of its output, as Ctrl-C kills the
+// `tee` that writes a script's log. COMMAND would otherwise die of SIGPIPE at its next `echo`.
 //
-// After the key, this process opens each pipe that COMMAND has inherited for writing, as a further
-// reader. If the other readers go away soon, it reads and discards what COMMAND writes. If one
-// stays, as a pager does, this process closes the pipe unread, so that COMMAND gets its SIGPIPE
-// when that reader leaves.
+// After the keypress, this process becomes an extra reader of each pipe that COMMAND has inherited
+// for writing. If the other readers exit soon, this process reads and discards COMMAND's output. If
+// another reader stays, as a pager does, this process closes the pipe unread, so that COMMAND gets
+// SIGPIPE when that reader exits.
 //
-// A COMMAND that goes on with its work looks the same as one that cleans up. So a message says that
-// the output is discarded, and a key after that message closes the pipes for good.
+// A COMMAND that ignores the keypress looks the same as one that is cleaning up. So a message says
+// that the output is being discarded, and another keypress then closes the pipes for good.
 //
-// Does nothing without /proc, or for a pipe that this user may not open.
+// This class does nothing without /proc, and skips pipes that this user may not open.
 class OutputPipes {
  public:
-  // `job`: the process group that gets the keys. `supervisor` is a member of it.
+  // `job` is the process group that gets the terminal's signals. `supervisor` belongs to it.
   OutputPipes(pid_t supervisor, pid_t job);
 
-  // Call this before COMMAND is told of the key. One key may be reported again, as after a drain.
+  // Call this before signalling COMMAND. `is_new` is false if the keypress was already reported.
   void on_key(bool is_new);
   // Appends the descriptors that attend() reads from.
   void add_sources(std::vector<pollfd>& sources) const;
-  // Does what is due. True: it must be called again within a tenth of a second or so.
-  // `listener`: a descendant that is no part of COMMAND, or 0.
+  // Does any pending work. Returns true if it must be called again within about 0.1 s. `listener`
+  // is the pid of a descendant that does not belong to COMMAND, or 0.
   bool attend(pid_t listener);
 
  private:

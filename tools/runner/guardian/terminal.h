@@ -11,30 +11,30 @@
 
 namespace conclave {
 
-// The value of a signal that the guardian queues for the supervisor, which is to take it as if the
-// terminal had sent it.
+// The guardian attaches this value to a signal that it queues for the supervisor. The supervisor
+// then treats the signal as if the terminal had sent it.
 inline constexpr int kFromGuardian = 0x6b6579;
 
-// How a `conclave` calls the others that share its terminal. Other processes ignore this signal.
-// Alone it asks for the terminal. With SIGINT from the same sender, it says that a key was pressed.
+// `conclave` processes that share a terminal send each other this signal, which others ignore. It
+// requests the terminal. Together with SIGINT from the same sender, it reports a keypress instead.
 inline constexpr int kTerminalRequest = SIGURG;
 
-// The controlling terminal of this process, whatever its standard input is. Invalid if it has none.
+// Opens the controlling terminal, even if stdin is redirected. The result is invalid without one.
 UniqueFd open_terminal();
 
-// Sends a key's signal to this process's group, so that a guardian further out, whose COMMAND this
-// process is a part of, takes it for the key.
+// Forwards the signal of a keypress, such as SIGINT, to this process's group. If this process runs
+// under an outer `conclave`, the outer guardian then treats the signal as a keypress too.
 void pass_key_to_own_group(int signal);
 
-// Lets the shell's job and COMMAND, which are two process groups, use one terminal: whichever needs
-// it gets it, as long as one of them has it.
+// Lets two process groups, the shell's job and COMMAND, share one terminal. As long as either group
+// is in the foreground, the terminal goes to the group that needs it.
 //
-// The kernel tells only the members of a group about keys, and about a use of the terminal from the
-// background. So the keeper reports what the job hears, and a small process, the *listener*, what
-// COMMAND's group hears. Without a terminal there is no listener, and only SIGTSTP has an effect.
+// The kernel signals keypresses, and background use of the terminal, only to the affected group. So
+// the supervisor reports the job's signals, and a small process, the *listener*, reports those of
+// COMMAND's group. Without a terminal there is no listener, and only SIGTSTP has an effect.
 //
-// The states follow; several can hold at once. "Ours" means that one of the two groups has the
-// terminal. The delays are in terminal.cc.
+// The table lists the states, several of which can hold at once. "Ours" means that one of the two
+// groups has the terminal. terminal.cc defines the delays.
 //
 //   State          Member               Begins when              Ends when
 //   -------------  -------------------  -----------------------  --------------------------------
@@ -53,45 +53,45 @@ void pass_key_to_own_group(int signal);
 //   left behind    has_left_session_    COMMAND is stopped, and  never; see leave_session()
 //                                       no shell has the job
 //
-// For the guardian, which has one thread and blocks all signals.
+// This class runs in the guardian, which has one thread and blocks all signals.
 class SharedTerminal {
  public:
-  // `supervisor`: a process of the job; 0: COMMAND is not to use the terminal.
-  // `may_lend_at_start`: otherwise COMMAND gets the terminal only when it needs it.
+  // `supervisor` is a process of the shell's job, or 0 if COMMAND must not use the terminal. If
+  // `may_lend_at_start` is false, COMMAND gets the terminal only when it tries to use it.
   SharedTerminal(pid_t supervisor, bool may_lend_at_start);
 
   bool exists() const { return terminal_.valid(); }
   pid_t job() const { return job_; }
-  // In COMMAND's process, before exec.
+  // Call this in COMMAND's process, before exec.
   void prepare_command() const;
-  // COMMAND's group exists, and does not yet run the program. Forks the listener.
+  // Forks the listener. Call this once COMMAND's process group exists, but before COMMAND's exec.
   void begin(pid_t command);
-  // COMMAND has exited. The job gets the terminal back, and the listener is told to exit.
+  // Call this when COMMAND has exited. It returns the terminal to the job, and stops the listener.
   void end();
 
-  // The listener is a child of this process. 0 if there is none.
+  // Returns the pid of the listener, which is a child of this process, or 0 if there is none.
   pid_t listener() const { return listener_; }
   int fd() const { return connection_.get(); }
   // Call this when fd() is readable.
   void hear_listener();
   void on_listener_status(int wait_status);
 
-  // SIGTSTP, SIGTTIN or SIGTTOU has come for COMMAND's group, or for the job. So may
-  // kTerminalRequest.
+  // Call these when COMMAND's group or the job has received SIGTSTP, SIGTTIN or SIGTTOU.
+  // on_job_stop() also accepts kTerminalRequest.
   void on_command_stop(int signal);
   void on_job_stop(int signal);
-  // Does what is due. True: it must be called again within a tenth of a second or so.
+  // Does any pending work. Returns true if it must be called again within about 0.1 s.
   bool attend();
 
-  // The SIGINT, SIGQUIT or SIGHUP from the terminal that has ended COMMAND; 0: none.
+  // Returns the SIGINT, SIGQUIT or SIGHUP from the terminal that ended COMMAND, or 0.
   int key_that_ended(int wait_status) const;
-  // The SIGINT or SIGHUP from the terminal that has come shortly before COMMAND's end; 0: none.
+  // Returns the SIGINT or SIGHUP that the terminal sent shortly before COMMAND exited, or 0.
   int recent_key() const;
-  // The same, however long ago it has come.
+  // Like recent_key(), but returns the signal no matter how long ago it arrived.
   int last_key() const;
-  // The signal from the terminal that COMMAND's group has got since the last call; 0: none.
+  // Returns the signal that the terminal has sent to COMMAND's group since the last call, or 0.
   int take_new_key() { return std::exchange(new_key_, 0); }
-  // Like pass_key_to_own_group(), for the job.
+  // Like pass_key_to_own_group(), but signals the shell's job.
   void pass_key_to_job(int signal) const;
 
  private:
@@ -105,7 +105,7 @@ class SharedTerminal {
   void refuse_suspension();
 
   UniqueFd terminal_;
-  UniqueFd connection_;  // to the listener
+  UniqueFd connection_;  // the socket to the listener
   pid_t supervisor_;
   pid_t job_ = 0;
   pid_t command_ = 0;
@@ -120,8 +120,8 @@ class SharedTerminal {
   Instant tell_wait_at_ = Instant::max();
   Instant refused_at_{};
   Instant keep_running_until_{};
-  signalfd_siginfo last_request_{};  // SIGURG
-  signalfd_siginfo last_end_{};      // a signal that asks for an end
+  signalfd_siginfo last_request_{};  // the latest kTerminalRequest
+  signalfd_siginfo last_end_{};      // the latest termination signal
   bool is_last_end_new_ = false;
   int key_ = 0;
   int new_key_ = 0;

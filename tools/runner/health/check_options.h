@@ -14,34 +14,33 @@
 
 namespace conclave::runner {
 
-// One --check: an address to ask, or a shell line.
+// The value of one --check flag: either an address to probe, or a shell command.
 using CheckTarget = std::variant<ProbeTarget, std::string>;
 
-// The flags of a health check.
 struct CheckOptions {
   struct Pace {
     int rise = 1;
     int fall = 3;
-    std::chrono::milliseconds interval{1000};  // from the end of one check to the next
+    std::chrono::milliseconds interval{1000};  // the pause between two checks
   };
 
-  // They run in this order, each with the whole `timeout`, until one fails.
+  // The checks run in this order until one fails. Each check gets the whole `timeout`.
   std::vector<CheckTarget> checks{};
   Pace pace{};
   std::chrono::milliseconds timeout{2000};
   bool prints_errors_once = false;  // see ShellLine::Options
-  bool takes_reports = false;       // the same
+  bool takes_reports = false;       // see ShellLine::Options
 
   bool has_check() const { return !checks.empty(); }
 };
 
-// Runs all checks once. A shell line gets the environment, and its warnings are added to the
-// report. Returns soon after a stop request.
+// A function that runs all checks once. It passes the environment to shell commands, and adds their
+// warnings to the report. It returns soon after a stop request.
 using CheckRun =
     std::function<Result<void>(const std::stop_token&, const ShellLine::Environment&, HookReport&)>;
 
-// The function is empty if there is no check. Forks a process for each shell line, so call it
-// before Supervisor::fork_guardian(). Errors: io: a TLS file cannot be used, or the kernel refuses.
+// Returns an empty function if there is no check. This forks a process per shell command, so call
+// it before Supervisor::fork_guardian(). Fails with `io` if a TLS file or a system call fails.
 Result<CheckRun> prepare_check_run(const CheckOptions& options, std::span<char> command_line);
 
 }  // namespace conclave::runner

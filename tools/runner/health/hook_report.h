@@ -14,7 +14,7 @@
 
 namespace conclave::runner {
 
-// What one run of a hook says beyond its exit status. hooks/README.md describes the lines.
+// What one run of a hook reports besides its exit status. hooks/README.md describes the format.
 struct HookReport {
   // The texts are stored in the cluster, so their size is limited.
   static constexpr std::size_t kTextBytesMax = 300;
@@ -27,24 +27,24 @@ struct HookReport {
   bool has_progress = false;
   bool is_last_resort = false;
   std::optional<std::int64_t> acknowledgers{};
-  std::int64_t copies = 0;   // 0: not reported
-  bool has_crashed = false;  // counts only in a run that fails
-  pid_t watched_pid = 0;     // the service's main process; 0: not reported
-  // The remaining fields are about the position that the same run gives.
+  std::int64_t copies = 0;   // 0 if the hook did not report it
+  bool has_crashed = false;  // ignored unless the run fails
+  pid_t watched_pid = 0;     // the service's main process, or 0 if the hook did not report it
+  // The remaining fields describe the replication position that the same run prints.
   std::string history{};
   bool is_own_history = false;
   std::vector<std::string> former_histories{};
   std::int64_t replay_lag = 0;
 
-  // Returns false for a line that is no part of a report.
+  // Parses one line of a report. Returns false if `line` is not a report line.
   bool add_line(std::string_view line);
   // Adds the warnings and findings of another hook, but not its error.
   void add(const HookReport& other);
-  // The lines from which add_line() gets the error, the warnings and `cannot_reach_leader`.
+  // Encodes the error, the warnings and `cannot_reach_leader` as lines that add_line() can parse.
   std::string lines() const;
 };
 
-// Collects bytes, and gives them out as whole lines. A very long line loses its end.
+// Splits a stream of bytes into complete lines. A very long line is truncated.
 class LineBuffer {
  public:
   std::vector<std::string> add(std::string_view bytes);
@@ -54,21 +54,21 @@ class LineBuffer {
   std::string partial_;
 };
 
-// The file behind CONCLAVE_REPORT. It is a file in memory and not a pipe, so it never blocks a
-// hook, and a daemon that inherits it keeps nobody waiting. Not thread-safe.
+// The file that CONCLAVE_REPORT names. It is an in-memory file rather than a pipe, so writing never
+// blocks a hook, and nobody waits for a daemon that inherits it. Not thread-safe.
 class ReportFile {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
 
-  // The processes that are forked between this and stop_passing_on() inherit the file.
+  // Creates the file. Child processes inherit it until stop_passing_on() is called.
   ReportFile();
   void stop_passing_on() const;
-  // Adds CONCLAVE_REPORT. Without /proc or memory for the file, it names /dev/null.
+  // Adds CONCLAVE_REPORT to `environment`. Its value is /dev/null if the file is unavailable.
   Environment named_in(Environment environment) const;
 
-  // Whether the hook has reported progress since the last call.
+  // Returns whether the hook has reported progress since the last call.
   bool has_new_progress();
-  // For a hook that has ended. Empties the file for the next run.
+  // Returns the report, and empties the file for the next run. Call this after the hook has exited.
   HookReport take();
 
  private:
@@ -77,7 +77,7 @@ class ReportFile {
   UniqueFd file_;
   std::string path_ = "/dev/null";
   off_t offset_ = 0;
-  std::pair<std::int64_t, std::int64_t> written_at_{};  // seconds and nanoseconds
+  std::pair<std::int64_t, std::int64_t> written_at_{};  // the file's mtime: seconds, nanoseconds
   LineBuffer buffer_;
   HookReport report_;
 };

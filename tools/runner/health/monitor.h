@@ -17,43 +17,43 @@
 
 namespace conclave::runner {
 
-// What a monitor says about one round. The default leaves everything to the other hooks.
+// A monitor's answer for one round of checks. The default makes the other hooks run instead.
 struct MonitorAnswer {
   enum class Health : std::uint8_t { ok, fail, check };
   Health health = Health::check;
-  std::optional<std::int64_t> position{};  // nullopt: priority-from has to be run
+  std::optional<std::int64_t> position{};  // if nullopt, the hook priority-from must be run
   HookReport report{};
 
-  // Takes a line such as "ok 4711". Returns false, and changes nothing, for any other line.
+  // Parses an answer such as "ok 4711". Returns false, and changes nothing, for any other line.
   bool take_line(std::string_view line);
 };
 
-// The hook `monitor`: a process that keeps running, and answers one question at a time. Since it
-// asks the service only after it has read the question, an answer is never older than the call
-// that returns it. Not thread-safe.
+// Runs the hook `monitor`, a long-lived process that answers one question at a time. The monitor
+// queries the service only after reading a question, so an answer is never older than the call that
+// returns it. Not thread-safe.
 class Monitor {
  public:
   using Environment = ReportFile::Environment;
 
-  // Forks, so the process must have one thread. The line starts with the first question.
-  // `name` is for messages. Errors: io: the kernel refuses.
+  // Forks, so the process must be single-threaded. The shell command `line` starts at the first
+  // ask(). `name` is used in messages. Fails with `io` if a system call fails.
   static Result<Monitor> prepare(const std::string& line, std::string name, Environment environment,
                                  std::span<char> command_line);
 
-  // Blocks for `timeout` at most. A monitor that is too slow has failed the round. One that exits
-  // or breaks the protocol says nothing about the service, and gets the default answer. Either is
-  // terminated, and a later call starts a new one.
+  // Asks the monitor, and blocks for at most `timeout`. A timeout counts as a failed check if the
+  // monitor has ever answered. If it exits or breaks the protocol, the result is the default
+  // answer. In all these cases the monitor is terminated, and a later call restarts it.
   MonitorAnswer ask(std::string_view role, std::string_view leader, Duration timeout,
                     const std::stop_token& stop);
-  // Blocks between two questions. Returns true early if the monitor ends, or the process that its
-  // last answer has named in a line `watch-pid`. Each such end is returned only once.
+  // Sleeps until `deadline`. Returns true early if the monitor exits, or if the process exits that
+  // the last answer named with `watch-pid`. Each exit is reported only once.
   bool await_exit(Instant deadline, const std::stop_token& stop);
-  // Replaces the lines of the file that the monitor knows as CONCLAVE_CANDIDATES. Unlike the other
-  // methods, this may be called while another thread asks a question.
+  // Writes `values` to the file that CONCLAVE_CANDIDATES names, one per line. Unlike the other
+  // methods, this may be called while another thread is in ask().
   void set_peers(const std::vector<std::string>& values) const;
-  // If one of these variables has a new value, the next question goes to a new process.
+  // Updates the monitor's environment. If a value has changed, the next ask() restarts the monitor.
   void update(const Environment& variables);
-  // Terminates the monitor, and waits a short time for its end.
+  // Terminates the monitor, and waits briefly for it to exit.
   void stop();
 
  private:
@@ -71,7 +71,7 @@ class Monitor {
         environment_(std::move(environment)) {}
 
   bool start(Instant deadline, const std::stop_token& stop);
-  // Errors: timed_out; io, with what the monitor has done wrong.
+  // Fails with timed_out, or with `io` if the monitor exits or breaks the protocol.
   Result<MonitorAnswer> await_answer(Instant deadline, const std::stop_token& stop);
   void watch(pid_t pid);
 
@@ -84,10 +84,10 @@ class Monitor {
   std::string name_;
   Environment environment_;
   State state_ = State::stopped;
-  bool has_answered_ = false;  // ever; until then the file may be some other script of that name
-  std::string told_;           // the last fault
+  bool has_answered_ = false;  // until it has answered once, the file may be an unrelated script
+  std::string told_;           // the last error that was logged
   pid_t watched_pid_ = 0;
-  UniqueFd watched_;  // becomes readable when that process ends
+  UniqueFd watched_;  // a pidfd that becomes readable when watched_pid_ exits
   Instant start_at_{};
   Backoff pauses_{std::chrono::milliseconds(500), std::chrono::minutes(5)};
 };

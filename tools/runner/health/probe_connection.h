@@ -15,11 +15,11 @@ struct ssl_st;
 
 namespace conclave {
 
-// The error's message if the target has neither accepted nor refused the connection.
+// The error message for a target that has neither accepted nor refused the connection.
 inline constexpr char kNoConnectionInTime[] = "no connection in time";
 
-// The connection of one check, with TLS or without. All its calls end by the one `deadline`, and at
-// once at a stop request. Errors: io.
+// The TCP or TLS connection of one check. All calls share one `deadline`, and return at once at a
+// stop request. They fail with `io`, or with `unavailable` if open() cannot connect.
 class ProbeConnection {
  public:
   ProbeConnection(Instant deadline, const std::stop_token& stop)
@@ -29,13 +29,13 @@ class ProbeConnection {
   Result<void> open(const ProbeTarget& target, const std::vector<SocketAddress>& addresses,
                     ssl_ctx_st* context);
   Result<void> send(std::string_view bytes);
-  // Appends some bytes to `input`. Returns false if the other side has closed the connection.
-  // `asks_for_end`: before it waits, it closes its own half. A server that keeps a connection until
-  // its client leaves, as netcat does, then closes the other half.
+  // Appends received bytes to `input`. Returns false if the peer has closed the connection. With
+  // `asks_for_end`, it shuts down the sending side before waiting. That makes a server such as
+  // netcat, which waits for its client to leave, close the connection.
   Result<bool> receive(std::string& input, bool asks_for_end = false);
 
  private:
-  // Returns false if the socket is not ready in time, or by `earlier`.
+  // Returns false if the socket is not ready by the deadline or by `earlier`, whichever is first.
   bool wait(short events, Instant earlier = Instant::max()) const;
   Result<void> connect(const SocketAddress& address, Instant until) const;
   Result<void> shake_hands(const ProbeTarget& target, ssl_st* ssl) const;
@@ -48,10 +48,11 @@ class ProbeConnection {
   bool has_ended_ = false;
 };
 
-// Takes the reason for OpenSSL's latest failure. Empty if it has none.
+// Returns the reason for OpenSSL's latest failure, or "", and clears OpenSSL's error queue.
 std::string take_tls_reason();
 
-// One question and its whole answer. Errors: io, with the reason why the target is not healthy.
+// These functions send one request and read the whole response. If the target is unhealthy, they
+// fail with `io`, and the message says why.
 Result<void> ask_by_http(ProbeConnection& connection, const ProbeTarget& target);
 Result<void> ask_by_grpc(ProbeConnection& connection, const ProbeTarget& target);
 

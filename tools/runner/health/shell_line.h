@@ -13,29 +13,28 @@
 
 namespace conclave::runner {
 
-// The shell line of --check or --priority-from, which runs again and again. Not thread-safe.
+// Runs the shell command of --check or --priority-from repeatedly. Not thread-safe.
 class ShellLine {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
   struct Options {
     bool captures_output = false;
-    // What a run writes to stderr is passed on only if the run before it wrote something else.
+    // If true, a run's stderr is printed only if it differs from the previous run's stderr.
     bool prints_errors_once = false;
-    bool takes_reports = false;  // the line gets CONCLAVE_REPORT
+    bool takes_reports = false;  // if true, the command gets CONCLAVE_REPORT
   };
 
-  // Forks, so the process must have one thread. Errors: io: the kernel refuses.
+  // Forks, so the process must be single-threaded. Fails with `io` if a system call fails.
   static Result<ShellLine> prepare(const std::string& text, Options options,
                                    std::span<char> command_line);
 
-  // Runs the line once, and returns its captured output. Errors: io, as "has ended with 3",
-  // or as "fails: CAUSE" if the line has reported an error.
+  // Runs the command once, and returns its captured output. Fails with `io` and a message such as
+  // "has ended with 3", or "fails: CAUSE" if the command has reported an error.
   //
-  // A run has failed at its timeout, although it may ignore SIGTERM, or hang in the kernel on a
-  // dead disk. So this does not wait for its end, and the next run kills what is left.
+  // A command that times out may ignore SIGTERM, or hang in the kernel on a dead disk. So this
+  // method fails without waiting for the command to exit, and the next run kills what is left.
   Result<std::string> run(Duration timeout, const std::stop_token& stop,
                           Environment environment = {});
-  // What the latest run has reported.
   const HookReport& report() const { return report_; }
 
  private:
@@ -49,8 +48,8 @@ class ShellLine {
   void print_new_errors();
 
   GuardedCommand line_;
-  UniqueFd output_;  // invalid: the output is not captured
-  UniqueFd errors_;  // a file in memory; invalid: stderr is not captured
+  UniqueFd output_;  // invalid if stdout is not captured
+  UniqueFd errors_;  // an in-memory file; invalid if stderr is not captured
   std::optional<ReportFile> reports_;
   HookReport report_;
   std::string last_errors_;

@@ -11,25 +11,25 @@
 
 namespace conclave::runner {
 
-// What determines how the process of a candidate ends.
+// The facts that determine how a candidate's process exits.
 struct CandidacyEnding {
-  std::optional<election::StopReason> last_term{};  // nullopt: it has never led
-  bool owes_demotion = false;                       // and has a hook for it
+  std::optional<election::StopReason> last_term{};  // nullopt if the candidate has never led
+  bool owes_demotion = false;                       // true if --on-demote still has to succeed
   bool guardian_failed = false;
   bool stays = false;
   bool has_command = false;
-  bool command_started = false;  // in the last term
+  bool command_started = false;  // true if COMMAND started in the last term
   bool command_ended_itself = false;
-  int signal = 0;  // the one that asked for the end; 0: none
+  int signal = 0;  // the termination signal that was received, or 0
 };
 
 struct CandidacyEnd {
   enum class Kind : std::uint8_t {
-    plain,        // nothing is left to say
+    plain,        // no further message is needed
     undemoted,    // the service may still act as the leader
-    gave_up,      // for the reason of its last term
-    wait_failed,  // the outcome is that of the wait's error
-    of_command,   // the outcome is the command's
+    gave_up,      // the candidate gave up for the reason that ended its last term
+    wait_failed,  // the error of the failed wait determines the outcome
+    of_command,   // COMMAND's exit determines the outcome
   };
   Kind kind = Kind::plain;
   Outcome outcome{};
@@ -37,21 +37,21 @@ struct CandidacyEnd {
 
 CandidacyEnd end_of(const CandidacyEnding& ending);
 
-// "the check fails"
+// Returns a text for messages, such as "the check fails".
 const char* stop_reason_text(election::StopReason reason);
 
-// What a Candidacy acts on. No call may call back.
+// The interface through which a Candidacy acts. Its methods must not call back into the Candidacy.
 class CandidacyPort {
  public:
-  // To the hook guardian. order_hooks() returns false if the guardian cannot be told.
+  // These two methods send to the hook guardian. order_hooks() returns false if sending fails.
   virtual bool order_hooks(election::Order order) = 0;
   virtual void pass_signal(int signal) = 0;
-  // Puts the spare guardian in the place of one that was killed. False: there is no spare.
+  // Replaces a killed hook guardian with the spare guardian. Returns false if there is no spare.
   virtual bool replace_guardian() = 0;
-  // To the candidate's machine.
+  // These two methods send to the candidate's state machine.
   virtual void report(election::Report report) = 0;
   virtual void quit() = 0;
-  // To the operator. A warning is printed even with --quiet.
+  // These methods print a message for the operator. --quiet silences tell(), but not warn().
   virtual void tell(const std::string& text) = 0;
   virtual void warn(const std::string& text) = 0;
 
@@ -59,31 +59,31 @@ class CandidacyPort {
   ~CandidacyPort() = default;
 };
 
-// Decides what the process of `conclave elect` does between the candidate's machine, the hook
-// guardian, the check and the signals, and how the process ends. Pure.
+// Coordinates the candidate's state machine, the hook guardian, the health check and the signals
+// within `conclave elect`, and decides how the process exits. It does no I/O.
 class Candidacy {
  public:
   struct Config {
-    std::string what{};  // "the leadership db", for messages
+    std::string what{};  // a name for messages, such as "the leadership db"
     bool stays = false;
     bool has_command = false;
     bool has_demote_hook = false;
-    int rise = 1;  // of the check
+    int rise = 1;  // the value of --rise
     int fall = 1;
   };
   Candidacy(CandidacyPort& port, Config config)
       : port_(port), config_(std::move(config)), health_(config_.rise, config_.fall) {}
 
-  // An earlier process has left a demotion undone.
+  // Call this if an earlier process has left a demotion unfinished.
   void inherit_demotion();
   void on_order(const election::Order& order);
-  // `command`: how COMMAND has ended in this term, if it has.
+  // `command` says how COMMAND ended in this term, if it has ended.
   void on_report(election::Report report, const CommandEnd& command);
-  // Returns false if nobody is left to demote the service. The process must then end as in a crash,
-  // so that its lease keeps the other candidates back until its next process has demoted.
+  // Returns false if no guardian is left to demote the service. The process must then exit as if it
+  // had crashed, so that its lease blocks the other candidates until its next process demotes.
   [[nodiscard]] bool on_guardian_killed();
   void on_signal(int signal);
-  // The candidate has left the queue for good. `last_term`: nullopt if it has never led.
+  // Call this once the candidate has left the queue for good. `last_term` is unset if it never led.
   CandidacyEnd finish(std::optional<election::StopReason> last_term);
 
   ServiceHealth& health() { return health_; }
@@ -97,10 +97,10 @@ class Candidacy {
   CandidacyEnding ending_;
   // The order that demotes the service after the latest term.
   election::Order clean_up_{.kind = election::Order::Kind::clean_up};
-  std::optional<election::Report> follow_report_;  // the latest since the hooks' last order
+  std::optional<election::Report> follow_report_;  // the follow hook's result since the last order
   CommandEnd command_end_;
   bool told_stop_ = false;
-  bool is_unguarded_ = false;  // the last hook guardian was killed
+  bool is_unguarded_ = false;  // true if the hook guardian was killed and no spare is left
 };
 
 }  // namespace conclave::runner

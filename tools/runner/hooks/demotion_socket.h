@@ -4,18 +4,17 @@
 
 #include "conclave/base/os/unique_fd.h"
 
-// How a candidate's new process takes over a demotion from the guardian of the last one.
 namespace conclave::runner {
 
-// The local socket at which a guardian without a candidate waits for the next one. Invalid if that
-// cannot be made, or no process of this user has connected.
+// After its candidate has died, a hook guardian waits on this local socket for the candidate's next
+// process. The result is invalid on failure, or if no process of the same user has connected.
 UniqueFd listen_for_next_process(const std::string& identity);
 UniqueFd accept_next_process(const UniqueFd& listener);
 
-// Whether the guardian of an earlier process with that identity, and of this user, was still
-// repeating a demotion. If so, it has ended now and the caller must adopt the demotion: otherwise
-// it could hit the caller's term. Blocks until the attempt that is under way has ended, or
-// `cancel_fd` is readable; that leaves the demotion where it is.
+// Takes over a demotion that the guardian of an earlier process with this identity and user is
+// still retrying. If it returns true, that guardian has exited, and the caller must demote. Left
+// alone, the guardian could demote the service during the caller's term. Blocks until the current
+// attempt ends. If `cancel_fd` becomes readable first, the guardian keeps the demotion.
 bool take_over_demotion(const std::string& identity, int cancel_fd);
 
 }  // namespace conclave::runner

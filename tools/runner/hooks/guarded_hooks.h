@@ -20,56 +20,54 @@
 namespace conclave::runner {
 
 struct HookSetting {
-  // Shell lines; an empty one succeeds at once.
+  // Each hook is a shell command. An empty command succeeds at once.
   std::string on_leader{};
   std::string on_follower{};
   std::string on_demote{};
   std::string on_detach{};
   std::string before_hand_over{};
-  std::string set_copies{};            // unlike the others, this line fails if it is empty
+  std::string set_copies{};            // unlike the other hooks, this one fails if it is empty
   std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
-  GuardOptions guard{};                // of the command
+  GuardOptions guard{};                // applies to `command`
   HookRules rules{};
-  // The same for each process of one candidate on this machine: see demotion_socket.h.
+  // Identifies the candidate on this machine across restarts; see demotion_socket.h.
   std::string identity{};
 };
 
-// The hooks and the command of a candidate. A process of their own, the hook guardian, runs them by
-// a HookMachine, so a due demotion takes place although this process is killed, stopped or busy.
-// Once this process is gone, the guardian repeats a failing demotion until it succeeds, until the
-// candidate's next process takes it over, or until SIGTERM.
-//
-// Not thread-safe.
+// Runs a candidate's hooks and command in a separate process, the hook guardian, which follows a
+// HookMachine. So the service is demoted on time even if this process is killed, stopped or busy.
+// Once this process is gone, the guardian retries a failing demotion until it succeeds, until the
+// candidate's next process takes it over, or until SIGTERM. Not thread-safe.
 class GuardedHooks {
  public:
   using Environment = std::vector<std::pair<std::string, std::string>>;
   struct Message {
     election::Report report;
-    CommandEnd command;  // how the command of this term has ended, if it has
+    CommandEnd command;  // how the command ended in this term, if it has ended
   };
-  // Comes before the Message that follows from that end. It is left out if it would repeat the last
-  // one, or if many messages are unread.
+  // Reports that a hook has exited, and precedes any Message that results from the exit. The
+  // guardian drops a HookEnd that repeats the previous one, or if many messages are unread.
   struct HookEnd {
     HookJob job;
-    HookReport report;  // has an error exactly if the hook has failed
+    HookReport report;  // has an error if and only if the hook failed
   };
 
-  // Forks the guardian. Must be called while the process has one thread. `command_line`: as for
-  // GuardedCommand. Errc::io if the kernel refuses.
+  // Forks the guardian, so the process must be single-threaded. For `command_line`, see
+  // GuardedCommand. Fails with `io` if a system call fails.
   static Result<GuardedHooks> prepare(const HookSetting& setting, std::span<char> command_line);
 
-  // `environment` is for the hooks and the command that follow from the order. False: the guardian
-  // is gone, or the environment is too large.
+  // Sends an order to the guardian. The hooks and the command that it starts get `environment`.
+  // Returns false if the guardian is gone, or if the environment is too large.
   bool order(const election::Order& order, Environment environment);
   void extend(Instant valid_until);
-  // To the command, if it runs.
+  // Forwards `signal` to the command, if the command is running.
   void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
 
-  // Becomes readable when next() may have a result.
+  // Returns a descriptor that becomes readable when next() may have a result.
   int fd() const { return connection_.get(); }
-  // Leaves out a report on following, detaching or copies that has crossed a newer order.
+  // Returns the guardian's next message, but skips reports that a newer order has made obsolete.
   std::optional<std::variant<Message, HookEnd>> next();
-  // The guardian was killed, and what it ran has ended. Known after next().
+  // Returns true once next() has found that the guardian was killed and its children have exited.
   bool is_gone() const { return !connection_.valid(); }
 
  private:
@@ -80,9 +78,9 @@ class GuardedHooks {
   UniqueFd connection_;
   pid_t guardian_;
   Instant told_until_{};
-  std::uint8_t serial_ = 0;                    // of the latest order
-  std::optional<std::uint8_t> detach_serial_;  // of an order to detach that still holds
-  std::optional<std::uint8_t> copies_serial_;  // of this term's latest order to set the copies
+  std::uint8_t serial_ = 0;                    // the serial number of the latest order
+  std::optional<std::uint8_t> detach_serial_;  // identifies the detach order in force, if any
+  std::optional<std::uint8_t> copies_serial_;  // identifies this term's latest set_copies order
 };
 
 }  // namespace conclave::runner

@@ -3,23 +3,24 @@
 #include <optional>
 #include <string>
 
-// Finds out ahead of time whether a hook could start, so that a failover is not the first to try.
+// These functions check early that a hook can start, so that a failover is not the first test.
 namespace conclave::runner {
 
 struct HookFile {
-  std::string hook{};  // "on-demote"
-  std::string path{};  // without a slash, it is looked up in PATH
+  std::string hook{};  // the hook's name, such as "on-demote"
+  std::string path{};  // a path without a slash is looked up in PATH
 };
 
-// The program that a shell line such as "./demote.sh now" runs. nullopt if only a shell can tell.
+// Returns the program that a command such as "./demote.sh now" runs, or nullopt if that is unclear.
 std::optional<std::string> program_of(const std::string& line);
 
-// Why the program certainly cannot start, as "has Windows line ends (CRLF)". Empty: it may start.
+// Returns why the program cannot start, such as "has Windows line ends (CRLF)", or "" if it may.
 std::string why_cannot_start(const std::string& program);
-// What a Windows editor has done to a script that starts all the same. Empty: nothing.
+// Describes a byte order mark or CRLF line ends in a script that still starts, or returns "".
 std::string why_may_misbehave(const std::string& path);
-// Either of the two, but only where the system's "No such file or directory" would mislead: for an
-// executable file, for a file of this folder that lacks its "./", and for a shell's own words.
+// Like why_cannot_start() and why_may_misbehave(), but reports a flaw only where the system's "No
+// such file or directory" would mislead. That is the case for an executable file, for a file in the
+// current directory that is named without "./", and for shell syntax or builtins.
 std::string flaw_of_script(const std::string& program);
 
 }  // namespace conclave::runner

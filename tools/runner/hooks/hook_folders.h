@@ -8,33 +8,32 @@
 
 #include "conclave/base/result.h"
 
-// The folders of --hooks, and how the hooks of several folders run together.
 namespace conclave::runner {
 
 struct HookFolder {
-  std::string given{};                                      // as on the command line
-  std::string name{};                                       // the last part of its path
+  std::string given{};                                      // the path as given on the command line
+  std::string name{};                                       // the last component of the path
   std::map<std::string, std::string, std::less<>> files{};  // the absolute path of each hook
 
-  bool keeps_check = false;  // --check is added to its check, and does not replace it
+  bool keeps_check = false;  // if true, --check runs in addition to the folder's check, not instead
 
   bool has(std::string_view hook) const { return files.contains(hook); }
-  // The shell line that runs that hook; empty if the folder lacks it.
+  // Returns the shell command that runs `hook`, or "" if the folder has no such hook.
   std::string line(std::string_view hook) const;
 };
 
 struct HookFolders {
   std::vector<HookFolder> folders{};
-  std::vector<std::string> warnings{};  // about doubtful files, and folders that are replaced
+  std::vector<std::string> warnings{};  // about suspicious files and replaced folders
 
-  // Errors: invalid_argument: a folder is missing or has no hooks, a hook is not executable or has
-  // a misspelt name, or a folder would replace another without having its hooks.
+  // Reads the folders of --hooks. Fails with invalid_argument if a folder is missing or empty, if a
+  // hook is misspelt or not executable, or if a folder replaces another but lacks its hooks.
   static Result<HookFolders> read(const std::vector<std::string>& paths);
 
-  // The shell line that runs that hook of all folders in their proper order; empty if none has it.
-  // Only for hooks that change the role, and for before-hand-over and set-copies.
+  // Returns a shell command that runs `hook` of all folders in the right order, or "" if none has
+  // it. Use it only for hooks that change the role, and for before-hand-over and set-copies.
   std::string line(std::string_view hook) const;
-  // Null: no folder has that hook.
+  // Returns null if no folder has `hook`.
   const HookFolder* first_with(std::string_view hook) const;
 };
 

@@ -12,10 +12,10 @@
 
 namespace conclave::runner {
 
-// What runs for a candidate: the hooks, one at a time, and the leader's command.
+// The jobs that run for a candidate: its hooks, which run one at a time, and the leader's command.
 enum class HookJob : std::uint8_t { promote, follow, demote, command, detach, prepare, set_copies };
 
-// "on-leader": the name of the hook's file and flag.
+// Returns the name of the hook's file and flag, such as "on-leader".
 const char* hook_name(HookJob job);
 
 inline bool is_about_following(election::Report report) {
@@ -31,17 +31,17 @@ inline bool is_about_copies(election::Report report) {
          report == election::Report::setting_copies_failed;
 }
 
-// The time limits count from a hook's start, or from its latest progress.
+// Each timeout counts from the hook's start, or from the hook's latest report of progress.
 struct HookRules {
   Duration ttl{};
-  Duration timeout{};           // of a promotion, and of any hook without a limit of its own
-  Duration demotion_timeout{};  // of one attempt
+  Duration timeout{};           // applies to every hook that has no timeout of its own
+  Duration demotion_timeout{};  // applies to each attempt
   bool has_command = false;
-  Duration follow_timeout = timeout;  // of one attempt
+  Duration follow_timeout = timeout;  // applies to each attempt
 };
 
 struct HookAction {
-  // `ask`: SIGTERM only. `terminate`: SIGTERM, and SIGKILL after the job's grace.
+  // `ask` sends only SIGTERM. `terminate` sends SIGTERM, and SIGKILL after the job's grace period.
   enum class Kind : std::uint8_t { start, ask, terminate, kill, report };
   Kind kind = Kind::start;
   HookJob job = HookJob::promote;
@@ -50,39 +50,40 @@ struct HookAction {
   friend bool operator==(const HookAction&, const HookAction&) = default;
 };
 
-// Decides when hooks and command start and are ended, as the service of candidate/role.h. Pure:
-// time is an argument.
+// A state machine that decides when to start and stop a candidate's hooks and command. It carries
+// out the orders of candidate/role.h, and gets the time as an argument.
 //
-// A demotion is due from the start of a promotion until a demotion has succeeded, or until a pause.
-// It starts when a command under a lock would get SIGTERM, at the latest (guardian/deadline.h),
-// and is killed when the turn's validity ends. One that starts after that command would have been
-// killed has only its time-out.
+// Once a promotion starts, a demotion is owed until it succeeds or the election is paused. At the
+// latest, the demotion starts when a command under a lock would get SIGTERM (guardian/deadline.h),
+// and it is killed when the lease could expire. A demotion that starts only after such a command
+// would have got SIGKILL is limited by its timeout alone.
 //
-// So after each input, a service that may be promoted either is being stopped, or has a timer for
-// its deadline. A hook that follows or detaches does not run into a term without being terminated.
+// So after each input, a service that may be promoted is either being stopped, or has a timer for
+// its deadline. A follow or detach hook that is still running when a term begins is terminated.
 class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
 
-  // An order to lead needs its `valid_until`. Each order that begins a term or names another leader
-  // terminates an attempt to follow the former leader. Of several orders to set the copies that
-  // overlap, only the latest is answered.
+  // An order to lead must have `valid_until` set. An order that begins a term or names a new leader
+  // terminates a running follow hook. If several set_copies orders overlap, only the latest order
+  // gets a report.
   void on_order(Instant now, const election::Order& order);
   void extend(Instant now, Instant valid_until);
-  // The candidate's process is gone.
+  // Call this when the candidate's process is gone.
   void abandon(Instant now);
-  // Once for each start. A command has `succeeded` unless its own guardian saw the deadline first.
+  // Call this once per started job. A command has `succeeded` unless it was ended at its deadline.
   void on_end(Instant now, HookJob job, bool succeeded);
-  // The running hook has reported progress. That moves its time limit, but never the deadline.
+  // Call this when the running hook reports progress. That restarts the hook's timeout, but never
+  // extends the lease's deadline.
   void on_progress(Instant now);
   void on_timer(Instant now) { advance(now); }
 
   std::vector<HookAction> take_actions();
   Instant timer() const { return wake_at_; }
   bool is_demotion_due() const { return demotion_due_; }
-  // Why the demotion is due: the most urgent of its reasons.
+  // Returns why the demotion is due. If there are several reasons, returns the most urgent.
   election::StopReason stop_reason() const { return reason_; }
-  // The limit that the running hook has exceeded, if it was terminated for that.
+  // Returns the running hook's timeout if the hook was terminated for exceeding it.
   std::optional<Duration> exceeded_limit() const;
   bool runs_nothing() const { return !hook_ && !command_; }
 
@@ -91,10 +92,10 @@ class HookMachine {
   enum class Urgency : std::uint8_t { patient, orderly, urgent, lost };
   struct Running {
     HookJob job;
-    Instant limit = Instant::max();  // only a hook is held to it
+    Instant limit = Instant::max();  // enforced only for hooks, not for the command
     bool has_deadline = false;
     bool has_timed_out = false;
-    HookAction::Kind force = HookAction::Kind::start;  // the hardest that it has met
+    HookAction::Kind force = HookAction::Kind::start;  // the most severe action taken so far
   };
 
   void enter(Term term, Urgency urgency);
@@ -112,7 +113,7 @@ class HookMachine {
   void force(Running& running, HookAction::Kind kind);
   void report(election::Report what);
   void forget_failures();
-  // Whether `when` has come; if not, the machine wakes then.
+  // Returns whether `when` has come. If it has not, sets the timer to fire by then.
   bool has_come(Instant now, Instant when);
   bool acts() const { return term_ != Term::none && term_ != Term::stopping; }
 
@@ -128,21 +129,22 @@ class HookMachine {
   std::optional<Running> hook_;
   std::optional<Running> command_;
   bool demotion_due_ = false;
-  // From an order to guard until the next term. The candidate awaits no demotion then, and a report
-  // of one could cross its next order.
+  // True from a guard order until the next term. Demotions are not reported during that time,
+  // because the candidate expects none, and it could mistake the report for a later order's.
   bool demotes_silently_ = false;
-  int unanswered_waits_ = 0;  // orders to wait
+  int unanswered_waits_ = 0;  // the number of wait orders that still need a report
   bool following_due_ = false;
-  bool follows_newest_ = false;  // the hook that runs is about the present leader
+  bool follows_newest_ = false;  // true if the running follow hook is for the current leader
   bool detach_due_ = false;
-  bool detaches_newest_ = false;  // the hook that runs has begun since the latest order to detach
+  bool detaches_newest_ = false;  // true if the running hook started after the latest detach order
   bool preparation_due_ = false;
   bool setting_copies_due_ = false;
 
   Instant retry_at_{};
   Backoff pauses_{std::chrono::milliseconds(200), std::chrono::seconds(5)};
   bool has_failed_ = false;
-  bool told_failure_ = false;  // once is enough, and a stopped candidate reads nothing
+  // A repeated failure is reported only once, because a stopped candidate reads no reports.
+  bool told_failure_ = false;
 };
 
 }  // namespace conclave::runner

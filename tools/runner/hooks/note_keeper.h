@@ -11,19 +11,19 @@
 
 namespace conclave::runner {
 
-// The hooks that cannot start.
+// Describes the hooks that cannot start.
 struct HookFlaws {
   std::vector<std::string> texts{};
   bool cannot_demote = false;
 };
 
-// Decides for how long the reports of a candidate's hooks hold, and sums them up. Pure.
+// Combines the reports of a candidate's hooks, and decides how long each finding remains valid.
 class NoteKeeper {
  public:
-  // `fall`: how many checks in a row must miss the leader before that is noted.
+  // The leader is noted as unreachable once `fall` consecutive checks have failed to reach it.
   explicit NoteKeeper(int fall) : fall_(fall) {}
 
-  // The reports have an error exactly if the run has failed.
+  // `report` must have an error if and only if the check or the hook failed.
   void on_check(const HookReport& report, bool is_healthy);
   void on_hook_end(HookJob job, const HookReport& report);
   void on_flaws(HookFlaws flaws) { flaws_ = std::move(flaws); }
@@ -36,12 +36,13 @@ class NoteKeeper {
   int rounds_without_leader_ = 0;
   bool is_loading_ = false;
   bool is_last_resort_ = false;
-  int checks_awaited_ = 0;   // until one has surely seen the service as the leader
-  std::int64_t copies_ = 0;  // as last reported in the present role
+  // The number of checks that still have to pass until one has certainly run after the promotion.
+  int checks_awaited_ = 0;
+  std::int64_t copies_ = 0;  // the last number of copies reported in the current role
   std::string check_error_;
   HookReport of_hook_;
   std::string hook_error_;
-  HookJob failed_job_ = HookJob::promote;  // valid with `hook_error_`
+  HookJob failed_job_ = HookJob::promote;  // meaningful only while hook_error_ is set
   std::string refusal_;
   HookFlaws flaws_;
 };

@@ -13,15 +13,15 @@
 
 namespace conclave::runner {
 
-// The deadline for a keeper that a process needs before its command. Even if --timeout is over, the
-// store gets some time to show or take what the host already has.
+// Returns the deadline for confirming a permit before the command starts. It is at least 5 s away,
+// so that the store can confirm the host's permit or record its result even after --timeout.
 inline std::optional<Instant> keeper_deadline(std::optional<Instant> timeout_at) {
   if (!timeout_at) return std::nullopt;
   return std::max<Instant>(*timeout_at, BootClock::now() + std::chrono::seconds(5));
 }
 
-// Keeps a permit while the main thread supervises the command. `on_fact` is called on a thread of
-// its own. The store must outlive this object.
+// Runs a PermitKeeper on a background thread while the main thread supervises the command.
+// `on_fact` is called on the background thread. The store must outlive this object.
 class BackgroundKeeper {
  public:
   using OnFact = std::function<void(const semaphore::PermitKeeper::Fact&)>;
@@ -34,7 +34,7 @@ class BackgroundKeeper {
         }) {}
 
   std::stop_token lost() const { return lost_; }
-  // Returns why the keeper has ended: not_held, or else cancelled.
+  // Stops the keeper. Returns not_held if the permit was lost, and otherwise cancelled.
   Result<void> stop() {
     thread_ = {};
     return result_;

@@ -12,35 +12,35 @@
 
 namespace conclave::runner {
 
-// The ports through which the pure code of this folder reaches the computer that it runs on.
+// The pure code of this folder uses these interfaces to reach the host's disk, locks and clock.
 
-// One directory that survives a reboot. A file is replaced as a whole, and each change is synced.
-// Errors of all functions: io, with the path.
+// A directory that survives a reboot. Files are replaced atomically, and each change is synced. All
+// methods fail with `io`, and the message names the path.
 class Disk {
  public:
   virtual ~Disk() = default;
 
   virtual std::filesystem::path path_of(const std::string& name) const = 0;
   virtual Result<std::vector<std::string>> list() const = 0;
-  // nullopt: there is no such file.
+  // Returns nullopt if there is no such file.
   virtual Result<std::optional<std::string>> read(const std::string& name) const = 0;
   virtual Result<void> write(const std::string& name, std::string_view bytes) = 0;
-  // It is no error if the file does not exist.
+  // Succeeds if the file does not exist.
   virtual Result<void> remove(const std::string& name) = 0;
 };
 
-// The lock by which a process keeps the other processes of its host from using a permit.
+// A local lock that stops other processes on the same host from using a permit.
 class PermitLock {
  public:
   virtual ~PermitLock() = default;
 
-  // Gives up the lock that this process has, and takes that of `name`. False: another has it.
+  // Releases the current lock, and tries to lock `name`. Returns false if another process has it.
   virtual Result<bool> try_lock(const std::string& name) = 0;
   virtual void unlock() = 0;
 };
 
-// Whether two values of StateDirectory::machine_id() differ at most in the host name, which DHCP or
-// cloud-init may change at a boot.
+// Returns whether two values of StateDirectory::machine_id() are equal apart from the host name,
+// which DHCP or cloud-init may change at boot.
 inline bool is_same_but_for_host_name(std::string_view one, std::string_view other) {
   const auto without_name = [](std::string_view id) {
     const std::size_t last = id.rfind('-');
@@ -53,8 +53,8 @@ inline bool is_same_but_for_host_name(std::string_view one, std::string_view oth
 
 struct Host {
   Disk& disk;
-  Executor& executor;  // of the store's client; its now() is the time since the boot
-  // Both write a line to stderr, but --quiet silences the first.
+  Executor& executor;  // the client's executor; its now() is the time since boot
+  // Both functions write a line to stderr. --quiet silences `tell`, but not `warn`.
   std::function<void(const std::string&)> tell;
   std::function<void(const std::string&)> warn;
 };

@@ -13,12 +13,12 @@
 
 namespace conclave::runner {
 
-// A host's record may be written back to the store, so a part of it must not pass for the whole.
+// Encodes `fields` with a checksum, so that a truncated record is never written back to the store.
 inline std::string with_checksum(const session::Fields& fields) {
   const std::string text = fields.encode();
   return "crc32c=" + std::to_string(crc32c(text)) + "\n" + text;
 }
-// nullopt: the text is damaged.
+// Decodes the result of with_checksum(). Returns nullopt if the text is damaged.
 inline std::optional<session::Fields> verified_fields(std::string_view text) {
   std::optional<session::Fields> fields = session::Fields::decode(text);
   if (!fields || fields->number("crc32c", -1) != crc32c(text.substr(text.find('\n') + 1))) {
@@ -27,8 +27,8 @@ inline std::optional<session::Fields> verified_fields(std::string_view text) {
   return fields;
 }
 
-// The files that a host has for a permit. STEM.run is its record, a PinnedRun or a RolloutRun.
-// STEM.checkpoint is the checkpoint of its command. The disk must outlive this object.
+// Manages a host's local files for one permit. STEM.run holds the record, a PinnedRun or a
+// RolloutRun. STEM.checkpoint holds the command's checkpoint. `disk` must outlive this object.
 class PermitFiles {
  public:
   PermitFiles(Disk& disk, std::string stem) : disk_(&disk), stem_(std::move(stem)) {}
@@ -37,7 +37,7 @@ class PermitFiles {
   std::string run_name() const { return stem_ + ".run"; }
   std::filesystem::path checkpoint_path() const { return disk_->path_of(checkpoint_name()); }
 
-  // nullopt: there is no record. Errors: io, corrupt.
+  // Reads the record, or returns nullopt if there is none. Errors: io, corrupt.
   template <class Run>
   Result<std::optional<Run>> load() const {
     const Result<std::optional<std::string>> text = disk_->read(run_name());
@@ -49,7 +49,7 @@ class PermitFiles {
                                     " is damaged: delete it to go by the store alone"};
   }
   Result<void> save(const std::string& record) const { return disk_->write(run_name(), record); }
-  // The record goes first, because a run that had lost only its checkpoint would begin again.
+  // Removes the record first, because a run that had lost only its checkpoint would start over.
   Result<void> remove() const {
     const Result<void> removed = disk_->remove(run_name());
     return removed ? remove_checkpoint() : removed;
@@ -61,8 +61,8 @@ class PermitFiles {
   }
   Result<void> remove_checkpoint() const { return disk_->remove(checkpoint_name()); }
 
-  // STEM.asked exists while the store may have given a permit that the record does not show yet. If
-  // the disk cannot take that file, it cannot take the record either, and the permit goes back.
+  // STEM.asked exists while the store may have granted a permit that the record does not show yet.
+  // Write errors are ignored: saving the record would then fail too, which gives the permit back.
   void open_request() const { static_cast<void>(disk_->write(stem_ + ".asked", "")); }
   void close_request() const { static_cast<void>(disk_->remove(stem_ + ".asked")); }
   bool has_open_request() const {

@@ -15,9 +15,9 @@ namespace conclave::runner {
 // Keeps a pinned permit of a semaphore, copies its checkpoint to the store, and records its result.
 class PinKeeper final : public semaphore::PermitKeeper {
  public:
-  // `process` describes this process, and `checkpoint` is the one on this host. For Goal::record,
-  // the run must have a result that is not a pause. `maybe_recorded`: an earlier process may have
-  // recorded that result.
+  // `process` describes this process, and `checkpoint` is the host's local checkpoint. For
+  // Goal::record, `run` must have a result that is not a pause. Set `maybe_recorded` if an earlier
+  // process may already have recorded that result.
   PinKeeper(PinnedRun run, HolderInfo process, std::optional<std::string> checkpoint, Goal goal,
             bool maybe_recorded);
 
@@ -29,11 +29,11 @@ class PinKeeper final : public semaphore::PermitKeeper {
     std::optional<KeyValue> limit{};
     std::optional<KeyValue> checkpoint{};
     std::optional<semaphore::Run> run{};
-    std::optional<semaphore::Holder> holder{};  // with our id, whichever host has it
+    std::optional<semaphore::Holder> holder{};  // the holder with this run's id, on any host
     std::int64_t run_revision = 0;
     bool receipt = false;
     std::int64_t latest_pin_ms = 0;
-    std::vector<KeyValue> timers{};  // the one of our id, if it is there
+    std::vector<KeyValue> timers{};  // the deadline timer of this run's id, if it exists
   };
 
   Txn read_request() const override;
@@ -61,11 +61,11 @@ class PinKeeper final : public semaphore::PermitKeeper {
   std::optional<std::string> checkpoint_;
   bool maybe_recorded_;
   Snapshot snapshot_{};
-  // The revision of the store's checkpoint: as we have written it, and as last seen.
+  // The revision at which this keeper wrote the checkpoint, and the revision that it last read.
   std::optional<std::int64_t> copied_revision_{};
   std::int64_t checkpoint_revision_ = 0;
   Instant copy_at_{};
-  bool is_copying_ = false;  // the pending update writes `checkpoint_`
+  bool is_copying_ = false;  // true if the pending update writes checkpoint_
 };
 
 }  // namespace conclave::runner

@@ -14,26 +14,27 @@ namespace conclave::runner {
 // Decides what one process of `semaphore --pinned` does with its permit and its files. Pure. The
 // caller must have locked the run's token in the state directory.
 //
-// Each of resume(), keep() and finish() returns a keeper. The caller runs it, and passes its facts
-// to on_fact() and its result to on_ended(). Threads: one at a time.
+// Each of resume(), keep() and finish() returns a keeper. The caller runs the keeper, and passes
+// its facts to on_fact() and its result to on_ended(). Only one thread may call at a time.
 class PinnedHost {
  public:
   using Keeper = std::shared_ptr<PinKeeper>;
 
-  // `what`: "the permit of upgrades". `process` describes this process.
+  // `what` is used in messages, as in "the permit of upgrades". `process` describes this process.
   PinnedHost(Host host, PinnedRun run, HolderInfo process, std::string what);
 
-  // The first call, because another host may have taken the permit over while this one was down.
-  // If the run has ended already, its keeper only records the result. Errors: io.
+  // Call this first, because another host may have taken over the permit while this host was down.
+  // If the run has already ended, the returned keeper only records the result. Errors: io.
   Result<Keeper> resume();
-  // For the time in which the command runs and settles.
+  // Returns a keeper that keeps the permit while the command runs and settles.
   Keeper keep();
-  // Saves the result, which must not be a pause, so that a later process can record it, too.
+  // Returns a keeper that records `result`, which must not be a pause. The result is saved on disk
+  // first, so that a later process can record it if this process dies.
   Keeper finish(const RunResult& result);
 
   void on_fact(const PinKeeper::Fact& fact);
-  // Returns whether the command may run. Errors: those of the keeper; io. After not_held, this host
-  // has forgotten the permit, and the caller sends receipt_removal() once.
+  // Returns whether the command may run. Fails with the keeper's error, or with `io`. After
+  // not_held, the host's files are gone, and the caller must send receipt_removal() once.
   Result<bool> on_ended(const Result<void>& ended);
   Txn receipt_removal() const;
 
@@ -53,9 +54,9 @@ class PinnedHost {
   PermitFiles files_;
   Keeper keeper_{};
   std::optional<std::string> checkpoint_{};
-  bool has_begun_ = false;  // this process has confirmed the permit for its command
+  bool has_begun_ = false;  // true once this process has confirmed the permit for its command
   bool in_outage_ = false;
-  std::optional<Error> disk_error_{};  // the first one
+  std::optional<Error> disk_error_{};  // the first disk error, if any
 };
 
 }  // namespace conclave::runner

@@ -10,23 +10,23 @@
 
 namespace conclave::runner {
 
-// A host's record of a semaphore's permit that is pinned to it. It has all that is needed to write
-// the permit back to a store that has lost it.
+// A host's local record of a semaphore permit that is pinned to the host. The record has everything
+// that is needed to write the permit back to a store that has lost it.
 struct PinnedRun {
-  std::string name{};  // of the semaphore
-  // Until the permit has been seen in the store, it has only `id` and `pin`.
+  std::string name{};  // the semaphore's name
+  // Only `id` and `pin` are set until the permit has been read from the store.
   semaphore::Holder holder{};
   std::string limit{};                // the value of the limit's key, as last seen
-  std::optional<RunResult> result{};  // the run has ended, and the store may not know yet
-  std::string endpoints{};            // of the store, separated by commas
+  std::optional<RunResult> result{};  // set once the run has ended; the store may not know yet
+  std::string endpoints{};            // the cluster's endpoints, separated by commas
 
   PermitFiles files(Disk& disk) const;
-  // The saved run with this one's name, id and machine id, and with one of its endpoints or,
-  // failing that, with its token. Errors: io; corrupt: a file that may be that run is damaged.
+  // Finds the saved run with the same name, id and machine id. It must share an endpoint with this
+  // run, or else have the same token. Fails with `io`, or with `corrupt` if a file is damaged.
   Result<std::optional<PinnedRun>> find_on(Disk& disk) const;
 
   std::string encode() const;
-  // nullopt: the text is damaged.
+  // Returns nullopt if the text is damaged.
   static std::optional<PinnedRun> decode(std::string_view text);
 };
 

@@ -12,41 +12,42 @@
 
 namespace conclave::runner {
 
-// The fields of a semaphore's limit that a command line names.
+// The fields of a semaphore's limit that were given on the command line.
 struct LimitFields {
   std::optional<Share> total{};
-  std::optional<std::optional<Share>> zone{};  // an empty inner value: zones have no limit
+  std::optional<std::optional<Share>> zone{};  // an empty inner value removes the zone limit
   std::optional<std::int64_t> fleet{};
   std::optional<std::int64_t> failure_budget{};
 
   bool empty() const { return !total && !zone && !fleet && !failure_budget; }
-  // Returns `limit` with these fields replaced. The result may lack the size of the fleet, which
-  // may still have to be read from the store. Errors: invalid_argument, naming the field.
+  // Returns `limit` with these fields replaced. The result may lack the fleet size, which the
+  // caller may still have to read from the store. Errors: invalid_argument, naming the field.
   Result<SemaphoreLimit> applied_to(SemaphoreLimit limit) const;
-  // Errors: refused: the stored limit of the semaphore `name` differs; the text says in which
-  // field, and how to change it.
+  // Fails with `refused` if these fields differ from the `stored` limit of the semaphore `name`.
+  // The message says which field differs, and how to change it.
   Result<void> check_agreement(const std::string& name, const SemaphoreLimit& stored) const;
 };
 
 struct SemaphoreHostOptions {
   std::string name{};
   std::string label{};
-  PermitOptions permit{};  // with --pinned, it has the machine id of the state directory
+  PermitOptions permit{};  // with --pinned, this includes the state directory's machine id
   LimitFields limit{};
   bool pinned = false;
   bool resume_only = false;       // --resume
   std::string endpoints{};        // separated by commas
-  bool limit_is_initial = false;  // a stored limit replaces `limit`
+  bool limit_is_initial = false;  // if true, a limit in the store overrides `limit`
   bool transient = false;
 };
 
-// Decides how one process of `semaphore` gets its permit, and what becomes of the permit and the
-// exit status after the command. Pure. Each input returns the next step, and the caller reports the
-// end of that step by the input beside it. In between, a PinnedHost keeps a pinned permit.
+// A state machine for one `semaphore` process. It decides how to get the permit, and what happens
+// to the permit and the exit status after the command. Each on_...() method returns the next step.
+// The caller carries that step out, and then calls the method that is listed beside the step.
 //
-// The command of a durable permit runs under the lock of its id (Keys::user_lock()). This machine
-// takes that lock in place of the library, because it chooses the run under it. A pinned command
-// outlasts its session, so its process also locks the permit's token in the state directory.
+// The command of a durable permit runs under a lock on its id (Keys::user_lock()). This class takes
+// that lock instead of the library, because it must hold the lock while it chooses the run. A
+// pinned command outlives its session, so a PinnedHost keeps its permit, and its process also locks
+// the permit's token in the state directory.
 class SemaphoreHostMachine {
  public:
   enum class Step : std::uint8_t {
@@ -60,48 +61,48 @@ class SemaphoreHostMachine {
   };
   enum class EndStep : std::uint8_t {
     settle,   // on_settled(): --until or --settle
-    record,   // on_recorded(): tell the store result(), and free the permit if that says so
-    give_up,  // on_given_up(): leave the permit and its run as an earlier process has left them
-    exit,     // outcome() says how
+    record,   // on_recorded(): record result(), and release the permit if it `frees`
+    give_up,  // on_given_up(): leave the permit and its run as they were before
+    exit,     // exit with outcome()
   };
-  // What the latest attempt has waited for.
+  // What blocked the latest attempt to get the permit.
   enum class Obstacle : std::uint8_t { semaphore, id_lock, own_process, nothing_to_resume };
 
-  // `host_name` and `command` are for messages. The tokens of new pins are drawn from `seed`.
+  // `host_name` and `command` are used in messages. `seed` generates the tokens of new pins.
   SemaphoreHostMachine(Host host, PermitLock& token_lock, SemaphoreHostOptions options,
                        std::string host_name, std::string command, std::uint64_t seed);
 
-  // Begins an attempt with a new session. The arguments are those of WaitOptions.
+  // Begins an attempt with a new session. WaitOptions describes the arguments.
   Step start(bool after_outage, Instant opened_at);
   Step on_read(const Result<GetResult>& answer, bool has_session);
   Step on_paused(const Result<void>& paused);
   Step on_id_locked(const Result<void>& locked);
-  // The value is Permit::taken_over_from().
+  // On success, `granted` holds the value of Permit::taken_over_from().
   Step on_permit(const Result<std::optional<HolderInfo>>& granted);
   // `is_held` is the result of PinnedHost::on_ended().
   Step on_confirmed(const Result<bool>& is_held, bool has_session);
 
-  // `outcome` is what the command's end alone would make of this process. `lost`: the permit or
-  // the lock of its id is known to be lost.
+  // `outcome` is how this process would exit if only the command's end mattered. `lost` is true if
+  // the permit or the lock on its id is known to be lost.
   EndStep on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
   EndStep on_settled(Settled settled, int signal);
   EndStep on_recorded(const Result<void>& recorded);
-  // Also for a permit that is given up before the command. The error is the reason for a loss.
-  // `is_held`: the permit is held even so.
+  // Also call this if the permit is given up before the command starts. An error in `given_up` says
+  // why something was lost, and `is_held` says whether the permit is still held.
   EndStep on_given_up(const Result<void>& given_up, bool is_held);
 
   Duration pause_length() const { return pause_length_; }
   std::string id_lock() const { return semaphore::Keys(options_.name).user_lock(id()); }
   const PinnedRun& run() const { return run_; }
   const PermitOptions& permit_options() const { return options_.permit; }
-  // The limit with which to create the semaphore; nullopt: it exists, and its limit stays.
+  // Returns the limit with which to create the semaphore, or nullopt to keep the stored limit.
   const std::optional<SemaphoreLimit>& first_limit() const { return first_limit_; }
   Obstacle obstacle() const { return obstacle_; }
   const Error& error() const { return error_.value(); }
   RunResult result() const { return result_of(ending_); }
   const Outcome& outcome() const { return outcome_; }
-  std::string what() const;      // "the permit of upgrades"
-  std::string own_name() const;  // "web-3 in upgrades"
+  std::string what() const;      // returns a text such as "the permit of upgrades"
+  std::string own_name() const;  // returns a text such as "web-3 in upgrades"
 
  private:
   const std::string& id() const { return options_.permit.id; }
@@ -124,12 +125,12 @@ class SemaphoreHostMachine {
   std::string host_name_;
   std::string command_;
   Random random_;
-  bool has_agreed_ = false;  // the flags have matched the stored limit once
+  bool has_agreed_ = false;  // true once the flags have matched the stored limit
   Obstacle obstacle_ = Obstacle::semaphore;
 
-  // Of the present attempt.
+  // The following fields describe the current attempt.
   bool has_id_lock_ = false;
-  Instant request_at_{};  // no new pinned permit is asked for before
+  Instant request_at_{};  // the earliest time at which to request a new pinned permit
   std::string new_token_{};
   std::string locked_token_{};
   PinnedRun run_{};
@@ -139,7 +140,7 @@ class SemaphoreHostMachine {
   std::optional<Error> error_{};
 
   RunEnding ending_{};
-  bool was_lost_ = false;  // while the command ran
+  bool was_lost_ = false;  // true if the permit was lost while the command ran
   Outcome outcome_{};
 };
 

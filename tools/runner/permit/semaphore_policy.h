@@ -13,10 +13,10 @@ struct SemaphoreRunOptions : PermitRunOptions, SemaphoreHostOptions {};
 // Carries out the steps of a SemaphoreHostMachine. Call it while the process has one thread.
 Result<Outcome> run_with_permit(SemaphoreRunOptions options);
 
-// Why a contender has to wait for its permit: "3 of 3 held, the oldest by web-1:4711 (apt), 12
-// min", "1 of 1 held in zone a, …", or "frozen: 2 have failed".
+// Returns why a contender has to wait for its permit, such as "3 of 3 held, the oldest by
+// web-1:4711 (apt), 12 min" or "frozen: 2 have failed".
 std::string obstacle_text(const SemaphoreState& state, const PermitOptions& asked);
-// "waiting for upgrades: 3 of 3 held, the oldest by web-1:4711 (apt), 12 min; you are 2nd"
+// Returns a waiter's message, such as "waiting for upgrades: 3 of 3 held, …; you are 2nd".
 std::string waiting_text(const std::string& name, const PermitWait& wait,
                          const PermitOptions& asked);
 

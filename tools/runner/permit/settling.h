@@ -16,14 +16,14 @@ namespace conclave::runner {
 struct PermitRunOptions {
   SupervisorOptions supervisor{};
   std::chrono::milliseconds settle{0};
-  std::string until{};  // a shell line; empty: there is none
+  std::string until{};  // the shell command of --until, or empty
   std::optional<std::filesystem::path> state_directory{};
-  std::string key_namespace{};  // of the client, which is made after the directory is opened
-  Variables environment{};      // for COMMAND and --until
+  std::string key_namespace{};  // the client's namespace, for opening the state directory
+  Variables environment{};      // extra variables for COMMAND and --until
 };
 
-// The wait between the success of a command and the release of its permit: for the time of
-// --settle, or until the shell line of --until succeeds.
+// Waits between a command's success and the release of its permit. The wait lasts for the time of
+// --settle, or until the shell command of --until succeeds.
 class Settling {
  public:
   // Forks the process that runs the shell line, so call it before Supervisor::fork_guardian().
@@ -32,18 +32,18 @@ class Settling {
 
   struct End {
     Settled how = Settled::yes;
-    int signal = 0;  // the one that interrupted the wait
+    int signal = 0;  // the signal that interrupted the wait, or 0
   };
-  // Blocks. `asked_to_end`: a signal that came before, or 0; it ends the wait at once.
+  // Blocks until the wait is over. If `asked_to_end` is an earlier signal, not 0, it does not wait.
   End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end);
-  // Runs the shell line once, and terminates it at `deadline` or at a stop request. Returns why it
-  // has failed. The result is empty if it has succeeded, or if there is no line.
+  // Runs --until once, and terminates it at `deadline` or at a stop request. Returns why it failed,
+  // or "" if it succeeded or was not given.
   std::string check_once(const Variables& environment, const std::stop_token& stop,
                          Instant deadline);
 
  private:
   explicit Settling(const PermitRunOptions& options) : options_(&options) {}
-  // Returns early once a stop is requested. False: the shell line cannot be run.
+  // Returns early at a stop request. Returns false if the shell command cannot be run.
   bool until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop);
 
   const PermitRunOptions* options_;

@@ -21,21 +21,20 @@ namespace conclave::runner {
 //   namespace-*/                the same for each namespace
 class StateDirectory final : public Disk, public PermitLock {
  public:
-  // Only for the files of a permit that another process holds. It has no machine id and no locks.
+  // Gives access to the files of another process's permit. The object has no machine id or locks.
   explicit StateDirectory(std::filesystem::path path) : path_(std::move(path)) {}
-  // Makes the directory if need be. The default `path` is /var/lib/conclave-pinned for root, and
-  // .local/state/conclave-pinned in the home of any other user. A namespace gets a directory of its
-  // own in there.
+  // Opens the directory, creating it if needed. The default `path` is /var/lib/conclave-pinned for
+  // root, and ~/.local/state/conclave-pinned for other users. A namespace gets a subdirectory.
   //
-  // Call it before guardians are forked. They then share its locks, so a permit stays locked until
-  // its command is gone, even if this process is killed. Errors: io, with the path.
+  // Call this before forking guardians. They then share the locks, so a permit stays locked until
+  // its command is gone, even if this process is killed. Errors: io, naming the path.
   static Result<StateDirectory> open(const std::optional<std::filesystem::path>& path,
                                      std::string_view key_namespace = {});
 
-  // Made of the host name, /etc/machine-id and the directory's number. So neither a copy of the
-  // disk nor a host that shares the directory has the same id.
+  // Returns an id that combines the host name, /etc/machine-id and the directory's random number.
+  // So a clone of the disk, or another host that shares the directory, gets a different id.
   const std::string& machine_id() const { return machine_id_; }
-  // Only the owner may read the files that are written from now on.
+  // Makes the files that are written after this call readable only by their owner.
   void make_files_private() { has_private_files_ = true; }
 
   Result<bool> try_lock(const std::string& name) override;

@@ -18,12 +18,12 @@
 
 namespace conclave::runner {
 
-// What one folder of --hooks has for watching its service. Either shell line may be empty.
+// The shell commands of the hooks `check` and `monitor` in one --hooks folder. Either may be empty.
 struct FolderWatch {
   std::string name{};
   std::string check{};
   std::string monitor{};
-  bool gives_position = false;  // ElectionRequest::priority_from is this folder's
+  bool gives_position = false;  // true if ElectionRequest::priority_from comes from this folder
 };
 
 // The flags of `conclave elect NAME VALUE`.
@@ -31,18 +31,18 @@ struct ElectionRequest {
   // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies,
   // is_asynchronous, heir and service.insists_on_clean_up. The rest follows from the other fields.
   election::CandidateConfig candidate{};
-  // The caller sets the shell lines and the identity.
+  // The caller sets only the hooks' shell commands and `identity`.
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
   std::optional<std::chrono::milliseconds> follow_timeout{};
-  CheckOptions check{};                  // all but its checks also apply to `priority_from`
-  std::string priority_from{};           // a shell line; may be empty
-  std::optional<std::string> service{};  // of --register
+  CheckOptions check{};                  // all but `check.checks` also applies to `priority_from`
+  std::string priority_from{};           // a shell command; may be empty
+  std::optional<std::string> service{};  // the value of --register
   std::vector<FolderWatch> folders{};
-  std::vector<HookFile> hook_files{};  // the programs of the hooks, as far as they are known
+  std::vector<HookFile> hook_files{};  // the hooks' programs, where they can be determined
   std::optional<std::string> failsafe_address{};
-  bool is_fall_given = false;  // --fall then also holds for a crash
-  // The number of copies in force, which the candidate may inherit while it runs.
+  bool is_fall_given = false;  // if true, even a crash must fail --fall checks
+  // The number of copies that is in force. It changes if the running candidate inherits a number.
   std::shared_ptr<std::atomic<std::int64_t>> copies = std::make_shared<std::atomic<std::int64_t>>();
 
   bool has_check() const;
@@ -50,11 +50,11 @@ struct ElectionRequest {
   Variables with_hook_variables(Variables variables) const;
 };
 
-// Prints the key of a leader that has no COMMAND, and returns the exit status of that. It may be
-// called on another thread.
+// Prints the key of a leader that has no COMMAND, and returns an exit status that says whether
+// printing worked. It may be called on another thread.
 using PrintLeader = std::function<int(Client&, const Leader&)>;
 
-// `conclave elect NAME VALUE`: campaigns until the candidacy is over.
+// Implements `conclave elect NAME VALUE`: campaigns until the candidacy is over.
 Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
                               const PrintLeader& print);
 

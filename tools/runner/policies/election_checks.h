@@ -16,25 +16,25 @@
 
 namespace conclave::runner {
 
-// Looks whether the hooks of that request could start. It reads their files.
+// Reads the files of the request's hooks, and reports the hooks that could not start.
 HookFlaws flaws_of(const ElectionRequest& request);
 
-// Watches a candidate's service until this object is destroyed. The checks, the readings of the
-// position and each monitor have a thread of their own, so that none waits for another that hangs.
-// Where there is a monitor, its answers set the pace, and the files check and priority-from run
-// only in the rounds that it leaves to them.
+// Monitors a candidate's service until this object is destroyed. The health checks, the readings of
+// the replication position and each monitor run on separate threads, so that a hang in one does not
+// delay the others. If there is a monitor, its answers set the pace, and the hooks `check` and
+// `priority-from` run only when the monitor asks for them.
 class ElectionChecks {
  public:
-  // The callbacks run on those threads.
+  // The callbacks run on the background threads of ElectionChecks.
   struct Listener {
-    // `serial`: that of the expectation with which the round began. The report has an error exactly
-    // if the round has failed.
+    // Reports a round of checks. `serial` is the Expectation::serial with which the round began.
+    // `report` has an error if and only if the round failed.
     std::function<void(std::uint64_t serial, const HookReport& report)> on_check;
-    // `serial`: that of the latest read_rank_now() before the reading began.
+    // Reports a position. `serial` comes from the last read_rank_now() before the reading began.
     std::function<void(std::uint64_t serial, const Result<std::int64_t>& number,
                        const HookReport& report)>
         on_rank;
-    // Comes every few seconds, so that a hook can be mended without a restart.
+    // This is called every few seconds, so that a hook can be repaired without a restart.
     std::function<void(const HookFlaws& flaws)> on_flaws;
   };
 
@@ -44,12 +44,12 @@ class ElectionChecks {
   void expect(ServiceHealth::Expectation expectation);
   // Abandons a reading of the position that is under way, and begins the next one at once.
   void read_rank_now(std::uint64_t serial);
-  // Begins an extra round of checks at once. Such a round must not make --rise or --fall count
-  // faster, so the listener hears of it only if it reports a crash, or passes under --rise 1.
+  // Begins an extra round of checks at once. Extra rounds must not speed up --rise or --fall, so
+  // the listener is called only if the round reports a crash, or passes with --rise 1.
   void check_now();
 
  private:
-  // A monitor's answer, and what was so when it was asked.
+  // A monitor's answer, with the serial numbers and the time at which the question was asked.
   struct Round {
     MonitorAnswer answer{};
     std::uint64_t expectation_serial = 0;
@@ -58,31 +58,31 @@ class ElectionChecks {
   };
   struct Watch {
     ServiceWatch& processes;
-    std::optional<Round> unjudged{};  // the latest round; needs the mutex
-    std::stop_source pause{};         // ends the wait for the next question; needs the mutex
+    std::optional<Round> unjudged{};  // the latest round not yet evaluated; guarded by mutex_
+    std::stop_source pause{};         // ends the wait for the next question; guarded by mutex_
   };
 
   void repeat_question(Watch& watch, const std::stop_token& stop);
   void repeat_check(const std::stop_token& stop);
-  // Adds the outcome to `report`, and lowers `serial` to that of the expectation that was checked.
+  // Runs one check, and adds its result to `report`. Lowers `serial` to the serial that it checked.
   void check(Watch& watch, HookReport& report, std::uint64_t& serial, const std::stop_token& stop);
   void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
-  // The monitor's answer to a question that was asked since `since`, and since the latest
-  // read_rank_now(). nullopt: a stop was requested, or an urgent answer has not come in time.
+  // Waits for the monitor's answer to a question that was asked after `since` and after the latest
+  // read_rank_now(). Returns nullopt at a stop request, or if an urgent answer is late.
   std::optional<MonitorAnswer> await_answer(std::unique_lock<std::mutex>& lock, Instant since,
                                             bool is_urgent, const std::stop_token& stop);
-  Variables variables() const;  // needs the mutex
+  Variables variables() const;  // the caller must hold mutex_
 
   const ElectionRequest& request_;
   Listener listener_;
   std::list<Watch> watches_;
-  std::mutex mutex_;  // for the next six
+  std::mutex mutex_;  // guards the next six fields
   ServiceHealth::Expectation expectation_;
   std::uint64_t rank_serial_ = 0;
   std::stop_source rank_round_;  // ends one reading of the position, and the pause after it
   std::optional<Round> unranked_;
   std::uint64_t check_serial_ = 0;  // counts the calls of check_now()
-  std::stop_source check_pause_;    // ends the pause after a round that no monitor paces
+  std::stop_source check_pause_;    // ends the pause between rounds if there is no monitor
   std::condition_variable_any monitor_has_answered_;
   std::vector<std::jthread> threads_;
 };

@@ -9,29 +9,28 @@
 #include "conclave/runner/hooks/guarded_hooks.h"
 #include "conclave/runner/policies/election.h"
 
-// What follows from the flags of a candidate, before it campaigns.
 namespace conclave::runner {
 
-// Errors: invalid_argument, for --register.
+// Builds the candidate's configuration. Fails with invalid_argument if --register is invalid.
 Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
                                                    const ElectionRequest& request);
 // Applies --timeout to a campaign that begins `now`.
 void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
                   const SupervisorOptions& options, bool has_hook_guardian, Instant now);
 
-// The checks of the flags, or the check and the monitor of one folder.
+// One source of health results: either the --check flags, or one folder's check and monitor.
 struct ServiceWatch {
-  std::string prefix{};  // for its errors
-  CheckRun check{};      // empty: the health that the monitor reports does not count
+  std::string prefix{};  // the prefix of this source's error messages
+  CheckRun check{};      // if empty, the health that the monitor reports is ignored
   std::optional<Monitor> monitor{};
   bool gives_position = false;
 };
 
-// The processes that are forked before the first thread starts.
+// The candidate's helper processes, which must be forked before the first thread starts.
 struct CandidateProcesses {
   std::vector<ServiceWatch> watches{};
   std::optional<ShellLine> priority{};
-  std::optional<GuardedHooks> hooks{};  // nullopt: no flag needs a hook guardian
+  std::optional<GuardedHooks> hooks{};  // nullopt if no flag needs a hook guardian
   std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed
 };
 Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,

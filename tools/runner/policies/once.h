@@ -7,7 +7,7 @@
 
 namespace conclave::runner {
 
-// `conclave once`: asks whether the job is due. If it is, runs COMMAND and records how it ended.
+// Implements `conclave once`: if the job is due, runs COMMAND and records how it ended.
 Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::string& name,
                                const OnceOptions& job);
 

@@ -15,15 +15,15 @@ struct RegistrationRequest {
   OtherForms forms{};
   CheckOptions check{};
   std::chrono::milliseconds drain{3000};
-  bool checks_address = false;  // the default check, at the pace of `check`
+  bool checks_address = false;  // if true, the default check of address_check.h is used
 };
 
-// `conclave register`: announces the instance until COMMAND ends or, without COMMAND, until a
-// signal comes. Unlike a command under a lock, COMMAND runs on while the store is unreachable.
+// Implements `conclave register`: announces the instance until COMMAND exits or, without COMMAND,
+// until a signal arrives. Unlike under a lock, COMMAND keeps running if the cluster is unreachable.
 Result<Outcome> run_registered(const SupervisorOptions& options,
                                const RegistrationRequest& request);
 
-// `address` must be valid. Errors: invalid_argument: clients cannot reach an instance there.
+// Fails with invalid_argument if clients cannot connect to the valid `address`, such as 0.0.0.0:80.
 Result<void> check_reachable(const std::string& address);
 // Prints the error of check_reachable() on stderr.
 void warn_of_unreachable(const std::string& address);

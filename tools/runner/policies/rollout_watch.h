@@ -9,14 +9,13 @@
 
 namespace conclave::runner {
 
-// The flags of `conclave rollout watch`.
 struct RolloutWatchOptions {
   SupervisorOptions supervisor{};
   std::string name{};
-  std::string exec{};  // the shell line for each event; empty: there is none
+  std::string exec{};  // the shell command to run for each event, or empty
   std::chrono::milliseconds exec_timeout{};
-  Variables environment{};                                 // for that line
-  std::function<std::string(const RolloutEvent&)> text{};  // an event as one line, with its end
+  Variables environment{};                                 // extra variables for `exec`
+  std::function<std::string(const RolloutEvent&)> text{};  // formats an event, including a newline
   std::function<int(const RolloutEvent&)> print{};         // returns an exit status
 };
 

@@ -19,36 +19,36 @@
 
 namespace conclave::runner {
 
-// Takes a rollout's host out of service, or puts it back; see rollout/stored/drains.h. This is an
-// operation; see machine/operation.h.
+// An operation (machine/operation.h) that takes a rollout's host out of service, or puts it back.
+// rollout/stored/drains.h describes how drains are stored.
 //
 // Invariants:
-// - Each operation first rewrites the permit's receipt, and changes no drain before that. Its edits
-//   compare that key, so a delayed request of an earlier operation has no effect.
-// - `put_back` ends no drain before it has awaited the instances.
-// - Until the end, a request is under way or the next one is scheduled.
+// - Each operation rewrites the permit's receipt before it changes any drain. Its writes compare
+//   the receipt's revision, so a delayed request of an earlier operation has no effect.
+// - `put_back` waits for the instances to be up before it ends any drain.
+// - Until the operation ends, a request is always in flight or scheduled.
 //
-// A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain
-// time begins when it has, or when it is clear that it will not.
+// A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain time begins
+// after the hand-over, or once it is clear that there will be none.
 //
-// Only the instances that were up before the drain have to be up afterwards, drained or not. They
-// have to stay up for a while, because their checks need time to fail. One with the metadata
-// standby=true only has to be registered, because another machine may have taken its work over.
+// Only the instances that were up before the drain must be up afterwards, drained or not. They must
+// stay up for a while, because their checks need time to fail. An instance with the metadata
+// standby=true only has to be registered, because another machine may have taken over its work.
 //
-// A drain covers the machine, whose instances may get new ids at each start. So an instance that
-// has gone counts as up if a new instance of its service is up on the machine, one for one. For the
-// same reason, a new instance inherits the drain that another rollout has on its predecessor.
+// A drain covers the machine, whose instances may get new ids at each start. So each new instance
+// that is up on the machine makes up for one vanished instance of the same service. For the same
+// reason, a new instance inherits the drain that another rollout has on its predecessor.
 //
-// Errors: timed_out: an instance was not up in time, or an election has not come to rest; refused:
-// a hand-over has failed, or the flags name nothing that exists; cancelled after give_up(); a
-// refusal by the store. Outages only delay it.
+// The operation fails with timed_out if an instance is not up or an election has not settled in
+// time, with `refused` if a hand-over fails or the flags name nothing that exists, and with
+// cancelled after give_up(). It passes on the store's refusals. Outages only delay it.
 class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
     drain,     // ends when the instances have been out of service for the drain time
-    put_back,  // first waits until those that were up report themselves up again
-    undo,      // puts them back at once, and needs no permit
-    keep,      // drains what appears, and what the store has lost; see keeper()
+    put_back,  // waits until the instances are up again, and then ends the drain
+    undo,      // ends the drain at once, and needs no permit
+    keep,      // drains new instances, and rewrites drains that the store has lost; see keeper()
     // Like put_back, but it needs no permit, and fails at once if an instance is not up.
     put_back_now,
   };
@@ -58,30 +58,30 @@ class DrainMachine {
     std::string host{};  // the machine's name in the instances' addresses, in its canonical form
     Goal goal = Goal::drain;
     Duration drain_time{};
-    // The machine has passed a check, so `put_back` also ends the drains that were left by
-    // this rollout under another id, and by rollouts that are deleted or that this one replaces.
+    // True if the machine has passed a check. `put_back` then also ends the drains that this
+    // rollout left under another id, and the drains of deleted or replaced rollouts.
     bool is_proven = false;
-    bool awaits_hand_over = false;  // for the goal `drain`
-    std::string host_name{};        // see DrainSurvey
+    bool awaits_hand_over = false;  // if true, the goal `drain` waits for leaders to hand over
+    std::string host_name{};        // used to recognize the machine's candidates
     bool has_begun = false;         // see DrainSurvey::end_first_pass()
-    bool is_optional = false;       // the survey may leave out what the user may not read
-    std::string fingerprint{};      // of this process; the permit's may be older than a reboot
+    bool is_optional = false;       // if true, keys that the user may not read are skipped
+    std::string fingerprint{};      // this process's fingerprint; the permit's may predate a reboot
     std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
     std::string script{};                                    // COMMAND
     std::string check{};                                     // --until
     DrainScope scope{};
     std::vector<std::string> awaited{};    // see RolloutRun::awaited
-    Duration stay_time{};                  // for which `put_back` must see the instances up
-    std::vector<std::string> own_hosts{};  // the machine's, unless its permit has them
+    Duration stay_time{};                  // how long `put_back` must see the instances stay up
+    std::vector<std::string> own_hosts{};  // the machine's addresses, unless the permit has them
     bool is_host_foreign = false;
   };
 
-  // A line for people. No line is reported twice.
+  // A message for the operator. The same message is never reported twice.
   struct Note {
     std::string text;
     bool is_warning = false;
   };
-  // No earlier run has left an instance drained. It is reported before the drain begins.
+  // Reported before the drain begins, if no earlier run has left an instance drained.
   struct FoundInService {};
   using Value = void;
   using Fact = std::variant<Note, FoundInService, machine::Outage, machine::OutageOver,
@@ -90,9 +90,9 @@ class DrainMachine {
 
   explicit DrainMachine(Config config);
 
-  // For a machine that has reached the goal `drain`, or has kept that drain: the operation that
-  // goes on from there during the work. It knows the instances that were found so far, because
-  // after a wipe they may not have registered yet.
+  // Returns an operation that maintains the drain during the upgrade. Call this after the goal
+  // `drain` or `keep`. The new operation inherits the instances found so far, because they may not
+  // have registered again after a wipe of the store.
   DrainMachine keeper() const;
 
   void start(machine::Clocks clocks) { proceed(clocks.now); }
@@ -104,14 +104,14 @@ class DrainMachine {
   std::vector<Action> take_actions();
   Instant timer() const { return proceed_at_; }
 
-  // The instances that it has drained, or that are in service again: "web/web-3, api/api-3".
+  // Lists the instances that were drained or put back, as in "web/web-3, api/api-3".
   std::string instances() const;
-  // Whether the machine has anything to drain, or to move to another machine.
+  // Returns whether the machine has any instance to drain, or any leadership to hand over.
   bool has_found_anything() const;
   std::vector<std::string> instances_to_await() const { return survey_.instances_to_await(); }
-  // For `put_back`: the override keys of the instances that were drained, and have come up.
+  // After `put_back`, returns the override keys of the drained instances that are up again.
   const std::vector<std::string>& returned_instances() const { return returned_; }
-  // Whether something stays in service because the user lacks a right.
+  // Returns whether a target was skipped because the user lacks a permission.
   bool lacks_right() const { return lacks_right_; }
 
  private:
@@ -128,17 +128,17 @@ class DrainMachine {
     leaders,
     permit
   };
-  // A prefix in which targets are found.
+  // A key prefix that is read and watched to find targets.
   struct Source {
     std::string prefix{};
-    std::string unread_from{};  // empty: all of it has been read
-    std::int64_t revision = 0;  // the survey has all changes up to it
+    std::string unread_from{};  // the first key of the next page, or empty once all keys are read
+    std::int64_t revision = 0;  // the survey has seen all changes up to this revision
     bool is_watched = false;
   };
 
   // How the instances of one service have changed since the drain began.
   struct Turnover {
-    std::vector<std::string> gone{};  // as DrainTarget::text()
+    std::vector<std::string> gone{};  // the vanished instances, named by DrainTarget::text()
     std::size_t new_and_up = 0;
   };
 
@@ -181,26 +181,27 @@ class DrainMachine {
   DrainSurvey survey_;
   std::vector<Source> sources_;
 
-  // The steps in their order. Each is taken again if something makes it due again.
+  // These fields track the steps in their order. A step is repeated if it becomes due again.
   std::optional<std::int64_t> fenced_at_{};  // the receipt's revision, once it has been rewritten
   std::int64_t surveyed_from_ = 0;           // the store's revision before the sources were read
-  bool is_surveyed_ = false;                 // all sources have been read once
-  std::size_t inherited_ = 0;  // the number of targets that have the drains of other rollouts
+  bool is_surveyed_ = false;                 // true once all sources have been read
+  std::size_t inherited_ = 0;  // the number of targets that have inherited other rollouts' drains
   std::size_t awaited_ = 0;    // the number of targets that are up
-  std::size_t edited_ = 0;     // and of those that have their final value
-  std::size_t settled_ = 0;    // and of those that are known not to lead, or to stay leader
-  std::optional<Instant> settled_by_{};         // the end of the wait for that
-  std::optional<Instant> drained_at_{};         // the end of the drain time
-  std::optional<Instant> awaits_until_{};       // the wait for instances does not end earlier
-  std::map<std::string, Turnover> turnover_{};  // by service, among the first `awaited_` targets
-  bool needs_instance_ = false;                 // one of those has to be up
-  std::vector<std::string> returned_{};         // those of them that are drained and up
-  Instant pass_began_{};                        // when the first of those was asked for
-  std::optional<Instant> up_since_{};           // all instances, at each pass
+  std::size_t edited_ = 0;     // the number of targets whose override has its final value
+  std::size_t settled_ = 0;    // the number of targets that need no further hand-over
+  std::optional<Instant> settled_by_{};    // the deadline for the hand-overs
+  std::optional<Instant> drained_at_{};    // the end of the drain time
+  std::optional<Instant> awaits_until_{};  // the earliest time to give up on the instances
+  // Maps each service to its turnover among the first `awaited_` targets.
+  std::map<std::string, Turnover> turnover_{};
+  bool needs_instance_ = false;          // true if any of the awaited targets must be up
+  std::vector<std::string> returned_{};  // the awaited targets that are drained and up
+  Instant pass_began_{};                 // when the current pass over the targets began
+  std::optional<Instant> up_since_{};    // since when every pass has found all instances up
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read
-  // Of the target that is being edited.
+  // The next two fields describe the target that is being edited.
   std::string new_value_{};
   bool has_instance_ = false;
   std::vector<std::string> changed_{};

@@ -15,29 +15,30 @@ namespace conclave::runner {
 
 // An instance or a candidate that a drain takes out of service.
 struct DrainTarget {
-  std::string key{};  // which has the drain as a layer
+  std::string key{};  // the key in which the drain is stored
   registry::EntryName instance{};
   std::string election{};  // empty for an instance
-  // The upgrade goes on if the user may not drain it, because it has appeared only meanwhile, or is
-  // a candidate that does not run.
+  // True if the upgrade continues even if the user may not drain this target. That applies to a
+  // target that appeared during the upgrade, and to a candidate that is not running.
   bool is_optional = false;
-  bool is_denied = false;                        // the user may not drain it
+  bool is_denied = false;                        // true if the user may not drain this target
   bool is_late = false;                          // see rollout::Drain
-  std::vector<rollout::Drain> earlier_drains{};  // of this machine, by other runs
-  // There is no drain to end. The instance matters only because it may replace one that has gone.
+  std::vector<rollout::Drain> earlier_drains{};  // other runs' drains of this machine
+  // True if this instance has no drain to end. It is listed only because it may replace an instance
+  // that has vanished.
   bool is_undrained = false;
-  // It has no drain of this run yet, while a drained instance of its service is not up any more.
+  // True if this run has not drained the target yet, and a drained instance of its service is down.
   bool may_be_successor = false;
-  bool is_spared = false;  // it stays in service; see DrainScope
+  bool is_spared = false;  // true if the target stays in service; see DrainScope
 
-  std::string text() const;  // "web/web-3", "the candidate of db"
+  std::string text() const;  // returns "web/web-3" or "the candidate of db"
 };
 
 // Which of a machine's instances and candidates a drain takes out of service.
 struct DrainScope {
-  std::vector<std::string> services{};  // --drain-service; empty: all
-  // A service stays up if no other machine serves it or stands by. A drain would only prolong its
-  // outage.
+  std::vector<std::string> services{};  // the values of --drain-service; empty means all
+  // If true, a service is not drained if no other machine serves it or stands by, because a drain
+  // would only prolong its outage.
   bool spares_last = false;
   bool is_off = false;
 
@@ -47,50 +48,51 @@ struct DrainScope {
 // Another rollout's drain of an instance on this machine.
 struct OtherDrain {
   std::string service{};
-  std::string key{};  // which has the drain as a layer
+  std::string key{};  // the key in which the drain is stored
   rollout::Drain drain{};
 };
 
-// Picks the targets of one run's drain out of the keys of the registry and of elections. Pure.
+// Selects the targets of one run's drain from the keys of the registry and of the elections.
 class DrainSurvey {
  public:
   enum class Wanted : std::uint8_t {
-    in_service,  // what the machine has, and will have if it stops leading an election
-    own_drains,  // what this run has drained
-    all_drains,  // and what other runs have drained on the machine, and its other instances
+    in_service,  // the machine's targets, including the replica that a leader will become
+    own_drains,  // the targets that this run has drained
+    all_drains,  // the targets that any run has drained on the machine, and its other instances
   };
 
   DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
               DrainScope scope = {}, std::vector<std::string> awaited = {});
 
-  // The entry of an election's leader moves with the leadership, so it counts as no instance.
+  // A leader's registry entry moves with the leadership, so is_own_instance() excludes it.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
-  // An upgrade may replace containers, so give it own_containers() before each batch of keys.
+  // Call this with own_containers() before each batch of keys, because an upgrade may replace the
+  // machine's containers.
   void add_containers(const std::vector<std::string>& names);
-  // Takes a key that a read or a watch has returned. Targets are only ever added, at the end.
+  // Processes a key from a read or a watch. It may append targets, but never removes any.
   void take(const KeyValue& kv);
-  // Whatever is found from now on has appeared during the upgrade. `has_begun`: an earlier process
-  // has started the upgrade, for example before a reboot.
+  // Targets that are found after this call count as having appeared during the upgrade. Set
+  // `has_begun` if an earlier process started the upgrade, for example before a reboot.
   void end_first_pass(bool has_begun);
 
   std::vector<DrainTarget>& targets() { return targets_; }
   const std::vector<DrainTarget>& targets() const { return targets_; }
-  // Whether this run, or an earlier one with its rollout and id, has drained something already.
+  // Returns whether this run, or an earlier run with the same rollout and id, has drained anything.
   bool has_own_drain() const { return !own_drains_.empty(); }
-  // Whether the store has a trace of this service or election, or of something at this host.
+  // These return whether any key seen so far mentions the service or election `name`, or `host`.
   bool knows_name(const std::string& name) const { return names_.contains(name); }
   bool knows_host(const std::string& host) const { return hosts_.contains(host); }
   // Returns the new value of RolloutRun::awaited. Call it after the first pass.
   std::vector<std::string> instances_to_await() const;
-  // The drains that `target` may have to take over, because it is new and may replace an instance
-  // that another rollout has drained. There is one for each run of another rollout.
+  // Returns the drains that a new `target` may have to inherit, because it may replace an instance
+  // that another rollout has drained. There is one drain for each run of another rollout.
   std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
-  // The services whose election this machine has been seen to lead. A drain would also hide the
-  // next leader, so their shared entries are no targets.
+  // Returns the services whose election this machine was seen to lead. Their leader entries are not
+  // drained, because that would also hide the next leader.
   const std::vector<std::string>& led_services() const { return led_services_; }
-  // The services for which the machine seems to have a candidate, whatever is wanted.
+  // Returns the services for which the machine seems to have a candidate, regardless of Wanted.
   const std::set<std::string>& elected_services() const { return elected_services_; }
 
  private:
@@ -118,13 +120,13 @@ class DrainSurvey {
   std::map<std::string, DrainTarget> own_drains_{};  // by key
   std::vector<DrainTarget> targets_{};
   std::vector<OtherDrain> other_drains_{};
-  // All drains of each key in `own_drains_`.
+  // Maps each key of own_drains_ to all drains that are stored in that key.
   std::map<std::string, std::vector<rollout::Drain>> shared_drains_{};
-  std::set<std::string> idle_keys_{};  // of the targets that were not up in the first pass
+  std::set<std::string> idle_keys_{};  // the keys of the targets that were down in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
-  // Candidates with the machine's host name count only in elections where no VALUE names the
-  // machine.
+  // The candidates that match this machine only by host name. They become targets only in elections
+  // in which no candidate's VALUE names the machine.
   std::vector<DrainTarget> namesakes_{};
   std::set<std::string> elections_by_address_{};
 };
@@ -132,8 +134,8 @@ class DrainSurvey {
 bool may_stand_by(const Instance& instance);
 
 // A candidate of `conclave elect --register SERVICE` is the instance "leader" of SERVICE while it
-// leads, and an instance of SERVICE-replica while it follows. For an instance that may be such a
-// follower, returns the key of that leader; otherwise the result is empty.
+// leads, and an instance of SERVICE-replica while it follows. If `instance` may be such a follower,
+// this function returns the key of the instance "leader". Otherwise it returns "".
 std::string leader_key_for(const registry::EntryName& instance);
 
 }  // namespace conclave::runner

@@ -8,11 +8,11 @@
 
 namespace conclave::runner {
 
-// Where a candidate runs. Its VALUE names its machine if it is an address, with or without a port.
-// Set `is_shared` if other candidates may have the same VALUE, as they do with a virtual address.
+// Returns where a candidate runs. A VALUE that is an address, with or without a port, identifies
+// the machine. Set `is_shared` if other candidates may have the same VALUE, such as a virtual IP.
 rollout::Location location_of(const election::Entry& entry, bool is_shared);
 
-// The candidates of an election as a group of a rollout. `kvs` are the keys below its root. Pure.
+// Returns an election's candidates as a rollout group. `kvs` are the keys below the election root.
 rollout::Group election_group(const std::string& name, const std::vector<KeyValue>& kvs,
                               const rollout::KnownMachine& machine);
 

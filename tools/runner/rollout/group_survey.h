@@ -9,13 +9,13 @@
 
 namespace conclave::runner {
 
-// Reads the groups of this machine, as far as the user may. Blocks. Once `registry` has made its
-// scan, the number of requests does not depend on the size of the fleet. Errors: those of a read.
+// Reads the groups that this machine belongs to, skipping what the user may not read. It blocks,
+// and fails if a read fails. After `registry` has scanned, a larger fleet costs no more requests.
 Result<rollout::GroupSurvey> survey_groups(Client& client, const RolloutHostOptions& host,
                                            RegistrySurveyor& registry, bool is_poll,
                                            const std::stop_token& stop);
 
-// The part of that survey which finds the other plans, and this machine's runs under them.
+// Like survey_groups(), but reads only the other plans, and this machine's runs under them.
 Result<rollout::GroupSurvey> survey_other_plans(Client& client, const RolloutHostOptions& host,
                                                 const std::stop_token& stop);
 

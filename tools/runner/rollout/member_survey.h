@@ -7,8 +7,8 @@
 
 namespace conclave::runner {
 
-// Adds the cluster to survey.groups if one of its voting members runs on `machine`, which is this
-// process's machine. Blocks. Errors: those of a read.
+// Adds the cluster to `survey.groups` if a voting member runs on `machine`, which must be the local
+// machine. It blocks, and fails if a read fails.
 Result<void> survey_members(Client& client, const rollout::KnownMachine& machine, bool with_health,
                             const std::stop_token& stop, rollout::GroupSurvey& survey);
 

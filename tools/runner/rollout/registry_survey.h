@@ -16,18 +16,18 @@ namespace conclave::runner {
 
 // Finds a host's names and services in the registry. All functions block.
 //
-// Hosts are admitted one after the other, so an admission must not read a large registry. A host
-// scans that once, while it waits, and at its admission reads only the beginning of its own
-// services. It scans again if its machine's listening ports or containers change. A registry that
-// fits into one page is read whole at each admission. So is any, under --reboot or a left drain.
-// A host that is refused polls, and scans again only if one of its machine's keys has changed.
+// Hosts are admitted one at a time, so an admission must not read a large registry. A host scans
+// the registry once while it waits, and at its admission reads only the first keys of its own
+// services. It rescans if its listening ports or containers change. An admission reads the whole
+// registry if that fits into one page, under --reboot, or if a drain was left on the machine. A
+// refused host polls, and rescans only if one of its machine's keys has changed.
 class RegistrySurveyor {
  public:
-  // Scans the registry, unless the last scan is still good. Errors: those of a read; unavailable:
-  // a name server has not answered, and the caller should try again.
+  // Scans the registry, unless the last scan is still valid. Fails if a read fails. Fails with
+  // `unavailable` if a name server has not responded; the caller should then retry.
   Result<void> scan(Store& store, const RolloutHostOptions& host);
   // Fills in the names and the services of `survey`, and adds warnings about the names. If the user
-  // may not read the registry, it finds nothing. Errors: as for scan().
+  // may not read the registry, it finds nothing. It fails in the same cases as scan().
   Result<void> survey(Store& store, const RolloutHostOptions& host, bool is_poll,
                       rollout::GroupSurvey& survey);
 
@@ -40,7 +40,7 @@ class RegistrySurveyor {
     std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
     Instant ended_at{};
     std::vector<conclave::Compare>
-        unchanged{};  // These hold while the machine's keys are as scanned.
+        unchanged{};  // these compares hold until a key of the machine changes
   };
 
   bool is_scan_enough_for_poll(Store& store) const;
@@ -48,8 +48,8 @@ class RegistrySurveyor {
   Result<void> read_service(Store& store, const std::string& name, rollout::GroupSurvey& survey);
 
   std::optional<Scan> scan_{};
-  std::map<std::string, std::vector<std::string>> addresses_{};  // by name
-  std::optional<Error> lookup_error_{};                          // of the scan that is running
+  std::map<std::string, std::vector<std::string>> addresses_{};  // caches DNS lookups by host name
+  std::optional<Error> lookup_error_{};  // the DNS error of the current scan
   int failed_lookups_ = 0;
 };
 

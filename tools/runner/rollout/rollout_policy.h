@@ -8,12 +8,11 @@
 
 namespace conclave::runner {
 
-// The flags of `conclave rollout run`.
 struct RolloutRunOptions : PermitRunOptions {
   RolloutHostOptions host{};  // the machine id is filled in from the state directory
   std::string boot_id_file{};
-  std::string only_if{};              // a shell line; empty: there is none
-  std::chrono::milliseconds every{};  // how often the host promises to run; 0: it promises nothing
+  std::string only_if{};              // the shell command of --only-if, or empty
+  std::chrono::milliseconds every{};  // how often the host promises to run, or 0 for no promise
 };
 
 // Carries out the steps of a RolloutHostMachine. Call it while the process has one thread.

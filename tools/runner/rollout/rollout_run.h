@@ -15,82 +15,82 @@ namespace conclave::runner {
 
 // The exit status by which a command says "not now" (EX_TEMPFAIL).
 inline constexpr int kNotNowStatus = 75;
-// A host that is still up this long after its command has failed was not going down.
+// If a host is still up this long after its command failed, no shutdown caused the failure.
 inline constexpr std::chrono::milliseconds kLongestShutdown = std::chrono::minutes(5);
 
-// A moment in one of the host's boots.
+// A point in time, given as a boot id and the time since that boot.
 struct Boot {
   std::string id{};
   std::int64_t uptime_ms = 0;
 };
 
-// A host's record of how far it has come with a permit of a rollout. The host saves it after each
-// change, so that any later process can take the next step; see rollout_host.h.
+// A host's local record of its progress under a rollout's permit. The host saves the record after
+// each change, so that any later process can take the next step; see rollout_host.h.
 struct RolloutRun {
   static constexpr std::string_view kFilePrefix = "rollout-";
   static PermitFiles files(Disk& disk, const std::string& rollout, const std::string& id);
 
   enum class Phase : std::uint8_t {
-    working,    // the command has to run, or to go on
-    rebooting,  // it has ended, and the host has not booted since
-    checking,   // it has succeeded; the host has to prove healthy
-    ending,     // the store may not have `result` yet
-    ended,      // it has; kept for a store that is restored from a backup
+    working,    // the command has yet to run or to resume
+    rebooting,  // the command has ended, and the host has not rebooted since
+    checking,   // the command has succeeded, and the host must pass its check
+    ending,     // the run is over, but the store may not have `result` yet
+    ended,      // the store has `result`; the record is kept in case the store is restored
   };
   std::string permit{};   // RolloutPermit::saved
-  std::string version{};  // empty: the plan is standing
+  std::string version{};  // empty for a standing plan
   std::string machine_id{};
-  bool needs_reboot = false;  // until the host has booted
-  bool has_booted = false;    // for this permit, or for the one whose checkpoint it goes on from
-  std::int64_t starts = 0;    // of the command under this permit
+  bool needs_reboot = false;  // true until the host has rebooted
+  bool has_booted = false;  // true if the host rebooted in this run, or in the run that it resumes
+  std::int64_t starts = 0;  // how often the command has started under this permit
   Phase phase = Phase::working;
-  Boot boot{};  // of the command's latest start or end; without an id it has not begun
-  // While rebooting: what counts if the host does not go down.
+  Boot boot{};  // when the command last started or ended; the id is empty before its first start
+  // The run's result. In the phase `rebooting`, it applies only if the host does not reboot.
   RolloutResult result{};
-  // This run has drained a host that was in service, and no command has changed the host since.
+  // True if this run has drained a host that was in service, and no command has changed it since.
   bool may_undo_drain = false;
-  // The run has broken off before, so only an operator's `retry` has let it go on.
+  // True if the run has failed before, and continues only because an operator used `retry`.
   bool is_retry = false;
-  std::vector<std::string> warnings{};  // for the operator, together with a success
-  bool reboots_if_needed = false;       // Conclave reboots the host, after the command's success
-  std::int64_t not_now_ms = 0;          // see rollout::GroupSurvey
-  // This run or an earlier one has drained the host, and none has ended that drain since.
+  std::vector<std::string> warnings{};  // shown to the operator together with a success
+  bool reboots_if_needed = false;  // if true, Conclave reboots the host after the command succeeds
+  std::int64_t not_now_ms = 0;     // see rollout::GroupSurvey
+  // True if this run or an earlier run has drained the host, and the drain has not been ended.
   bool is_drained = false;
-  // The override keys of the instances that were up before the command, and were not drained. A
-  // drain itself records that for the others. Only a success or an untouched host clears the list.
+  // The override keys of the undrained instances that were up before the command. For a drained
+  // instance, the drain records that. The list is cleared on success, or if the host is unchanged.
   std::vector<std::string> awaited{};
 
-  // Whether the command has ended so recently that the host may go down at any moment.
+  // Returns whether the command ended so recently that the host may still be about to shut down.
   bool expects_shutdown(const Boot& now) const {
     return phase == Phase::rebooting && now.id == boot.id &&
            now.uptime_ms - boot.uptime_ms < kLongestShutdown.count();
   }
-  // A new process has found the run.
+  // Call this when a new process has loaded the run. It advances the phase if the host rebooted.
   void resume(const Boot& now, bool has_checkpoint);
   void begin_command(const Boot& now);
-  // An interrupted command leaves the run `working`, and an interrupted check `checking`.
+  // Advances the phase. An interrupted command leaves the run in the phase `working`.
   void end_command(const CommandEnd& end, const Boot& now);
-  // The command has failed under --reboot, but the shutdown may have caused that.
+  // Call this if the command failed under --reboot, but the shutdown may have caused the failure.
   void blame_shutdown();
   void end_check(Settled settled);
   // Ends the run without a success or a failure.
   void postpone(std::string why);
-  // Ends it with a failure after which the host keeps its permit.
+  // Ends the run with a failure after which the host keeps its permit.
   void break_off(std::string why);
-  // Adds a warning, which follows the words "HOST warns that".
+  // Adds a warning. `text` is displayed after the words "HOST warns that".
   void warn(const std::string& text);
-  // The store has the result.
+  // Call this once the store has recorded the result.
   void recorded();
 
-  // Whether the checkpoint of this run serves the next permit, which is for `next_version`.
+  // Returns whether the next run, which installs `next_version`, may use this run's checkpoint.
   bool leaves_checkpoint_for(const std::string& next_version) const;
-  // The run under the next permit; `ending` at once if the store has only forgotten this one's
-  // success. `has_checkpoint`: this run has left it one.
+  // Returns the run for the next permit. It starts in the phase `ending` if the store has merely
+  // lost this run's success. Set `has_checkpoint` if this run has left it a checkpoint.
   RolloutRun successor(const RolloutPermit& given, const std::string& on_host, bool reboots,
                        bool has_checkpoint) const;
 
   std::string encode() const;
-  // nullopt: the text is damaged.
+  // Returns nullopt if the text is damaged.
   static std::optional<RolloutRun> decode(std::string_view text);
 };
 

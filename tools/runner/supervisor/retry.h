@@ -10,21 +10,21 @@
 
 namespace conclave::runner {
 
-// The runner's retry loop. Calls `attempt`, and calls it again after each pause that it returns.
-// Ends when it returns none, at a stop request, or after a last call at `deadline`.
+// Calls `attempt` repeatedly. Each call returns the pause before the next call, or nullopt to stop.
+// The loop also ends at a stop request, or after a final call at `deadline`.
 void retry(const std::stop_token& stop, Instant deadline,
            const std::function<std::optional<Duration>()>& attempt);
 
 struct PollOptions {
-  // "the rollout": what to wait for if it is gone, since hosts bring it back to a store that was
-  // wiped or restored. Empty: its absence is an error.
+  // Names what is polled, such as "the rollout". If it is set, polling continues after not_found,
+  // because hosts rewrite their keys to a wiped or restored store. If empty, not_found is an error.
   std::string subject{};
   Instant deadline = Instant::max();
-  std::function<void(const std::string&)> say{};  // gets one line for each outage
+  std::function<void(const std::string&)> say{};  // is called with one message per outage
 };
 
-// Calls `poll`, which reads the store, about once a second until it returns an exit status. Once it
-// has succeeded, outages are waited out. Returns nullopt at the deadline.
+// Calls `poll`, which reads the store, about once a second until it returns an exit status. Outages
+// after the first successful call are retried. Returns nullopt at the deadline.
 Result<std::optional<int>> poll_store(const PollOptions& options,
                                       const std::function<Result<std::optional<int>>()>& poll);
 

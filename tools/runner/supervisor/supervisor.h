@@ -26,60 +26,59 @@ using Variables = std::vector<std::pair<std::string, std::string>>;
 
 // The flags that all supervised verbs share.
 struct SupervisorOptions {
-  // Called once, after the guardians are forked, so that they do not get the password. It may ask
-  // for that password on the terminal.
+  // This callback may prompt for a password on the terminal. It is called once, after the guardians
+  // have been forked, so that they do not inherit the password.
   std::function<Result<ClientOptions>()> client_options{};
   std::span<char> command_line{};      // the bytes of argv, where a guardian writes its name
   std::vector<std::string> command{};  // COMMAND; may be empty
   GuardOptions guard{};
   std::chrono::seconds ttl{10};
   std::chrono::milliseconds request_timeout{5000};     // --command-timeout
-  std::optional<std::chrono::milliseconds> timeout{};  // of the wait; 0: try only once
+  std::optional<std::chrono::milliseconds> timeout{};  // limits the wait; 0 means a single try
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   bool quiet = false;
 };
 
-// How one attempt is to wait for its turn.
+// The options for one attempt to acquire a lock, a leadership or a permit.
 struct WaitOptions {
-  bool only_if_free = false;  // for --timeout 0: do not wait
-  std::stop_token stop{};     // fires at a signal
+  bool only_if_free = false;  // true for --timeout 0, which means not to wait
+  std::stop_token stop{};     // fires when a termination signal arrives
   std::optional<Instant> deadline{};
-  // Prints `text` to stderr if `place` differs from that of the last printed text, or if that text
-  // is a minute old. Empty with --quiet.
+  // Prints `text` to stderr, unless a text for the same `place` in the queue was printed within the
+  // last minute. The function is empty with --quiet.
   std::function<void(const std::string& place, const std::string& text)> tell{};
-  bool after_outage = false;  // the store was unreachable, or the place in the queue was lost
-  Instant opened_at{};        // of the session
+  bool after_outage = false;  // true after an outage, or after losing the place in the queue
+  Instant opened_at{};        // when the session was opened
 
-  // Waits that long, or until the wait is over. Errors: cancelled; would_block or timed_out.
+  // Sleeps for `length`. Fails with cancelled, would_block or timed_out if the wait must end first.
   Result<void> pause(Duration length) const;
-  // The options for a wait in the queue of the lock `name`.
+  // Returns the options for waiting in the queue of the lock `name`.
   AcquireOptions queue_options(const std::string& name) const;
 };
 
 // The lock, leadership or permit under which COMMAND runs.
 struct HeldTurn {
-  std::string what{};  // "the lock deploy", for messages
+  std::string what{};  // a name for messages, such as "the lock deploy"
   // The guardian ends COMMAND before this time. The default sets no deadline.
   std::function<Instant()> valid_until = [] { return Instant::max(); };
-  std::stop_token lost{};        // COMMAND is killed at once
-  std::stop_token asked_back{};  // COMMAND is terminated, for a hand-over
-  Variables environment{};       // for COMMAND
-  // If not 0, a loss first sends COMMAND's process group SIGTERM, and the kill comes this much
-  // later. That suits only a turn that guards no data.
+  std::stop_token lost{};        // when this fires, COMMAND is killed at once
+  std::stop_token asked_back{};  // when this fires, COMMAND is terminated for a hand-over
+  Variables environment{};       // extra variables for COMMAND
+  // If this is not 0, a loss first sends SIGTERM to COMMAND's process group, and SIGKILL follows
+  // after this time. Use it only if the turn protects no data.
   Duration grace_after_loss{0};
 };
 
-// One run of COMMAND under a turn. Both must outlive this object. No call blocks.
+// One run of COMMAND under a turn. `command` and `turn` must outlive this object. No method blocks.
 class RunningCommand {
  public:
-  // Starts the command.
   RunningCommand(GuardedCommand& command, const HeldTurn& turn, Duration ttl);
 
-  // Looks whether the command has ended.
+  // Checks whether the command has exited, and updates end().
   void poll();
   const std::optional<CommandEnd>& end() const { return end_; }
-  // A signal that asks for an end also counts if the command has just ended: a shutdown signals all
-  // processes at once, and the command may have been faster than this process.
+  // Forwards `signal`. A termination signal is recorded in end() even if the command has just
+  // exited, because a shutdown signals all processes at once, and the command may react first.
   void pass_signal(int signal);
   // Tells the guardian of a renewal, a loss or a hand-over.
   void follow_turn();
@@ -89,25 +88,25 @@ class RunningCommand {
   GuardedCommand& command_;
   const HeldTurn& turn_;
   std::optional<CommandEnd> end_;
-  int asked_to_end_ = 0;  // by this signal
+  int asked_to_end_ = 0;  // the termination signal that was received, or 0
   std::optional<Instant> lost_at_;
   bool is_killed_ = false;
   bool is_terminated_ = false;
 };
 
-// What differs between the verbs that wait in a queue; see Supervisor::acquire(). The verb keeps
-// the handle of what it has acquired.
+// The callbacks with which a verb customizes Supervisor::acquire(). The verb itself keeps the
+// handle of the lock or permit that it acquires.
 struct TurnPolicy {
-  std::string what;  // "the lock deploy", for messages
+  std::string what;  // a name for messages, such as "the lock deploy"
   // Blocks until the turn is acquired. After an outage it is called again with a new session.
   std::function<Result<HeldTurn>(Session&, const WaitOptions&)> acquire;
-  // Says who holds the turn after a failed wait: "the lock deploy is held by …"; "" if unknown.
+  // After a failed wait, returns a text such as "the lock deploy is held by …", or "" if unknown.
   std::function<std::string()> obstacle;
   // Gives up a turn that was acquired, but will not be used.
   std::function<void()> give_up;
 };
 
-// The life of a process that runs COMMAND for `lock`, `elect`, `semaphore`, `once`, `register` or
+// Manages a process that runs COMMAND for `lock`, `elect`, `semaphore`, `once`, `register` or
 // `rollout run`. It forks the guardian, asks for the password, blocks the signals and connects, in
 // that order, and then calls the verb's policy. A policy is blocking code on the main thread, which
 // uses the other methods.
@@ -117,78 +116,78 @@ struct TurnPolicy {
 //     return turn ? supervisor.outcome_of(supervisor.run_command(*turn), *turn) : turn.error();
 //   });
 //
-// Threads: options(), client() and tell() from any, the others from the main thread.
+// Any thread may call options(), client() and tell(). Only the main thread may call the others.
 class Supervisor {
  public:
   using Policy = std::function<Result<Outcome>(Supervisor&)>;
 
   explicit Supervisor(SupervisorOptions options) : options_(std::move(options)) {}
 
-  // Forks the guardian of COMMAND, if there is a COMMAND. Call it while the process has one thread,
-  // and after all shell lines have been prepared: a process that is forked later would keep the
-  // guardian from noticing at once that this one was killed. To run COMMAND several times at once,
-  // call it once for each. `before_exec`: see GuardOptions. Errors: io.
+  // Forks a guardian for COMMAND, if there is a COMMAND. Call this once per concurrent run, while
+  // the process has one thread. Prepare all shell commands first: a process that is forked later
+  // would keep the guardian from noticing at once that this process was killed. GuardOptions
+  // describes `before_exec`. Errors: io.
   Result<void> fork_guardian(decltype(GuardOptions::before_exec) before_exec = nullptr);
-  // Connects, calls `policy`, and closes session and client. If the outcome is a signal, this
-  // process then ends by that signal. Errors: those of connecting, and the policy's.
+  // Connects, calls `policy`, and closes the session and the client. If the outcome is a signal,
+  // this process then dies by that signal. Fails if connecting or the policy fails.
   Result<Outcome> run(const Policy& policy);
 
   const SupervisorOptions& options() const { return options_; }
   Client& client() { return client_.value(); }
-  // The options of each session that COMMAND depends on.
+  // Returns the options for each session that COMMAND depends on.
   SessionOptions session_options() const;
   // Calls remark(), unless --quiet is set.
   void tell(const std::string& text) const;
 
   // Waits until the turn is held, and enough of its lease is left to start COMMAND. If the wait
-  // fails or a signal ends it, returns how this process ends.
+  // fails or a signal interrupts it, the error is the Outcome with which this process must exit.
   Result<HeldTurn, Outcome> acquire(const TurnPolicy& policy);
 
-  // The steps of acquire() follow, for policies that need another order.
+  // The next methods are the steps of acquire(), for policies that need them in another order.
 
   struct Waited {
     Result<void> acquired{};
-    int signal = 0;  // the one that asked for an end meanwhile; the turn may be acquired even so
+    int signal = 0;  // the termination signal that arrived, or 0; the turn may still be acquired
   };
   using Attempt = std::function<Result<void>(Session&, const WaitOptions&)>;
-  // Opens a session and calls `attempt`, again and again as WaitMachine decides, until --timeout or
-  // for `longest`. The session stays open until run() returns. A lost session is reported as
+  // Opens a session and calls `attempt`, and retries as WaitMachine decides, until --timeout or
+  // `longest` has passed. The session stays open until run() returns. A lost session is reported as
   // Errc::unavailable.
   Waited wait(const std::string& what, const Attempt& attempt,
               std::optional<Duration> longest = std::nullopt);
-  // The options of a wait that begins now and follows `machine`.
+  // Returns the options for a wait that begins now, with the deadline and the state of `machine`.
   WaitOptions wait_options(const WaitMachine& machine, std::stop_token stop) const;
-  // Says why a wait has failed, and returns the exit status for it. `obstacle`: as in TurnPolicy.
+  // Prints why a wait has failed, and returns the exit status. TurnPolicy describes `obstacle`.
   Outcome wait_failed(const std::string& what, const Error& error,
                       const std::function<std::string()>& obstacle) const;
 
   // Runs COMMAND until it ends, and passes renewals and signals on to its guardian.
   CommandEnd run_command(const HeldTurn& turn);
-  // Returns how this process ends after COMMAND. If the exit status alone does not explain that,
-  // says why on stderr.
+  // Returns how this process must exit after COMMAND. If the exit status alone does not explain
+  // what happened, it also prints the reason to stderr.
   Outcome outcome_of(const CommandEnd& end, const HeldTurn& turn = {}) const;
-  // Blocks until a signal comes or the turn is asked back. Errors: not_held: the turn is lost.
+  // Blocks until a signal arrives or the turn is asked back. Fails with not_held if it is lost.
   Result<void> hold_until_signal(const HeldTurn& turn);
 
-  // Calls `work` with a token that fires when a signal asks for an end, or when `also` fires.
-  // Returns that signal, or 0.
+  // Calls `work` with a token that fires when a termination signal arrives or when `also` fires.
+  // Returns the signal, or 0.
   int interruptible(const std::function<void(const std::stop_token&)>& work,
                     const std::stop_token& also = {}) const;
 
-  // The steps of run_command() follow, for policies that have a loop of their own.
+  // The next methods are the steps of run_command(), for policies that have their own loop.
 
-  // By the order of the calls of fork_guardian(). Null if there is no COMMAND.
+  // Returns the command of the `index`th call of fork_guardian(), or null if there is no COMMAND.
   GuardedCommand* command(std::size_t index = 0) {
     return index < commands_.size() ? &commands_[index] : nullptr;
   }
   std::size_t guardian_count() const { return commands_.size(); }
-  // The next signal that has arrived. Those of job control are dealt with, and not returned.
+  // Returns the next pending signal. Job control signals are handled here, and are not returned.
   std::optional<int> next_signal();
   // Sleeps until a signal arrives, a descriptor is readable or `most` has passed.
   void sleep(Duration most, const std::vector<int>& descriptors) const;
 
  private:
-  // Opens a session and calls `attempt`. Returns nullopt if that has succeeded.
+  // Opens a session and calls `attempt`. Returns nullopt on success, or else the next step.
   std::optional<WaitMachine::Step> attempt_once(WaitMachine& machine, const Attempt& attempt,
                                                 const std::stop_token& stop);
 
@@ -200,11 +199,11 @@ class Supervisor {
   LeaseId lost_lease_ = 0;
 };
 
-// Supervisor::fork_guardian(), and then Supervisor::run().
+// Calls Supervisor::fork_guardian(), and then Supervisor::run().
 Result<Outcome> supervise(const SupervisorOptions& options, const Supervisor::Policy& policy);
 
-// Whether COMMAND may start now. If too little of the lease is left, waits until the lease is
-// renewed or lost. Also returns true once `stop` is requested.
+// Returns whether COMMAND may start now. If too little of the lease is left, it waits until the
+// lease is renewed or lost. It also returns true once `stop` is requested.
 bool can_start_command(const HeldTurn& turn, Duration ttl, const std::stop_token& stop);
 
 }  // namespace conclave::runner

@@ -10,10 +10,9 @@
 
 namespace conclave::runner {
 
-// Tells the user, once, that no member has answered for a second. A request goes on trying for
-// --command-timeout, and the command would seem to hang meanwhile.
-//
-// Threads: any. Make it with std::make_shared, since its timer shares the ownership.
+// Prints one notice if no member has responded within a second. Without the notice, the command
+// would seem to hang, because a request keeps retrying until --command-timeout. This class is
+// thread-safe. Create it with std::make_shared, because its timer shares the ownership.
 class UnreachableNotice : public std::enable_shared_from_this<UnreachableNotice> {
  public:
   using Printer = std::function<void(const std::string& line)>;
@@ -22,10 +21,10 @@ class UnreachableNotice : public std::enable_shared_from_this<UnreachableNotice>
   UnreachableNotice(std::string endpoints, Printer print)
       : endpoints_(std::move(endpoints)), print_(std::move(print)) {}
 
-  // Begins the second, unless it has begun. The client reports nothing while an address is merely
-  // silent, so call this when the first request is about to be sent.
+  // Starts the one-second timer, unless it has been started. Call this just before the first
+  // request, because the client reports no event while an address is merely silent.
   void start_timer();
-  // For ClientOptions::on_event. A failure starts the timer, and a connection cancels the notice.
+  // Call this from ClientOptions::on_event. A failure starts the timer; a connection cancels it.
   void observe(const ClientEvent& event);
 
  private:

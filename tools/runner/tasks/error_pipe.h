@@ -8,17 +8,16 @@
 
 namespace conclave::runner {
 
-// The standard error of a job's commands, for --keep-errors.
+// A pipe that captures the stderr of a job's commands, for --keep-errors.
 struct ErrorPipe {
-  // Errors: io.
   static Result<ErrorPipe> open();
 
-  // Copies what the command writes to this process's standard error, until `ended` fires and the
-  // pipe is empty. Returns the last few KiB. Blocks while our own standard error does.
+  // Copies the command's stderr to this process's stderr, until `ended` fires and the pipe is
+  // empty. Returns the last few KiB. Blocks while this process's stderr is blocked.
   std::string copy_until(const std::stop_token& ended) const;
 
   UniqueFd read_end;
-  UniqueFd write_end;  // close it once the guardian is forked
+  UniqueFd write_end;  // close this end once the guardian has been forked
 };
 
 }  // namespace conclave::runner

@@ -17,7 +17,7 @@ namespace conclave::runner {
 // another, with blocking calls. Each job has a guardian of its own. The main thread talks to all
 // guardians, and reads the signals.
 //
-// Threads: run() is for the main thread, and the other methods are for the jobs.
+// Call run() on the main thread, and the other methods on the jobs' threads.
 class Jobs {
  public:
   // There is one job for each of the supervisor's guardians. With `finishes_on_stop`, the first
@@ -28,26 +28,26 @@ class Jobs {
   // Errors: io.
   Result<void> run(const std::function<void(std::size_t)>& work);
 
-  // Runs the job's command, and blocks until it has ended. Meanwhile this thread calls `accompany`,
-  // with a token that fires at that end. Returns nullopt if a signal has come before the start.
+  // Runs the job's command, and blocks until it exits. Meanwhile it calls `accompany` with a token
+  // that fires at the exit. Returns nullopt if a signal arrived before the command could start.
   std::optional<CommandEnd> run_command(std::size_t job, const HeldTurn& turn,
                                         const std::function<void(std::stop_token)>& accompany);
 
-  // Fires when no further task is to be taken.
+  // Returns a token that fires when the jobs must stop taking new tasks.
   std::stop_token closed() const { return closed_.get_token(); }
-  // Returns false if the jobs were closed already.
+  // Fires closed(). Returns false if it had already fired.
   bool close() { return closed_.request_stop(); }
-  // Fires at the first signal that asks for an end. No command starts after that.
+  // Returns a token that fires at the first termination signal. No command starts after that.
   std::stop_token signalled() const { return signalled_.get_token(); }
-  // Fires when this process is to exit as soon as its commands have ended.
+  // Returns a token that fires when this process must exit as soon as its commands have exited.
   std::stop_token stopped() const { return stopped_.get_token(); }
-  // For a signal that has reached a command, and perhaps not this process.
+  // Call this if a command received a termination signal, which this process may have missed.
   void on_command_signal(int signal);
-  // The last signal that has asked for an end; 0: none.
+  // Returns the last termination signal, or 0 if none has arrived.
   int signal() const { return signal_; }
 
  private:
-  // A job's request, on that job's stack.
+  // A job's request to run its command. The object lives on the stack of the job's thread.
   struct Run {
     const HeldTurn& turn;
     std::optional<RunningCommand> command{};
@@ -62,14 +62,14 @@ class Jobs {
 
   Supervisor& supervisor_;
   bool finishes_on_stop_;
-  std::optional<Instant> spared_at_;  // when the first signal came, if it was not passed on
+  std::optional<Instant> spared_at_;  // when the first signal arrived, if it was not forwarded
   std::stop_source closed_;
   std::stop_source signalled_;
   std::stop_source stopped_;
   std::atomic<int> signal_ = 0;
-  UniqueFd wake_;  // readable when a job has a request, or has returned
+  UniqueFd wake_;  // becomes readable when a job has a request or has finished
   std::mutex mutex_;
-  std::vector<Run*> runs_;  // by job, or null; guarded by mutex_
+  std::vector<Run*> runs_;  // each job's pending request, or null; guarded by mutex_
 };
 
 }  // namespace conclave::runner

@@ -7,14 +7,14 @@
 
 #include "conclave/base/result.h"
 
-// `tasks work -I TEXT`, which puts a task's id into the arguments of COMMAND. Pure.
 namespace conclave::runner {
 
-// Replaces each `placeholder` in the arguments. Text that the id brings along is left as it is.
+// Replaces each `placeholder` in the command's arguments with `id`. The id itself is not expanded.
 void put_id(std::vector<std::string>& command, std::string_view placeholder, std::string_view id);
 
-// `placeholder` is nullopt without -I. Errors: invalid_argument: an id would become code, -I has no
-// effect, or COMMAND has a placeholder of xargs or GNU parallel that nothing replaces.
+// Validates `tasks work -I`. `placeholder` is nullopt if -I is not given. Fails with
+// invalid_argument if an id would be run as code, if -I has no effect, or if COMMAND has a
+// placeholder of xargs or GNU parallel that nothing replaces.
 Result<void> check_placeholder(const std::vector<std::string>& command,
                                const std::optional<std::string>& placeholder);
 

@@ -10,28 +10,29 @@
 
 namespace conclave::runner {
 
-// How `conclave checkpoint` finds the attempt that it is a part of.
+// `conclave checkpoint` reads this variable to find the task attempt under which it runs.
 inline constexpr const char* kTaskTokenVariable = "CONCLAVE_TASK_TOKEN";
 
 struct WorkRequest {
   std::string name{};
   TaskWorkerOptions worker{};
   bool until_empty = false;
-  Variables environment{};  // for COMMAND, beside the variables of its task
-  // How many tasks run at once. If it is given, COMMAND gets CONCLAVE_TASK_SLOT.
+  Variables environment{};  // extra variables for COMMAND, besides those of its task
+  // The number of tasks to run at once. If it is set, COMMAND gets CONCLAVE_TASK_SLOT.
   std::optional<std::int64_t> jobs{};
-  std::string placeholder{};  // see placeholder.h; empty: none
+  std::string placeholder{};  // the value of -I, or empty; see placeholder.h
   bool finishes_on_stop = false;
   bool keeps_errors = false;
-  std::int64_t exit_after_failures = 0;  // of first attempts in a row; 0: never
+  // The worker exits after this many tasks in a row have failed their first attempt. 0 means never.
+  std::int64_t exit_after_failures = 0;
 };
 
-// The policy of `conclave tasks work`: each job runs COMMAND for one task after another, until a
-// signal comes or COMMAND cannot be started. Call it while the process has one thread. Errors: the
-// store's refusals.
+// Implements `conclave tasks work`: each job runs COMMAND for one task after another, until a
+// signal arrives or COMMAND cannot be started. Call this while the process has only one thread.
+// Fails if the store refuses a request.
 Result<Outcome> work_on_tasks(SupervisorOptions options, const WorkRequest& request);
 
-// Whether the cluster is unreachable or its store is full, which a task waits out.
+// Returns true if the cluster is unreachable or its store is full. A worker retries such errors.
 bool is_retryable(const Error& error);
 
 }  // namespace conclave::runner
