@@ -14,23 +14,23 @@
 #include "conclave/setup/rights.h"
 #include "conclave/tls/revocation.h"
 
-// The files that `conclave setup` passes from machine to machine. Pure. All errors are
-// invalid_argument.
+// A bundle is a file that `conclave setup` passes from machine to machine. The functions here do no
+// I/O, and all their errors are invalid_argument.
 namespace conclave::setup {
 
 inline Error invalid(std::string why) {
   return {Errc::invalid_argument, std::move(why)};
 }
 
-// Names become common names, users, files and settings, so they have only a host name's characters.
+// Allows only a host name's characters, since names are used in certificates, paths and settings.
 Result<void> check_name(const std::string& name);
 
 struct Member {
   std::string name{};
   std::string host{};
-  std::uint16_t port = 2379;  // for clients; the next two are for members and for metrics
+  std::uint16_t port = 2379;  // the client port; peers use port + 1, and metrics use port + 2
 
-  // NAME=HOST or NAME=HOST:PORT
+  // Parses "NAME=HOST" or "NAME=HOST:PORT".
   static Result<Member> parse(const std::string& text);
   std::string text() const { return name + "=" + client_url().address(); }
   Url client_url() const { return {"https", host, port}; }
@@ -40,27 +40,29 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
-// What the CA's directory remembers of its cluster.
+// The description of a cluster that is stored in the CA's directory.
 struct Site {
-  std::vector<Member> members{};   // by name
-  bool has_own_authority = false;  // so nobody has used the cluster without authentication
-  bool has_changed = false;  // a member was replaced, so one without data must join the others
-  // The members that have left, whose keys may have to be revoked. A name may occur repeatedly.
+  std::vector<Member> members{};  // sorted by name
+  // True if `setup` created the CA, so nobody has used the cluster without authentication.
+  bool has_own_authority = false;
+  // True once the membership has changed. A member without data must then join the others.
+  bool has_changed = false;
+  // The members that have left. Their keys may have to be revoked. A name may occur repeatedly.
   std::vector<Member> former_members{};
-  std::set<std::string> replaced_names{};  // those for which a --replaces has been finished
-  // From `setup cluster --for-restore` until the cluster has answered. Members without data must
-  // not found an empty cluster meanwhile.
+  std::set<std::string> replaced_names{};  // the members whose replacement (--replaces) is complete
+  // True from `setup cluster --for-restore` until the cluster has responded. Members without data
+  // must not found an empty cluster during that time.
   bool awaits_restore = false;
 
   static Result<Site> of(const std::vector<std::string>& members);
-  const Member* find(const std::string& name) const;  // null: none
+  const Member* find(const std::string& name) const;  // returns null if there is no such member
   std::vector<std::string> endpoints() const;
 
   std::string encode() const;
   static Result<Site> decode(std::string_view text);
 };
 
-// All that one machine needs. It has values only, and can name neither a path nor a command.
+// Everything that one machine needs. It holds only values, and cannot name a path or a command.
 struct Bundle {
   enum class Kind : std::uint8_t { member, client, administrator };
   Kind kind = Kind::client;
@@ -68,20 +70,20 @@ struct Bundle {
   Site site{};
   std::string authority{};
   KeyPair own{};
-  std::vector<Right> rights{};  // that `install` tries
+  std::vector<Right> rights{};  // the rights that `setup install` tests
   // Release 0.5 copied the user's ca.pem into bundles, with any key in it. decode() keeps only the
   // certificates of that text, and sets this if it has dropped a private key.
   bool had_authority_key = false;
-  tls::RevocationList revocations{};  // only for a member
-  // Only for a client. The keys of `rights` have their full names. Without a value, the machine
-  // keeps its namespace.
+  tls::RevocationList revocations{};  // set only in a member's bundle
+  // The namespace of a client. If it is nullopt, the machine keeps its current namespace. The keys
+  // in `rights` already include the namespace.
   std::optional<std::string> key_namespace{};
   bool learns_members = false;
 
   std::string common_name() const { return kind == Kind::member ? kMemberName : name; }
   std::string host() const { return kind == Kind::member ? site.find(name)->host : ""; }
 
-  // A line with the format and a checksum, and then fields (session/fields.h).
+  // The encoding is a line with the format and a checksum, followed by fields (session/fields.h).
   std::string encode() const;
   static Result<Bundle> decode(std::string_view bytes);
 };

@@ -9,24 +9,24 @@
 #include "conclave/client/client.h"
 #include "conclave/setup/bundle.h"
 
-// Tries a connection, and names the cause of a failure. All of these block for some seconds.
+// These functions test connections and explain failures. They may block for several seconds.
 namespace conclave::setup {
 
-// For a client whose files are `ca.pem`, STEM.pem and STEM.key in `directory`.
+// Returns the options of a client whose files are `ca.pem`, STEM.pem and STEM.key in `directory`.
 ClientOptions options_of(const Site& site, const std::filesystem::path& directory,
                          const std::string& stem);
-// Whether the port takes a connection.
+// Returns whether the port of `url` accepts a TCP connection.
 bool is_open(const Url& url);
-// Adds why a request to the cluster may have failed.
+// If `error` means that the cluster did not respond, probes the members and adds the likely cause.
 Error with_cause(Error error, const Site& site);
 
-// These end `setup install`. They change nothing, and print what they find.
-// It is no error if other members have not been started yet. If the server fails, they print what
-// it has logged since the time `began`.
+// These two functions verify the result of `setup install`, and print what they find. They change
+// nothing. try_member() succeeds even if other members have not been started yet. If the server has
+// failed, try_member() prints the server's log since the time `began`.
 Result<void> try_member(const Bundle& bundle, std::time_t began);
 Result<void> try_client(const Bundle& bundle, const ClientOptions& options);
-// Ends `setup restore` in the same way. `port` is one that the server opens without a majority.
-// Returns whether the member is healthy, which it cannot tell without `metrics`.
+// Like try_member(), for `setup restore`. `port` must be one that the server opens without a
+// quorum. Returns whether the member is healthy. Without `metrics`, the result is always false.
 Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metrics,
                                  std::time_t began);
 

@@ -14,21 +14,20 @@ struct InstallOptions {
   std::filesystem::path root = "/";
   bool is_forced = false;
   bool is_dry_run = false;
-  // These can only lengthen a client's default timeouts. Shorter ones in a machine's settings must
-  // not make an installation fail.
+  // These timeouts apply only if they are longer than a client's defaults, so that short timeouts
+  // in a machine's settings cannot make an installation fail.
   std::chrono::milliseconds dial_timeout{};
   std::chrono::milliseconds request_timeout{};
 };
 
-// `conclave setup install`: gathers the facts for install_plan.h, carries the plan out, and tries
-// the result.
+// Implements `conclave setup install`: inspects the machine, applies the plan of install_plan.h,
+// and verifies the result.
 Result<void> install(const InstallOptions& options);
 
-// The parts of install() that a restore needs too.
-
-// Errors: io; those of Bundle::decode().
+// Reads and decodes a bundle file. Errors: io, or an error of Bundle::decode().
 Result<Bundle> read_bundle(const std::string& path);
-// `bundle` may be null. Also warns if the bundle or the machine has the CA's key. Errors: io.
+// Inspects the machine, and warns if the machine or the bundle has the CA's private key. `bundle`
+// may be null. Errors: io.
 Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::path& root);
 
 }  // namespace conclave::setup

@@ -12,38 +12,39 @@
 
 namespace conclave::setup {
 
-// Its members may read a client's key.
+// The Unix group whose members may read a client's private key.
 inline constexpr char kClientGroup[] = "conclave-clients";
 inline constexpr char kServerUser[] = "conclave";
 
-// What `install` has found. The text of a file that does not exist is empty.
+// The state of the machine, as `setup install` found it. A missing file is an empty string here.
 struct MachineFacts {
   enum class Store : std::uint8_t {
     none,
-    unused,   // nothing was ever written to it, as to the one that the package starts
-    used,     // also if it demands a login, or has other members
-    unknown,  // it has files, and does not answer
-    stopped,  // it has files, and systemd neither runs its server nor is about to
+    unused,   // the store was never written to, as after the package has started it
+    used,     // the store was written to, requires a login, or has other members
+    unknown,  // the store has files, but its server does not respond
+    stopped,  // the store has files, and systemd is neither running nor starting its server
   };
 
-  std::filesystem::path root = "/";  // with any other, only files are written
+  std::filesystem::path root = "/";  // under any other root, `setup` only writes files
   std::time_t now = 0;
   std::string host_name{};
-  bool has_member_address = false;  // that of a member's bundle
+  bool has_member_address = false;  // true if this machine has the address in a member's bundle
   bool member_has_ipv6 = false;
   bool has_systemctl = false;
   bool has_server_user = false;
   bool has_client_group = false;
   bool is_server_enabled = false;
-  bool is_server_running = false;  // at the address of a member's bundle
-  Store store = Store::none;       // the one on this machine
+  bool is_server_running = false;  // true if the peer port in a member's bundle is open
+  Store store = Store::none;       // the state of the store on this machine
   std::string authority{};
   std::string client_certificate{};
   std::string client_settings{};
   std::string unit_settings{};
   std::string server_settings{};
   std::string revocations{};
-  std::map<std::filesystem::path, std::string> missing_units{};  // from the tarball, by their place
+  // The tarball's systemd units that are not installed yet. Maps each target path to its text.
+  std::map<std::filesystem::path, std::string> missing_units{};
 
   std::filesystem::path directory() const { return root / "etc/conclave"; }
   std::filesystem::path client_settings_path() const {
@@ -51,31 +52,30 @@ struct MachineFacts {
   }
   std::filesystem::path server_settings_path() const { return root / "etc/default/conclaved"; }
   std::filesystem::path revocations_path() const { return directory() / "revocations"; }
-  // The value of CONCLAVE_NAME, or else of ETCD_NAME, for the name "NAME".
+  // Returns the server's setting CONCLAVE_<name>, or ETCD_<name> if the former is not set.
   std::string server_setting(const std::string& name) const;
   std::filesystem::path data_directory() const;
-  // Exists while a store that was found unused is being moved aside.
+  // Returns the path of a marker file that exists while an unused store is being moved aside.
   std::filesystem::path unused_mark() const { return data_directory() / "unused"; }
   bool is_live() const { return root == "/"; }
 };
 
-// Pure. If the changes are interrupted, the facts afterwards give the rest of them.
-// Errors: refused: the bundle is for another machine or cluster, or would displace data.
+// Returns the changes that install `bundle`. It does no I/O. After an interruption, planning again
+// returns the remaining changes. Fails with `refused` if the bundle is for another machine or
+// cluster, or would displace existing data.
 Result<std::vector<Change>> plan_install(const Bundle& bundle, const MachineFacts& machine,
                                          bool is_forced);
 
-// The parts of plan_install() that a restore needs too. Pure.
-
-// The files and the account for a member's bundle, except for the server's settings. This does not
-// look at the store. Errors: as of plan_install().
+// Plans the files and the Unix account for a member's bundle, but not the server's settings. It
+// ignores the state of the store. Refuses a bundle that is for another machine or cluster.
 Result<std::vector<Change>> plan_member_files(const Bundle& bundle, const MachineFacts& machine,
                                               bool is_forced);
-// The settings that a member's bundle changes.
+// Returns the server settings that a member's bundle changes.
 Settings member_settings(const Bundle& bundle, const MachineFacts& machine);
-// Adds nothing on a machine without systemd.
+// Adds a call of `systemctl` with `words`, unless the machine has no systemd.
 void add_systemctl(std::vector<Change>& changes, const MachineFacts& machine,
                    std::vector<std::string> words);
-// Enables and starts the server, as far as that is still to do.
+// Adds changes that enable and start the server, unless it is already enabled and running.
 void add_server_start(std::vector<Change>& changes, const MachineFacts& machine, bool is_running);
 
 }  // namespace conclave::setup

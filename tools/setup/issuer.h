@@ -18,7 +18,8 @@ namespace conclave::setup {
 inline constexpr char kInstallHint[] =
     "Copy each bundle to its machine, and run there: conclave setup install BUNDLE";
 
-// The CA's directory, for the time of one step. Other steps wait meanwhile. It has these files:
+// Manages the CA's directory during one `setup` command, while other commands wait for its lock.
+// The directory has these files:
 //
 //   ca.pem, ca.key                  the CA
 //   cluster                         the Site
@@ -27,8 +28,8 @@ inline constexpr char kInstallHint[] =
 //   issued/NAME.SERIAL.pem          every certificate, which is written here before anywhere else
 //   revocations                     all revocations, written here before the cluster gets them
 //
-// Release 0.5 has not written the last two. Each function tells its changes, and makes none in a
-// dry run.
+// Release 0.5 did not write `issued/` and `revocations`. Each method prints its changes, and makes
+// none in a dry run.
 class Issuer {
  public:
   static Result<Issuer> open(const IssuingOptions& options);
@@ -36,17 +37,17 @@ class Issuer {
   // Prints a step that changes the cluster.
   void announce(const std::string& step);
   Result<void> write(const std::vector<Change>& changes);
-  // Ends a step that has succeeded with `hint`, or says that it has found nothing to do.
+  // Returns `done`. On success, it prints `hint`, or says that there was nothing to do.
   Result<void> finish(Result<void> done, const std::string& hint) const;
 
   // Makes a CA if the directory is new and has none, and checks that the CA can sign.
   Result<void> ensure_authority(bool is_new);
-  // Does nothing in a directory without a cluster of its own.
+  // Saves `site`, unless it was derived from --endpoints.
   Result<void> write_site();
   Result<void> write_revocations();
 
-  // These three renew the certificate, unless `is_only_if_needed` lets them keep it.
-  // Writes STEM.key and STEM.pem.
+  // The next three methods issue a new certificate, unless `is_only_if_needed` is set and the
+  // existing certificate is still good. write_key_pair() writes STEM.key and STEM.pem.
   Result<void> write_key_pair(const std::string& stem, const std::string& name,
                               const std::vector<std::string>& hosts);
   Result<void> write_administrator(const Site& reached_at);
@@ -54,36 +55,38 @@ class Issuer {
                             std::vector<Right> rights = {}, bool needs_new_key = false,
                             const std::optional<std::string>& key_namespace = {});
   std::optional<Bundle> read_bundle(Bundle::Kind kind, const std::string& name) const;
-  // Gives the members' bundles the present members and revocations, and keeps their keys.
+  // Rewrites the members' bundles with the current members and revocations, but keeps their keys.
   Result<void> update_member_bundles();
 
-  // Connects as the administrator, whose certificate it first renews if that is unusable. Without a
-  // cluster of the directory's own, the flags name the cluster and may name the login.
+  // Connects as the administrator, after renewing the administrator's certificate if it is
+  // unusable. If the directory records no cluster, the flags give the endpoints and maybe a login.
   Result<Client> connect();
-  // The same, but it fails at once if no member's port is open.
+  // Like connect(), but fails at once if no member's client port is open.
   Result<Client> connect_if_running();
   Result<Client> connect_and_reconcile();
-  // Takes the cluster's members, and calls share_revocations().
+  // Updates `site` from the cluster's member list, and calls share_revocations().
   Result<void> reconcile(Client& client);
-  // Adds the cluster's revocations to the directory's. Returns those that the cluster lacks.
+  // Copies the cluster's revocations into the directory. Returns the ones that the cluster lacks.
   Result<std::vector<std::string>> learn_revocations(Client& client);
-  // Also gives the cluster those that it lacks, as after a restore or a wipe. An entry that would
-  // cut off a running member, or that a member refuses, is withdrawn with a warning.
+  // Like learn_revocations(), but also sends the cluster the revocations that it lacks, as after a
+  // restore or a wipe. A revocation is withdrawn with a warning if it would cut off a running
+  // member, or if a member refuses it.
   Result<void> share_revocations(Client& client);
-  // Takes entries that the cluster does not have out of the directory and the members' bundles.
+  // Removes revocations that never reached the cluster from the directory and the members' bundles.
   Result<void> withdraw_revocations(const std::vector<std::string>& entries);
-  // Whether the flags name the cluster, because `setup cluster` has not made it.
+  // Returns true if the members come from --endpoints, because the directory records no cluster.
   bool is_site_from_endpoints() const { return is_site_from_endpoints_; }
 
   std::filesystem::path directory{};
   KeyPair authority{};
-  Site site{};  // without members if `setup` has made no cluster here, until connect() has run
+  Site site{};  // if the directory records no cluster, this has no members until connect() has run
   tls::RevocationList revocations{};
-  std::size_t withdrawn_count = 0;  // of the entries that this step has withdrawn
-  // Also has the certificates that are only in the files of release 0.5.
+  std::size_t withdrawn_count = 0;  // the number of revocations that this command has withdrawn
+  // The certificates in `issued/`, and those that release 0.5 left only in bundles or in root.pem.
   std::vector<IssuedCertificate> record{};
-  bool has_record_gaps = false;   // there are such certificates, so others may be unknown
-  std::vector<Bundle> bundles{};  // as open() has found them
+  // True if a certificate was found outside `issued/`, so other certificates may be unknown.
+  bool has_record_gaps = false;
+  std::vector<Bundle> bundles{};  // the bundles that open() found in the directory
   bool is_dry_run = false;
   bool is_only_if_needed = false;
 

@@ -9,35 +9,36 @@
 
 #include "conclave/setup/rights.h"
 
-// The steps of `conclave setup` that run where the CA's key is. Each can be repeated.
+// These subcommands of `conclave setup` run on the machine with the CA's key. All are idempotent.
 namespace conclave::setup {
 
 struct IssuingOptions {
-  std::filesystem::path directory{};  // empty: ~/conclave-ca
+  std::filesystem::path directory{};  // the CA's directory; if empty, ~/conclave-ca is used
   std::int64_t days = 0;
   bool is_dry_run = false;
-  bool enables_authentication = false;  // also if the CA is the user's
-  // Its endpoints and its login count only if the directory has no cluster of its own.
+  bool enables_authentication = false;  // turn authentication on even if the user supplied the CA
+  // The endpoints and the login in these options are used only if the directory records no cluster.
   ClientOptions connection{};
-  // Keeps a certificate unless it is missing, wrong, revoked or near its end.
+  // If true, a certificate is renewed only if it is missing, wrong, revoked or about to expire.
   bool is_only_if_needed = false;
-  // The user says that members of etcd have loaded the directory's CRL.
+  // True if the user confirms that the members which run etcd have loaded the directory's CRL.
   bool is_crl_installed = false;
-  // For a new client. One that has a bundle keeps its namespace, unless `changes_namespace` is set.
+  // The namespace of a new client. An existing client gets it only if `changes_namespace` is set.
   std::optional<std::string> key_namespace{};
   bool changes_namespace = false;
 };
 
-// `members` are NAME=ADDRESS. Without any, this renews the certificates. With `is_for_restore`,
-// the named members take the place of the members of a cluster that is gone.
+// Writes the bundles for `members`, each given as NAME=ADDRESS. If `members` is empty, this renews
+// the certificates. With `is_for_restore`, `members` replace the members of a lost cluster.
 Result<void> set_up_cluster(const IssuingOptions& options, const std::vector<std::string>& members,
                             bool is_for_restore);
-// For members that share their files: one certificate for all `hosts` and 127.0.0.1. A host may
-// begin with "*.". The directory records no members, so the other steps need endpoints.
+// Issues one certificate for all `hosts` and 127.0.0.1, for members that share their files. A host
+// may begin with "*.". The directory then records no members, so later commands need --endpoints.
 Result<void> set_up_certificate(const IssuingOptions& options,
                                 const std::vector<std::string>& hosts);
 using WantedRights = std::function<std::vector<Right>(const std::string& key_namespace)>;
-// Without `wanted`, this renews the certificate of a client that exists.
+// Grants the client the rights that `wanted` returns, and writes its bundle. If `wanted` is null,
+// this only renews the certificate of an existing client.
 Result<void> set_up_client(const IssuingOptions& options, const std::string& name,
                            const WantedRights& wanted);
 Result<void> set_up_administrator(const IssuingOptions& options);

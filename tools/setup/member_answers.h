@@ -8,7 +8,6 @@
 #include "conclave/setup/membership_plan.h"
 #include "conclave/tls/revocation.h"
 
-// Asks the cluster who its members are, and each member what it knows of revocations.
 namespace conclave::setup {
 
 struct MemberAnswer {
@@ -18,20 +17,20 @@ struct MemberAnswer {
 
   bool is_without_revocations() const { return has_answered && !report; }
   bool is_behind(const tls::RevocationList& revocations) const;
-  // Why the member may accept a revoked certificate; empty if it refuses them all.
+  // Returns why the member may accept a revoked certificate, or "" if it rejects all of them.
   std::string fault(const tls::RevocationList& revocations) const;
-  // The certificates with which the member runs; none if it has given no report.
+  // Returns the certificates that the member is using, or none if it sent no report.
   std::vector<tls::CertificateFacts> own_certificates() const;
 };
 
-// Linearizable. Errors, here and in the next function: the store's.
+// Lists the members with a linearizable read. Fails if the store returns an error.
 Result<std::vector<ListedMember>> list_members(Client& client);
-// Leaves out the member with the name `except`.
+// Asks each member, apart from the one named `except`, which revocations it enforces.
 Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
                                               const std::string& except = "");
 
-// Why the cluster must not get this entry; empty if it cuts off no member that has answered. A
-// member can make this check only for its own certificate.
+// Returns an objection if the revocation `entry` would cut off a member that has responded, or else
+// "". The check is made here because each member can check only its own certificate.
 std::string objection_to(const std::string& entry, const std::vector<MemberAnswer>& answers);
 
 }  // namespace conclave::setup

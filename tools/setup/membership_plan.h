@@ -7,42 +7,42 @@
 
 #include "conclave/setup/bundle.h"
 
-// Compares the members that the CA's directory remembers with those that the cluster lists, and
-// decides what a change of members still has to do. Pure.
+// These pure functions compare the members in the CA's directory with the cluster's member list,
+// and decide which steps of a membership change remain to be done.
 namespace conclave::setup {
 
 struct ListedMember {
   std::uint64_t id = 0;
-  std::string name{};  // empty: it has never started
+  std::string name{};  // empty if the member has never started
   std::vector<std::string> peer_urls{};
   std::vector<std::string> client_urls{};
 };
 
-// Null if the cluster does not have this member.
+// Finds `member` by its peer URL, or else by its name. Returns null if it is not listed.
 const ListedMember* find_listed(const std::vector<ListedMember>& listed, const Member& member);
 
-// The site with other members. Those that it loses become former members.
+// Returns `site` with its members replaced. The members that are dropped become former members.
 Site with_members(Site site, std::vector<Member> members);
 
 struct MembershipPlan {
-  Site site{};  // afterwards
+  Site site{};  // the site as it will be after the change
   std::optional<Member> leaving{};
   bool adds = false;
   std::vector<std::string> remarks{};
 };
 
-// Changes nothing in the cluster, and gives the site the cluster's members.
+// Returns a plan that copies the cluster's member list into the site, and leaves the cluster alone.
 MembershipPlan plan_adoption(const Site& site, const std::vector<ListedMember>& listed);
 
 struct MemberRequest {
   Member successor{};
-  std::string former_name{};  // empty: the successor is an additional member
+  std::string former_name{};  // the member to replace, or empty to only add the successor
   bool is_only_if_needed = false;
 };
 
-// The errors of these three are refusals, or invalid_argument if names or ports collide.
+// The next three functions fail with `refused`, or with invalid_argument if names or ports collide.
 
-// The checks that need no answer from the cluster.
+// Makes the checks that need no response from the cluster.
 Result<void> check_request(const Site& site, const MemberRequest& request);
 Result<MembershipPlan> plan_member(const Site& site, std::vector<ListedMember> listed,
                                    const MemberRequest& request, bool is_former_running);

@@ -9,15 +9,15 @@ namespace conclave::setup {
 
 struct RestoreOptions {
   std::string snapshot_path{};
-  std::string bundle_path{};  // empty: the machine keeps its certificate and its settings
-  std::string id{};           // empty: only check, and print the command with a new id
+  std::string bundle_path{};  // if empty, the machine keeps its certificate and its settings
+  std::string id{};           // if empty, restore() only checks, and prints a command with a new id
   std::filesystem::path root = "/";
   bool is_forced = false;
   bool is_dry_run = false;
 };
 
-// `conclave setup restore`: gathers the facts for restore_plan.h, carries the plan out, and tries
-// the result. Without an id, it is an error unless it is a dry run, since nothing was restored.
+// Implements `conclave setup restore`: applies the plan of restore_plan.h, and verifies the result.
+// Without an id nothing is restored, so the call then fails unless it is a dry run.
 Result<void> restore(const RestoreOptions& options);
 
 }  // namespace conclave::setup

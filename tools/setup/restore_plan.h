@@ -11,7 +11,7 @@
 #include "conclave/node/restore.h"
 #include "conclave/setup/install_plan.h"
 
-// What `conclave setup restore` does to a member. Pure.
+// These pure functions plan the changes that `conclave setup restore` makes to a member.
 //
 // Everything happens inside the data directory, because that may be a mount point or a link:
 //
@@ -25,69 +25,71 @@ namespace conclave::setup {
 
 // The member as it will be after the restore.
 struct RestoreTarget {
-  MachineFacts machine{};       // with the new settings
-  std::vector<Change> files{};  // that the bundle brings
+  MachineFacts machine{};       // includes the new server settings
+  std::vector<Change> files{};  // the changes that install the bundle's files
   server::NodeOptions member{};
   bool has_bundle = false;
 
   std::filesystem::path unpacked() const { return machine.data_directory() / "unpacked"; }
   std::filesystem::path mark() const { return machine.data_directory() / "restoring"; }
-  // Has the id of the last restore. It is outside the data directory, so that it outlasts the data.
+  // Returns the file with the last restore's id. It is outside the data directory to outlive it.
   std::filesystem::path record() const { return machine.directory() / "last-restore"; }
-  // NAME=URL,... of all members.
+  // Returns all members in the form "NAME=URL,...".
   std::string members() const;
 };
 
-// `bundle` may be null. Errors: refused: the bundle or the settings cannot be used.
+// `bundle` may be null. Fails with `refused` if the bundle or the settings cannot be used.
 Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
                                      bool is_forced);
 
-// The peer URLs in a machine's settings, with its own.
+// Returns the peer URLs in the machine's settings, including the machine's own.
 std::set<std::string> configured_peer_urls(const MachineFacts& machine);
 
-// An id has the time at which the new revisions begin, and a checksum of all that the members must
-// agree on: that time, the snapshot and the list of members.
+// Returns the id of a restore. The id consists of `time`, at which the new revisions begin, and a
+// checksum of what all members must agree on: that time, the snapshot and the member list.
 std::string restore_id(std::time_t time, const server::SnapshotSummary& snapshot,
                        const RestoreTarget& target);
-// Nothing if the text is no id.
+// Returns the time in a restore's id, or nullopt if `id` is malformed.
 std::optional<std::time_t> time_of_restore(const std::string& id);
 
 struct RestoreFacts {
   using Names = std::set<std::string>;
 
   server::SnapshotSummary snapshot{};
-  // The names in the data directory. Those of directories come with the names in them.
+  // Maps each name in the data directory to the names inside it, if it is a directory.
   std::map<std::string, Names> entries{};
-  std::string marked_id{};    // the text of RestoreTarget::mark()
-  std::string recorded_id{};  // the text of RestoreTarget::record()
-  // The time that the fences of the former data stand for, as after --force-new-cluster; 0: none.
+  std::string marked_id{};    // the contents of the file RestoreTarget::mark()
+  std::string recorded_id{};  // the contents of the file RestoreTarget::record()
+  // The time to which the former data's revisions were advanced, as by --force-new-cluster, or 0.
   std::time_t forced_at = 0;
   bool is_server_running = false;
-  Names former_peer_urls{};  // as the data that are replaced name them; empty: unknown
-  std::vector<std::string> running_outsiders{};  // that could serve beside the restored cluster
+  Names former_peer_urls{};  // the peer URLs in the data being replaced; empty if unknown
+  std::vector<std::string> running_outsiders{};  // former members that still run, and could serve
 };
 
-// The members in the snapshot, the former data or the former settings that the new cluster lacks.
+// Returns the members that the new cluster lacks, although the snapshot, the former data or the
+// former settings list them.
 std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
                                   const RestoreFacts& facts);
-// An id must be later than the last restore. Returns 0 if a wrong clock has put that so far ahead
-// that no member would take a later id; the restore then needs --force.
+// Returns the earliest time for a new id, which is just after the last restore. Returns 0 if a
+// wrong clock dated that restore so far ahead that no later id is valid; --force is then needed.
 std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now);
 
 struct RestorePlan {
-  bool is_finished = false;  // by an earlier run, so the snapshot must not be unpacked again
-  std::vector<std::string> warnings{};  // also the risks that --force has accepted
-  // These follow when the snapshot is in RestoreTarget::unpacked().
+  // True if an earlier run has finished this restore, so the snapshot must not be unpacked again.
+  bool is_finished = false;
+  std::vector<std::string> warnings{};  // includes the risks that --force has overridden
+  // The changes that stop the server. Apply them once the snapshot is in RestoreTarget::unpacked().
   std::vector<Change> stop{};
-  // A running server may change its directory. So after `stop`, call plan_exchange() anew.
+  // The changes that swap the data. A running server may add files, so plan again after `stop`.
   std::vector<Change> exchange{};
 };
 
-// If the changes are interrupted, the facts afterwards give a plan that completes the restore.
-// Errors: refused: the id does not fit, or the restore would be unsafe.
+// Plans a restore. After an interruption, planning again returns a plan that completes it. Fails
+// with `refused` if the id does not match, or if the restore would be unsafe.
 Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& target,
                                  const RestoreFacts& facts, bool is_forced);
-// The second half of plan_restore(), which checks nothing.
+// Returns RestorePlan::exchange for the current `facts`, without the checks of plan_restore().
 std::vector<Change> plan_exchange(const std::string& id, const RestoreTarget& target,
                                   const RestoreFacts& facts);
 

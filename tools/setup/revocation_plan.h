@@ -7,44 +7,43 @@
 #include "conclave/setup/bundle.h"
 #include "conclave/tls/revocation.h"
 
-// Decides which entries revoke all certificates of a machine. Pure.
 namespace conclave::setup {
 
-// A certificate that the CA's directory knows of.
+// A certificate that is recorded in the CA's directory.
 struct IssuedCertificate {
-  std::string machine{};  // all of the administrator's certificates count as those of "root"
+  std::string machine{};  // the owner's name; "root" for all of the administrator's certificates
   std::string text{};
   tls::CertificateFacts facts{};
 };
 
 struct RevocationRequest {
   std::string machine{};
-  std::vector<std::string> hosts{};  // at which it is or was a member
-  bool has_user = false;             // the cluster has a user of that name
+  std::vector<std::string> hosts{};  // the hosts at which the machine is or was a member
+  bool has_user = false;             // true if the cluster has a user named `machine`
   std::time_t now = 0;
-  bool spares_listed_member = false;  // the listed member of that name is the machine's successor
-  bool is_users_authority = false;    // so other tools may have made certificates
+  bool spares_listed_member = false;  // true if the current member of that name is a successor
+  bool is_users_authority = false;    // true if the user supplied the CA, so other tools may use it
 };
 
 struct RevocationPlan {
-  tls::RevocationList revocations{};  // the earlier entries, and the new ones
+  tls::RevocationList revocations{};  // includes the earlier revocations
   std::vector<std::string> remarks{};
 };
 
-// Entries by name and by host cover the certificates of which there is no record. If the machine
-// has got nothing since its last revocation, the plan adds no entry. A certificate that is left out
-// of `record` gets no entry of its own.
-// Errors: refused: a certificate cannot be revoked.
+// Returns the revocations that cover all certificates of a machine. Revocations by name and by host
+// also cover unrecorded certificates, and only certificates in `record` are revoked by serial
+// number. Nothing is added if the machine has received no certificate since its last revocation.
+// Fails with `refused` if a certificate cannot be revoked.
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,
                                        const tls::RevocationList& earlier);
 
-// Whether the list has a revocation by this common name.
+// Returns whether `revocations` has a revocation for the common name `name`.
 bool revokes_name(const tls::RevocationList& revocations, const std::string& name);
-// Whether the record has a client's certificate for this machine that the list does not cover.
+// Returns whether `record` has a client certificate of `machine` that is not revoked.
 bool has_unrevoked_login(const std::string& machine, const std::vector<IssuedCertificate>& record,
                          const tls::RevocationList& revocations);
-// The same, but a member's certificate counts too.
+// Like has_unrevoked_login(), but also considers member certificates.
 bool has_unrevoked_certificate(const std::string& machine,
                                const std::vector<IssuedCertificate>& record,
                                const tls::RevocationList& revocations);

@@ -4,21 +4,21 @@
 
 #include "conclave/setup/issuing.h"
 
-// `conclave setup revoke`. It can be repeated, and fails unless every member confirms.
+// Implements `conclave setup revoke`, which is idempotent, and fails unless every member confirms.
 namespace conclave::setup {
 
 class Issuer;
 
-// `machine` is NAME, or NAME=ADDRESS for a former member that the record may lack. Only the listed
-// member of that name keeps a certificate, if it runs or the address is a predecessor's. Without
-// `is_forced`, this refuses an unknown name or address, and a listed member that may not be meant.
+// Revokes the certificates of `machine`, which is NAME, or NAME=ADDRESS for a former member. A
+// current member of that name keeps its certificate if it is running, or if ADDRESS belonged to its
+// predecessor. An unknown or ambiguous name or address is refused unless `is_forced` is set.
 Result<void> revoke_machine(const IssuingOptions& options, const std::string& machine,
                             bool is_forced);
-// Gives the cluster the directory's revocations, and checks each member.
+// Sends the directory's revocations to the cluster, and checks that each member enforces them.
 Result<void> confirm_revocations(const IssuingOptions& options);
 
-// For a name that is about to get rights: warns of each member that may accept its revoked keys.
-// Errors: refused: `must_hold` is set, and a member runs etcd.
+// Call this before granting rights to `name`. It warns of each member that may still accept the
+// revoked keys of `name`. If `must_hold` is set and a member runs etcd, it fails with `refused`.
 Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::string& name,
                                     bool must_hold);
 

@@ -8,7 +8,7 @@
 
 namespace conclave::setup {
 
-// The role that has the rights of this machine's user.
+// Returns the name of the role that holds the rights of the machine `name`.
 inline std::string role_of_machine(const std::string& name) {
   return "machine-" + name;
 }
@@ -17,29 +17,29 @@ struct Right {
   bool reads = false;
   bool writes = false;
   std::string key{};
-  std::string range_end{};  // empty: only the key
+  std::string range_end{};  // if empty, the right covers only `key`
 
-  // As `role grant-permission` takes it: "read '+svc/' --prefix".
+  // Returns the right as arguments of `role grant-permission`, such as "read '+svc/' --prefix".
   std::string text() const;
-  // The right that a client in this namespace needs for the same keys.
+  // Returns this right with its keys moved into `key_namespace`.
   Right within(const std::string& key_namespace) const;
   friend bool operator==(const Right&, const Right&) = default;
 };
 
-// A role has one permission for each range, so a further grant must include the earlier one.
-// Returns the right of that range as it is afterwards.
+// Merges `more` into `rights`, and returns the combined right for its key range. A role has only
+// one permission per range, so a new grant must include the earlier grant.
 Right add_right(std::vector<Right>& rights, const Right& more);
 
-// These block, can be repeated, and have the store's errors.
+// The following functions block, are idempotent, and pass on the store's errors.
 
 Result<std::vector<Right>> rights_of(Client& client, const std::string& role);
-// Takes nothing away. Returns all rights that the role has afterwards.
+// Adds `rights` to the role without removing any. Returns all rights that the role then has.
 Result<std::vector<Right>> grant_rights(Client& client, const std::string& role,
                                         const std::vector<Right>& rights);
-// Makes whichever of the two is missing; the user gets no password.
+// Creates the user and the role if they are missing, and grants the role. No password is set.
 Result<void> ensure_user_with_role(Client& client, const std::string& user,
                                    const std::string& role);
-// Nothing if there is no such user.
+// Returns the user's roles, or nullopt if there is no such user.
 Result<std::optional<std::vector<std::string>>> roles_of(Client& client, const std::string& user);
 Result<bool> is_authentication_on(Client& client);
 

@@ -6,17 +6,17 @@
 
 #include "conclave/client/settings/variables.h"
 
-// Files with lines NAME=VALUE, as systemd and the shell read them. Pure.
+// These functions parse and edit files of NAME=VALUE lines, as systemd and the shell read them.
 namespace conclave::setup {
 
 using client::kClientSettingsPath;
 
 using Settings = std::map<std::string, std::string>;
 
-// The last line for a name counts. It may begin with `export`, and have quotes around its value.
+// Parses `text`. The last line for a name wins. A line may begin with `export`, and have quotes.
 Settings settings_in(std::string_view text);
-// Replaces the lines of these names, or adds them, and keeps all others. The line of a name whose
-// new value is empty becomes a comment.
+// Returns `text` with the lines for `settings` replaced or added. All other lines are kept. If a
+// new value is empty, its line is commented out.
 std::string with_settings(std::string_view text, const Settings& settings);
 
 }  // namespace conclave::setup
