@@ -14,44 +14,44 @@
 
 namespace conclave::server {
 
-// Watches the certificates of this server and of its clients, and tells the operator before one
-// expires: in the log, in the metrics, and in the response of Status.
+// Monitors the certificates of this server and of its clients. Before a certificate expires, it
+// warns the operator in the log, in the metrics and in the Status response.
 //
-// Threads: check() and report() read files, and belong to one thread. The const methods may
-// be called on any thread, and do not block.
+// check() and report() read files, and must be called on the same thread. The const methods are
+// thread-safe and do not block.
 class CertificateMonitor {
  public:
   static constexpr int kCheckInterval_ms = 5000;
 
-  // Reads the files of the ports that use TLS, and changes `config` so that those ports share what
-  // was read. A file that cannot be used is left for its port to report. This object must outlive
-  // the ports, and `log` this object.
+  // Loads the certificates of the TLS ports, and changes `config` so that the ports share them. If
+  // a file is unusable, its port reports the error. This object must outlive the ports, and `log`
+  // must outlive this object.
   CertificateMonitor(Config& config, Log& log);
 
-  // Reloads files that have changed. Logs a certificate that expires soon, once a day. Does
-  // nothing if it was called in the same second.
+  // Reloads changed files, and logs a daily warning for each certificate that expires soon. A
+  // second call within the same second does nothing.
   void check(std::time_t now);
-  // Does the same, and logs for each port whether it uses the files as they are now.
+  // Like check(), but also logs for each port whether it could load its current certificate files.
   void report(std::time_t now);
 
-  // The results of the last check.
+  // These two return the warnings and the metrics from the last check().
   std::vector<std::string> warnings() const;
   std::string metrics() const;
-  // The certificates that this server shows, in PEM form and without their chains.
+  // Returns the certificates that this server presents, in PEM form and without their chains.
   std::vector<std::string> own_certificates() const;
 
  private:
   struct WatchedFile {
     std::string flag;
     std::shared_ptr<tls::Certificates> certificates;
-    const char* port;  // null for a CA file, whose port has a certificate file, too
+    const char* port;  // the port that presents this certificate; null for a CA file
     std::string logged{};
     std::time_t logged_at = 0;
   };
 
   std::shared_ptr<tls::Certificates> watch(const tls::Files& files, const char* port,
                                            const char* flag, const char* ca_flag);
-  // Adds warnings, and returns the metrics.
+  // Adds a warning for each client certificate that expires soon, and returns their metrics.
   std::string check_clients(std::time_t now, std::vector<std::string>& warnings);
   void warn_once(const std::string& text);
   void log_expiry(WatchedFile& file, const tls::Validity& validity, std::time_t now);
@@ -59,13 +59,13 @@ class CertificateMonitor {
   Log& log_;
   const bool is_proxy_;
   std::vector<WatchedFile> files_;
-  std::shared_ptr<tls::Certificates> client_port_;  // null: it has no TLS
+  std::shared_ptr<tls::Certificates> client_port_;  // null if the client port has no TLS
   std::time_t checked_at_ = 0;
 
   mutable std::mutex mutex_;
   std::vector<std::string> warnings_;
   std::string metrics_;
-  std::set<std::string> warned_;  // in the second `warned_at_`
+  std::set<std::string> warned_;  // the warnings that were logged during the second `warned_at_`
   std::time_t warned_at_ = 0;
 };
 

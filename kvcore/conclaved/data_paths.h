@@ -7,13 +7,13 @@
 
 namespace conclave::server {
 
-// Chooses between a directory's path as it is meant and as it was given, for example with the CR
-// of a settings file that was saved on Windows. Releases up to 0.2 kept such characters, so the
-// data may be in either place. Returns `given` only if the data are there, and then adds a warning
-// to `notices`.
+// Chooses the data directory when its setting has an invisible character, such as the CR of a
+// Windows line end. `given` is the raw path, and `meant` is the path without that character.
+// Releases up to 0.2 used the raw path, so the data may be in either directory. Returns `given`
+// only if the data are there, and then adds a warning to `notices`.
 //
-// Errors: Errc::invalid_argument if both have data, since the wrong choice would hand out locks and
-// fences again. The message begins with `origin`.
+// Fails with Errc::invalid_argument if both directories have data, because the wrong choice would
+// grant locks and fencing tokens twice. The error message begins with `origin`.
 Result<std::string> choose_data_path(const std::string& meant, const std::string& given,
                                      const std::string& origin, std::vector<std::string>& notices);
 

@@ -11,20 +11,20 @@ namespace conclave::server {
 // A flag of `conclaved`. It has etcd's name if etcd has such a flag.
 struct Flag {
   const char* name;
-  const char* argument;  // the kind of value; a BOOL flag may stand without one
-  const char* fallback;  // the default; "" where that depends on other flags
+  const char* argument;  // the kind of value, such as "TIME"; a BOOL flag may omit its value
+  const char* fallback;  // the default value, or "" if the default depends on other flags
   const char* help;
 
   bool is_boolean() const { return std::string_view(argument) == "BOOL"; }
   bool is_duration() const { return std::string_view(argument) == "TIME"; }
-  // Whether an empty value is an error. For other flags it means the default.
+  // Returns true if an empty value is an error. For other flags, it selects the default.
   bool is_parsed() const {
     return is_boolean() || is_duration() || std::string_view(argument) == "N" ||
            std::string_view(argument) == "MS" || std::string_view(argument) == "BYTES";
   }
 };
 
-// A flag is a constant of one of these types, which says how FlagReader can read it.
+// Each flag is a constant of one of these types. The type decides how FlagReader parses the value.
 struct TextFlag : Flag {};
 struct NumberFlag : Flag {};
 struct BooleanFlag : Flag {
@@ -36,7 +36,7 @@ struct DurationFlag : Flag {
       : Flag{flag, "TIME", value, text} {}
 };
 
-// The server accepts only those of these flags that a group in flag_list.cc lists.
+// The server accepts a flag below only if the flag is also listed in a group in flag_list.cc.
 constexpr TextFlag kName{"name", "NAME", "default", "name of this member"};
 constexpr TextFlag kDataDir{"data-dir", "DIR", "",
                             "directory for the data; NAME.conclave if not given"};
@@ -258,14 +258,13 @@ struct FlagGroup {
 // All flags, in the order and groups in which --help shows them.
 std::span<const FlagGroup> flag_groups();
 
-// A flag of etcd's that has no effect here. It is accepted, so that a unit file made for etcd
-// works.
+// An etcd flag that has no effect here. It is accepted so that unit files written for etcd work.
 struct IdleFlag {
   const char* name;
   bool is_boolean;
   const char* why;
-  // Any value but an empty one is refused: it asks for something that this server cannot do and
-  // must not ignore.
+  // If true, a non-empty value is an error, because the flag requests a feature that this server
+  // lacks and that would be unsafe to ignore.
   bool is_refused = false;
 };
 
@@ -274,14 +273,13 @@ std::span<const IdleFlag> idle_flags();
 const Flag* find_flag(std::string_view name);
 const IdleFlag* find_idle_flag(std::string_view name);
 
-// Returns the flag's canonical name in the tables. etcd renamed many flags from experimental-NAME
-// to NAME.
+// Returns a flag's canonical name, because etcd renamed many flags from experimental-NAME to NAME.
 std::string_view current_name(std::string_view name);
 
-// Both take any name that etcd has used for a flag of either table.
+// These two accept both current and former names, and also cover the idle flags.
 bool is_known_flag(std::string_view name);
 bool is_boolean_flag(std::string_view name);
-// Whether the flag promises to keep out those who lack the right certificate.
+// Returns true if the flag is meant to reject callers that lack the right certificate.
 bool is_guard_flag(std::string_view name);
 // Returns the known name that `name` is probably a misspelling of.
 std::optional<std::string> nearest_flag(std::string_view name);

@@ -14,8 +14,9 @@ namespace conclave::server {
 inline constexpr const char* kProxyListensThere =
     "the proxy itself listens there; see --listen-client-urls";
 
-// A proxy that is its own store passes one request on for ever, until memory is full. This knows
-// only the cases that need no resolver. `own`: the addresses of this machine, if they are known.
+// Returns true if the proxy's upstream `store` is its own `listener`. The proxy would then forward
+// a request to itself until memory is full. Host names are not resolved, so some loops are missed.
+// `own` lists this machine's addresses, if they are known.
 inline bool reaches(const client::Endpoint& store, const Url& listener,
                     std::span<const std::string> own = {}) {
   if (!store.socket_path.empty() || store.port != listener.port) return false;
@@ -25,9 +26,9 @@ inline bool reaches(const client::Endpoint& store, const Url& listener,
     return host == "localhost" || is_wildcard_host(host) ? "127.0.0.1" : host;
   };
   if (address_of(target) == address_of(bound)) return true;
-  // gRPC tries both loopback addresses for this name.
+  // gRPC tries both 127.0.0.1 and ::1 for "localhost".
   if (target == "localhost") return bound == "::1";
-  // "::" takes both families, "0.0.0.0" only its own.
+  // A listener on "::" accepts IPv4 and IPv6, but a listener on "0.0.0.0" accepts only IPv4.
   const bool is_ipv6 = target.find(':') != std::string::npos;
   if (!is_wildcard_host(bound) || (is_ipv6 && bound != "::")) return false;
   return is_loopback(target) || std::ranges::count(own, target) > 0;

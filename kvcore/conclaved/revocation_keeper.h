@@ -18,31 +18,31 @@
 
 namespace conclave::server {
 
-// Keeps three copies of the revocations in step: the roles in the store, the file in the data
-// directory, and what the ports enforce. It also reads --revocation-file. A proxy has only that
-// file. See tls/REVOCATION.md.
+// Keeps three copies of the certificate revocations in sync: the roles in the store, a file in the
+// data directory, and the list that the ports enforce. It also reads --revocation-file, which is a
+// proxy's only source of revocations. See tls/REVOCATION.md.
 //
-// Threads: load() and check() read files, and belong to one thread. The other methods may be called
-// on any thread, and do not block. This object must outlive the node and the ports.
+// load() and check() read files, and must be called on the same thread. The other methods are
+// thread-safe and do not block. This object must outlive the node and the ports.
 class RevocationKeeper {
  public:
-  // Changes `config` so that all ports enforce what this object knows.
+  // Changes `config` so that all ports enforce this object's revocations.
   RevocationKeeper(Config& config, Log& log);
 
-  // Reads the files. Call it before any port serves. Errors: Errc::io, naming the file.
+  // Reads the revocation files, or fails with Errc::io. Call this before any port starts serving.
   Result<void> load();
-  // Reads --revocation-file again, repeats a write that has failed, and asks `node` to store the
-  // entries that the store lacks. `node` is null for a proxy.
-  // `own_certificates` are those that this server shows, in PEM form.
+  // Rereads --revocation-file, retries a failed write of the data directory's file, and asks `node`
+  // to store the revocations that the store lacks. `node` is null for a proxy. `own_certificates`
+  // are the certificates that this server presents, in PEM form.
   void check(front::RequestHandler* node, const std::vector<std::string>& own_certificates);
 
-  // Takes the names of all roles in the store.
+  // Enforces and saves the revocations among `roles`, which must name all roles in the store.
   void learn(const std::vector<std::string>& roles);
-  // Why a call must not add or delete its role; "" if it may.
+  // Returns why `call` must not add or delete a revocation's role, or "" if the call is allowed.
   std::string objection_to(const api::AnyCall& call,
                            const std::vector<std::string>& own_certificates, std::time_t now) const;
 
-  // Adds this server's report, and its warnings about revocations.
+  // Adds this server's revocation report and its warnings about revocations to `status`.
   void describe(std::vector<std::string> own_certificates,
                 etcdserverpb::StatusResponse& status) const;
 
@@ -50,23 +50,23 @@ class RevocationKeeper {
   Result<void> read_given();
   void save();
   void store_missing(front::RequestHandler& node);
-  // Sets one of the troubles below, and logs it if it is new.
+  // Sets `trouble`, which is one of the three fields below, and logs `text` if it has changed.
   void note_trouble(std::string& trouble, const std::string& text);
 
   Log& log_;
   const bool is_proxy_;
-  const bool checks_clients_;               // clients have to show a certificate
-  const std::filesystem::path given_path_;  // empty: there is none
+  const bool checks_clients_;               // true if clients must present a certificate
+  const std::filesystem::path given_path_;  // the path in --revocation-file, or empty
   const std::filesystem::path kept_path_;
   const std::shared_ptr<tls::RevocationGate> gate_ = std::make_shared<tls::RevocationGate>();
-  std::atomic<std::size_t> unanswered_{0};  // calls of store_missing()
+  std::atomic<std::size_t> unanswered_{0};  // the number of pending requests from store_missing()
 
   mutable std::mutex mutex_;
-  tls::RevocationList stored_;  // the entries that are roles in the store
-  tls::RevocationList saved_;   // the entries that are in the data directory's file
+  tls::RevocationList stored_;  // the revocations that the store has as roles
+  tls::RevocationList saved_;   // the revocations that are in the data directory's file
   std::string read_trouble_;
   std::string write_trouble_;
-  std::string own_trouble_;  // about this server's certificate
+  std::string own_trouble_;  // a warning if this server's own certificate is revoked
 
   WorkThread writer_;  // last, so that its jobs end before the other members are destroyed
 };

@@ -10,11 +10,9 @@
 
 namespace conclave::server {
 
-// Stands behind the clients' port while a member waits for others and has no node yet, so that
-// probes get an answer. It refuses every call in a way that lets clients try another member. After
-// hand_over() it passes everything on to the node.
-//
-// Threads: any thread may call any function.
+// Handles client requests while a starting member waits for its peers and has no node yet, so that
+// health probes get an answer. It refuses every call with an error that makes clients try another
+// member. After hand_over(), it forwards everything to the node. Thread-safe.
 class WaitingHandler final : public front::RequestHandler {
  public:
   void set_reason(const std::string& reason);

@@ -8,7 +8,7 @@
 
 namespace conclave::etcd_snapshot::bolt {
 
-// A file of bbolt, etcd's database: numbered pages of equal size. Integers are little-endian.
+// etcd's database, bbolt, stores numbered pages of equal size. Integers are little-endian.
 //
 //   page    = id:u64 kind:u16 count:u16 overflow:u32 ( meta / element* bytes )
 //   meta    = magic:u32 version:u32 page-size:u32 flags:u32 bucket free-list:u64 pages:u64
@@ -17,8 +17,8 @@ namespace conclave::etcd_snapshot::bolt {
 //           / flags:u32 at:u32 key-size:u32 value-size:u32  ; of a leaf
 //   bucket  = root:u64 sequence:u64 [ page ]                ; the page is there if root is 0
 //
-// `overflow` counts further pages that continue this one. `at` leads from the element to its key,
-// which the value follows. The tree of the meta page holds the other buckets by their names.
+// `overflow` is the number of extra pages that a page occupies. `at` is the offset from an element
+// to its key, and the value follows the key. The meta page's bucket holds all other buckets.
 
 inline constexpr std::uint32_t kMagic = 0xed0cdaed;
 inline constexpr std::uint32_t kVersion = 2;
@@ -35,12 +35,12 @@ inline constexpr std::uint16_t kLeaf = 2;
 inline constexpr std::uint16_t kMeta = 4;
 inline constexpr std::uint32_t kBucketFlag = 1;
 
-// Of the fields before the checksum.
+// Returns the checksum of a meta page. `fields` are the bytes before the checksum field.
 constexpr std::uint64_t meta_checksum(std::string_view fields) {
   return fnv1a(fields);
 }
 
-// What a meta page says of its file.
+// The layout of a bbolt file, as recorded in its meta page.
 struct Layout {
   std::uint64_t page_bytes = 0;
   std::uint64_t root = 0;

@@ -13,27 +13,27 @@
 
 namespace conclave::etcd_snapshot::bolt {
 
-// Reads a file of bbolt from an untrusted source. Errors are Errc::corrupt and name the byte,
-// or they are the source's.
+// These classes read a bbolt file, which may be untrusted. A damaged file causes Errc::corrupt,
+// with the byte offset in the message. Errors of the ByteSource are passed on.
 
-// Whether a file that begins with these bytes is meant to be one. Twenty bytes tell.
+// Returns true if a file's `beginning` has bbolt's magic number. The first 20 bytes are enough.
 bool has_magic(std::string_view beginning);
 
 Error damaged_at(std::uint64_t offset, const std::string& what);
 
-// An item of a bucket. The views are valid until its cursor moves.
+// A key and its value in a bucket. The views are valid until the cursor moves.
 struct Item {
   std::string_view key{};
   std::string_view value{};
   bool is_bucket = false;
-  std::uint64_t offset = 0;  // of the key in the file
+  std::uint64_t offset = 0;  // the key's offset in the file
 };
 
-// One pass over a file, in which each page may be reached once. So a cycle is an error, and no file
-// makes more work than its length.
+// Makes one pass over a bbolt file. Reaching a page twice is an error, so a crafted file can cause
+// neither an endless loop nor more work than its size justifies.
 class Reader {
  public:
-  // The source must outlive the reader. Errc::refused: another version of the format.
+  // `source` must outlive the reader. Fails with Errc::refused for an unknown format version.
   static Result<Reader> open(ByteSource& source);
 
   const Layout& layout() const { return layout_; }
@@ -44,18 +44,18 @@ class Reader {
 
   ByteSource* source_;
   Layout layout_;
-  std::vector<bool> reached_;  // by page
+  std::vector<bool> reached_;  // for each page, whether a cursor has visited it
 };
 
-// Goes through one bucket in the order of its keys. Holds one page for each level of the tree.
+// Iterates over one bucket in key order. It keeps one page in memory for each level of the tree.
 class Cursor {
  public:
-  // Of the bucket that holds the others.
+  // Iterates over the root bucket, which contains all other buckets.
   explicit Cursor(Reader& reader);
-  // Of the bucket that an item of another cursor is.
+  // Iterates over the nested `bucket`, which is an item that another cursor has returned.
   Cursor(Reader& reader, const Item& bucket);
 
-  // Moves to the next item, at first to the first. False at the end. An error is final.
+  // Moves to the first or next item, and returns false at the end. Do not call it after an error.
   Result<bool> next();
   const Item& item() const { return item_; }
 
@@ -74,13 +74,13 @@ class Cursor {
   Result<void> extend(Page& page, std::uint64_t size);
 
   Reader* reader_;
-  std::string bucket_;  // the value that describes it; its page, if inline
+  std::string bucket_;  // the bucket's header, followed by its page if the bucket is inline
   std::uint64_t bucket_offset_ = 0;
   bool has_begun_ = false;
-  std::deque<Page> path_;  // from the root down
+  std::deque<Page> path_;  // the pages from the root down to the current leaf
   Item item_;
-  std::string last_key_;        // of the last item or branch element
-  bool may_repeat_key_ = true;  // a branch's key is also the first of its child
+  std::string last_key_;        // the key of the last item or branch element
+  bool may_repeat_key_ = true;  // true after a branch key, because its child starts with that key
 };
 
 }  // namespace conclave::etcd_snapshot::bolt

@@ -13,18 +13,18 @@
 
 namespace conclave::etcd_snapshot::bolt {
 
-// Writes a file of bbolt from its first byte to its last, one bucket after another. Holds one
-// unfinished page for each level of the tree. Errors are the sink's, and final.
+// Writes a bbolt file sequentially, one bucket after another. It keeps one unfinished page in
+// memory for each level of the tree. If the sink returns an error, stop using the writer.
 //
-// Caveat: the file begins with its layout, which is known only at the end. So write it twice: first
-// with any layout into a sink that keeps nothing, then with the layout that finish() returned.
+// The file begins with its layout, which is known only at the end. So write the file twice: first
+// with any layout to a sink that discards it, then with the layout that finish() returned.
 class Writer {
  public:
   Writer(const Layout& layout, ByteSink sink);
 
-  // Adds an item to the bucket under way. Keys are not empty, and ascend.
+  // Adds an item to the current bucket. Keys must be non-empty and in ascending order.
   Result<void> add(std::string_view key, std::string_view value);
-  // Makes a bucket of the items since the last call. Names may come in any order.
+  // Finishes the current bucket and gives it `name`. Buckets may be written in any order.
   void end_bucket(std::string_view name);
   Result<Layout> finish();
 
@@ -47,12 +47,12 @@ class Writer {
   void end_page();
 
   const ByteSink sink_;
-  std::string out_;  // whole pages that the sink has not got yet
+  std::string out_;  // complete pages that have not been passed to the sink yet
   std::uint64_t page_count_ = 0;
   std::uint32_t leaf_flags_ = 0;
   std::vector<LeafItem> leaf_items_;
   std::string leaf_bytes_;
-  std::vector<std::vector<Child>> branches_;  // the lowest level first
+  std::vector<std::vector<Child>> branches_;  // the unfinished branch pages, lowest level first
   std::map<std::string, std::uint64_t> roots_;
 };
 

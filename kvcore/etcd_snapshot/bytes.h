@@ -10,19 +10,19 @@
 
 namespace conclave::etcd_snapshot {
 
-// The ports of this room. Their errors are passed on unchanged.
+// The converters do their I/O through these two interfaces, and pass on their errors unchanged.
 
-// Bytes that can be read at any place, and do not change meanwhile.
+// An input with random access. Its contents must not change while it is being read.
 class ByteSource {
  public:
   virtual ~ByteSource() = default;
 
   virtual std::uint64_t size() const = 0;
-  // Appends exactly `count` bytes to `out`. The caller stays within size().
+  // Appends exactly `count` bytes to `out`. The caller must not read beyond size().
   virtual Result<void> read(std::uint64_t offset, std::size_t count, std::string& out) = 0;
 };
 
-// Takes bytes in order, in pieces of any length.
+// Receives the output sequentially, in pieces of any length.
 using ByteSink = std::function<Result<void>(std::string_view bytes)>;
 
 }  // namespace conclave::etcd_snapshot

@@ -8,14 +8,15 @@
 
 namespace conclave::etcd_snapshot {
 
-// Passes a whole snapshot in our format to the reader, and finishes that.
+// A function that passes a whole Conclave snapshot to `reader`, and then finishes the reader.
 using SnapshotFeed = std::function<Result<void>(replica::SnapshotReader& reader)>;
 
-// Gives the sink a database that etcd 3.4 to 3.7 open; with its SHA-256 behind it, it is a snapshot
-// of etcd's. Calls `feed` twice, and the sink gets nothing until the first call has found no fault.
-// Memory grows with leases and accounts, not with the records.
+// Converts a Conclave snapshot to a database for etcd 3.4 to 3.7, and writes it to `sink`. Append
+// its SHA-256 to get an etcd snapshot. Calls `feed` twice, and writes nothing unless the first pass
+// succeeds. Memory use grows with the leases and accounts, but not with the records.
 //
-// Errors: Errc::corrupt; Errc::refused: a later release wrote it; those of feed and sink.
+// Fails with Errc::corrupt if the snapshot is damaged, or Errc::refused if a later release wrote
+// it. Errors of `feed` and `sink` are passed on.
 Result<void> export_database(const SnapshotFeed& feed, const ByteSink& sink);
 
 }  // namespace conclave::etcd_snapshot

@@ -15,25 +15,24 @@
 
 namespace conclave::etcd_snapshot {
 
-// The history of the keys. Its records have the same bytes in etcd's bucket `key` as in our store.
-
+// etcd keeps the history of all keys in this bucket. Conclave stores the same bytes for a record.
 inline constexpr std::string_view kRecordsBucket = "key";
-// Leaves room for the revisions that a restore skips.
+// The highest revision that a file may have. It leaves room for a restore to raise the revision.
 inline constexpr std::int64_t kRevisionLimit = std::int64_t{1} << 61;
 
-// Checks that a server can load the records of a history, which come in order.
+// Checks that a server could load a history of keys. Add the records in the order of revisions.
 class HistoryCheck {
  public:
-  // Counting the keys takes about 40 bytes of memory for each.
+  // Counting the keys takes about 40 bytes of memory per key.
   explicit HistoryCheck(bool counts_keys) : counts_keys_(counts_keys) {}
 
-  // Returns what is wrong with this record, if anything. One without a value only holds its
-  // revision: `etcdutl snapshot restore --bump-revision` leaves such a record.
+  // Returns what is wrong with this record, or nullopt if it is valid. An empty value is valid,
+  // because `etcdutl snapshot restore --bump-revision` writes such a record to mark its revision.
   std::optional<std::string> add(std::string_view key, std::string_view value);
 
   std::int64_t last_revision() const { return last_.main; }
   std::uint64_t record_count() const { return record_count_; }
-  // Of the keys that exist after the last record.
+  // Returns the number of keys that exist after the last record.
   std::uint64_t key_count() const { return key_hashes_.size(); }
 
  private:
@@ -44,8 +43,8 @@ class HistoryCheck {
   std::unordered_set<std::size_t> key_hashes_;
 };
 
-// A storage that holds nothing. replica's reader and writer of snapshots work on a storage, and the
-// classes derived from this one stream through them.
+// A storage that discards all writes. The replica's snapshot reader and writer require a storage,
+// so subclasses of this class let them stream records without storing any.
 class NullStorage : public mvcc::Storage {
  public:
   Result<void> commit(const mvcc::Batch&) override { return {}; }
@@ -61,7 +60,7 @@ class NullStorage : public mvcc::Storage {
   std::uint64_t size_in_use_bytes() const override { return 0; }
 };
 
-// Hands on each lease and each checked record that a replica::SnapshotReader reads.
+// Checks the records that a replica::SnapshotReader reads, and passes leases and records to `take`.
 class SnapshotVisitor final : public NullStorage {
  public:
   using Consumer = std::function<Result<void>(mvcc::Table table, const std::string& key,

@@ -11,27 +11,27 @@
 
 namespace conclave::etcd_snapshot {
 
-// Everything in etcd's file but the records: leases, users, roles, alarms and the compact revision.
-// These buckets are held in memory, as a server holds them.
+// The small buckets of an etcd file hold everything except the history of keys: leases, users,
+// roles, alarms and the compact revision. They are kept in memory, as they are in a server.
 
 struct BucketValue {
   std::string bytes{};
-  std::uint64_t offset = 0;  // in the file that was read, for errors
+  std::uint64_t offset = 0;  // the position in the input file, for error messages
 };
 using SmallBucket = std::map<std::string, BucketValue, std::less<>>;
 using SmallBuckets = std::map<std::string, SmallBucket, std::less<>>;
 
-// `last_revision` is that of the last record. The result has no members. `warnings` gets a
-// sentence for each role whose permissions had to be rewritten. Errors: Errc::corrupt,
-// with the place; Errc::refused: a later etcd wrote it, or it has a name that we cannot store.
+// Converts etcd's buckets to a snapshot state without members. `last_revision` is the last record's
+// revision. Adds a warning for each role whose permissions had to be rewritten. Fails with
+// Errc::corrupt, or with Errc::refused if the file is too new or has a name that we cannot store.
 Result<replica::SnapshotState> state_of(const SmallBuckets& buckets, std::int64_t last_revision,
                                         std::vector<std::string>& warnings);
 
-// The reverse, as every etcd from 3.4 on takes it. Errors: Errc::corrupt; Errc::refused: a later
-// release wrote the state.
+// Converts a snapshot state to buckets that etcd 3.4 and later can read. Fails with Errc::corrupt
+// if the state is damaged, or Errc::refused if a later release wrote it.
 Result<SmallBuckets> buckets_of(const replica::SnapshotState& state);
 
-// Such as "3.7.0"; empty before etcd 3.6.
+// Returns the file's storage version, such as "3.7.0", or "" if etcd before 3.6 wrote the file.
 std::string storage_version_of(const SmallBuckets& buckets);
 
 }  // namespace conclave::etcd_snapshot

@@ -8,15 +8,15 @@
 
 namespace conclave::front {
 
-// Connects a front with the program around it. Each function may be empty. They are called on any
-// thread, for as long as the handler answers calls, and must not block.
+// Callbacks from the front to the program that embeds it. Each may be empty. They must not block,
+// and may be called on any thread for as long as the request handler answers calls.
 struct Hooks {
-  // Sentences to add to the response of Status; see api::add_warning().
+  // Returns warnings to add to the Status response; see api::add_warning().
   std::function<std::vector<std::string>()> warnings{};
-  // Lines to add to /metrics.
+  // Returns extra lines for the /metrics page.
   std::function<std::string()> metrics{};
-  // Gets a sentence for the log, at a limited rate, while new connections wait or are closed for
-  // lack of room, and when the front closes a connection because of what its client does.
+  // Receives a rate-limited log message when new connections are delayed or closed for lack of
+  // resources, or when the front closes a connection because its client misbehaves.
   std::function<void(const std::string& text)> on_shortage{};
   // May add further fields to the response of Status.
   std::function<void(etcdserverpb::StatusResponse& status)> describe{};

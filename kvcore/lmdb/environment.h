@@ -18,7 +18,7 @@
 #include "conclave/lmdb/handles.h"
 #include "conclave/mvcc/storage.h"
 
-// The open file of a store, and the form of its values. Only for the sources of this room.
+// This header is internal to lmdb/. It defines the open LMDB file and the format of stored values.
 namespace conclave::lmdb {
 
 inline constexpr MDB_dbi kFreeList = 0;
@@ -29,7 +29,7 @@ inline std::uint32_t value_crc(std::string_view key, std::string_view value) {
   return crc32c(value, crc32c(key));
 }
 
-// The value without its CRC; empty if the CRC is wrong.
+// Returns the stored value without its trailing CRC, or nullopt if the CRC is wrong.
 inline std::optional<std::string_view> checked_value(std::string_view key,
                                                      std::string_view stored) {
   if (stored.size() < kCrcBytes) return std::nullopt;
@@ -39,7 +39,7 @@ inline std::optional<std::string_view> checked_value(std::string_view key,
   return value;
 }
 
-// One open file. The reads share ownership, so that it stays open until the last of them ends.
+// An open LMDB file. Readers share ownership, so the file stays open until the last read ends.
 struct Environment {
   Environment(std::shared_ptr<UniqueFd> directory_lock, std::string directory_name)
       : lock(std::move(directory_lock)), directory(std::move(directory_name)) {}
@@ -57,11 +57,11 @@ struct Environment {
   Result<void> enlarge_map();
   Result<MDB_txn*> begin_read();
   void end_read(MDB_txn* transaction);
-  std::unique_lock<std::mutex> enter();  // registers a read; returns the lock of reads_mutex
+  std::unique_lock<std::mutex> enter();  // counts a new read, and returns with reads_mutex locked
   void leave();
   MDB_dbi table(mvcc::Table which) const { return tables[static_cast<std::size_t>(which)]; }
 
-  std::shared_ptr<UniqueFd> lock;  // first member, so released last
+  std::shared_ptr<UniqueFd> lock;  // declared first, so that it is released last
   const std::string directory;
   std::string path;
   EnvironmentHandle handle;
@@ -72,7 +72,7 @@ struct Environment {
   // creating one.
   std::vector<MDB_txn*> idle_reads;
   std::size_t active_reads = 0;
-  bool enlarging = false;  // new reads wait
+  bool enlarging = false;  // true while the memory map is being resized; new reads must wait
   std::condition_variable reads_changed;
 };
 

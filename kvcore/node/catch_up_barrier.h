@@ -9,23 +9,23 @@
 
 namespace conclave::server {
 
-// Holds back the writes of callers with a certificate while this member may have missed a
-// revocation: after its start, and after it was cut off. An entry of the log names only the user,
-// so no other member could refuse such a write. One linearizable read shows that this member has
-// caught up.
+// Delays writes from clients with a certificate while this member may have missed a revocation,
+// which is after its start and after a partition. No other member could refuse such a write,
+// because a log entry names only the user and not the certificate. The writes continue once a
+// linearizable read has shown that this member has caught up.
 //
-// Only for the thread that drives the replica.
+// Use this class only on the thread that drives the replica.
 class CatchUpBarrier {
  public:
-  // `submit` queues a call for a later step. `accounts_revision` is that of the applied state.
+  // `submit` queues a call for a later step. `accounts_revision` returns the applied auth revision.
   CatchUpBarrier(std::function<void(CoreQueue::Submission)> submit,
                  std::function<std::uint64_t()> accounts_revision)
       : submit_(std::move(submit)), accounts_revision_(std::move(accounts_revision)) {}
 
   void raise() { is_raised_ = true; }
-  // Returns whether it has taken the call. Later it submits the call again, or refuses it.
+  // Returns true if the barrier has taken the call. It will later resubmit or refuse the call.
   bool holds(CoreQueue::Submission& submission);
-  // Ends the call with this response, if it is held.
+  // Cancels the delayed call that owns `response`, if there is such a call.
   void give_up(const google::protobuf::Message* response);
 
  private:

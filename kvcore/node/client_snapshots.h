@@ -11,16 +11,16 @@
 
 namespace conclave::server {
 
-// The snapshots that clients save. While one is open, the store removes no history, so it is closed
-// if its client stops reading for too long.
+// Manages the snapshots that clients are downloading. An open snapshot keeps the store from
+// removing history, so a snapshot is closed if its client stops reading for `idle_timeout`.
 //
-// Threads: the one that drives the replica.
+// Use this class only on the thread that drives the replica.
 class ClientSnapshots {
  public:
   using Opened = std::function<void(std::shared_ptr<SnapshotPieces>)>;
   struct Callbacks {
-    // Runs `work` on a thread that may wait for the disk; false if the core has ended. Called on
-    // any thread.
+    // Runs `work` on a thread that may block on the disk. Returns false if the node has stopped.
+    // This callback may be called on any thread.
     std::function<bool(std::function<void()> work)> run_in_background;
     std::function<void(std::uint64_t number)> closed;
   };
@@ -28,7 +28,7 @@ class ClientSnapshots {
   ClientSnapshots(CoreQueue& queue, Duration idle_timeout, Callbacks callbacks)
       : queue_(queue), idle_timeout_(idle_timeout), callbacks_(std::move(callbacks)) {}
 
-  // A client waits for the snapshot that Replica::begin_snapshot() has numbered so.
+  // Registers a client that waits for a snapshot. `number` comes from Replica::begin_snapshot().
   void expect(std::uint64_t number, Opened opened) { waiting_.emplace(number, std::move(opened)); }
   void open(replica::Output::Snapshot snapshot, std::shared_ptr<const mvcc::Storage> storage);
   void refuse_waiting();

@@ -13,9 +13,9 @@
 
 namespace conclave::server {
 
-// Holds the work that waits for the replica, and decides which thread may do it: the core thread,
-// or the thread of a front that has attached. A thread owns the replica from acquire() or
-// try_acquire() until release(). Thread-safe.
+// Queues work for the replica, and decides which thread may run it: the core thread, or the thread
+// of an attached front. A thread owns the replica from acquire() or try_acquire() until release().
+// This class is thread-safe.
 class CoreQueue {
  public:
   using Event = std::function<void()>;
@@ -36,62 +36,62 @@ class CoreQueue {
 
   explicit CoreQueue(std::size_t submissions_max) : submissions_max_(submissions_max) {}
 
-  // Once the queue is closed, these two do nothing and return false. `action` runs at once, and the
-  // queue does not close meanwhile.
+  // Both functions do nothing and return false if the queue is closed. unless_closed() runs
+  // `action` immediately, and the queue cannot close while `action` runs.
   bool post(Event event);
   bool unless_closed(const std::function<void()>& action);
   // Refuses the call if the queue is full or closed.
   void submit(Submission submission);
 
-  // Both exchange the waiting work for `work`, which must be empty.
+  // Both functions move the waiting work into `work`, which must be empty.
   void take(Work& work);
   void close(Work& work);
 
-  // As in Driven.
+  // These three functions implement the methods of Driven that have the same names.
   void attach(Host host);
   void detach();
   void take_input();
-  // Detaches the front's thread, and lets no other attach.
+  // Starts the shutdown: detaches the front's thread, and lets no other thread attach.
   void begin_end();
   bool is_ending();
-  // The links' inbox is lent to a front for as long as one is attached.
+  // Sets the inbox of packets from peers. While a front is attached, its thread reads the inbox.
   void set_inbox(std::shared_ptr<transport::Inbox> inbox);
 
-  // For the core thread. Blocks until there is work and no front is attached.
+  // Acquires the replica for the core thread. Blocks until there is work and no front is attached.
   void acquire();
-  // For a front's thread. Returns its host if it is attached and has work, and otherwise the time
-  // at which to try again.
+  // Acquires the replica for a front's thread and returns its Host, if the thread is attached and
+  // there is work. Otherwise returns the time at which to try again.
   Result<std::shared_ptr<const Host>, TimePoint> try_acquire();
-  // `next_step`: when the replica must be driven again, even if no work comes.
+  // Releases the replica. It must be driven again at `next_step`, even if no work arrives.
   void release(TimePoint next_step);
-  // When a front's thread has to drive next.
+  // Returns the time at which a front's thread must next drive the replica.
   TimePoint next_drive();
 
-  // A front's thread releases the replica while it syncs the log. end_sync() takes the number that
-  // begin_sync() returned. It returns false if another thread has taken over, and otherwise this
-  // thread owns the replica again.
+  // A front's thread calls begin_sync() to release the replica while it syncs the log. It then
+  // passes the returned number to end_sync(), which reacquires the replica. end_sync() returns
+  // false instead if another thread has taken over meanwhile.
   std::uint64_t begin_sync();
   bool end_sync(std::uint64_t number);
 
  private:
-  // mutex_ must be held for these.
+  // The caller of these three functions must hold mutex_.
   void wake_driver();
   void lend_inbox(bool is_lent);
   void await_host(std::unique_lock<std::mutex>& lock);
 
   const std::size_t submissions_max_;
 
-  std::mutex mutex_;  // guards all that follows
+  std::mutex mutex_;  // guards all fields below
   std::condition_variable changed_;
   Work waiting_;
-  bool closed_ = false;          // posts and submissions are refused
-  bool ending_ = false;          // no thread may attach any more
-  bool driven_ = false;          // a thread is using the replica
-  int attaching_ = 0;            // threads that wait until it is free
-  std::uint64_t sync_here_ = 0;  // number of the driving thread's current sync; 0: none
+  bool closed_ = false;          // if true, post() and submit() refuse new work
+  bool ending_ = false;          // if true, no thread may attach
+  bool driven_ = false;          // true while a thread owns the replica
+  int attaching_ = 0;            // the number of threads that are waiting in attach()
+  std::uint64_t sync_here_ = 0;  // the number that begin_sync() returned, or 0 outside a sync
   std::uint64_t syncs_here_ = 0;
   std::shared_ptr<const Host> host_;         // the front whose thread has attached
-  std::thread::id attached_;                 // none: the core thread drives
+  std::thread::id attached_;                 // the front's thread; unset if the core thread drives
   std::shared_ptr<transport::Inbox> inbox_;  // may be null
   TimePoint next_step_{};
 };

@@ -8,12 +8,12 @@
 
 namespace conclave::server {
 
-// Whether one of these peer URLs leads to this process. It cannot see through NAT. May block for as
-// long as the name servers take.
+// Returns true if one of these peer URLs points to this process. A URL behind NAT is not
+// recognized. May block on DNS lookups.
 bool leads_here(const NodeOptions& options, const std::vector<std::string>& urls);
 
-// The peer URLs that `stored` has after --force-new-cluster; see replica::takes_told_address().
-// Tells the operator of the choice. May block too.
+// Returns the peer URLs that the member `stored` uses after --force-new-cluster, and logs the
+// choice. replica::takes_told_address() has the rule. May block on DNS lookups.
 std::vector<std::string> choose_peer_urls(const NodeOptions& options,
                                           const replica::Member& stored);
 

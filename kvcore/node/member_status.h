@@ -12,20 +12,19 @@
 
 namespace conclave::server {
 
-// Shows the replica's state to other threads, to the metrics and to the operator.
-//
-// Threads: any thread may read the flags and call why_not_joined(). The other methods are for the
-// one that drives the replica.
+// Publishes the replica's state to other threads, to the metrics and to the log. Any thread may
+// read the atomic flags and call why_not_joined(). Only the thread that drives the replica may call
+// the other methods.
 class MemberStatus {
  public:
-  // Call it after each step.
+  // Call this after each step of the replica.
   void update(const replica::Replica& replica, bool has_failed, Instant now);
-  // Tells the operator when the alarm NOSPACE or a stall has begun or ended, and of an abdication.
+  // Logs when the NOSPACE alarm or a stall begins or ends, and when this Raft leader steps down.
   void report_changes(const replica::Replica& replica,
                       const std::function<void(const std::string&)>& notice);
   void write_metrics(MetricsText& text) const;
 
-  // As in Node and RequestHandler.
+  // Node and RequestHandler document these values, in their methods of the same names.
   std::atomic<bool> is_ready{false};
   std::atomic<bool> needs_credentials{false};
   std::atomic<front::Login> login{front::Login::unknown};

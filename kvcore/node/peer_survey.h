@@ -10,18 +10,18 @@
 
 namespace conclave::server {
 
-// For a member with an empty data directory: asks the other members of the initial cluster until
-// replica::decide_empty_start() says to found or to recover. While it has to wait, it answers the
-// same question of its peers on the ports of `links`, which must have no identity. It closes
-// these ports again before it returns.
+// Decides whether a member with an empty data directory founds the cluster or recovers. It polls
+// the other initial members until replica::decide_empty_start() has an answer. While it waits, it
+// answers its peers' polls on the ports in `links`, which must have no identity. It closes those
+// ports before it returns.
 //
-// Blocks without a limit. Errors: Errc::cancelled (see NodeOptions::keeps_waiting); Errc::refused,
-// with the reason; those of transport::Links::start().
+// Blocks without a time limit. Fails with Errc::cancelled if NodeOptions::keeps_waiting returns
+// false, and with Errc::refused if the member must not start. Passes on Links::start()'s errors.
 Result<replica::EmptyStart> survey_peers(const NodeOptions& options,
                                          const transport::Options& links);
 
-// For a restored cluster that has not served yet: the peer URLs of its other members at which a
-// former cluster answers that replica::outlasts_restore(). Blocks for up to two seconds.
+// Call this before a restored cluster first serves. Returns the peer URLs at which the old cluster
+// still answers and could keep serving; see replica::outlasts_restore(). Blocks for up to 2 s.
 std::vector<std::string> outlasting_peers(const replica::Membership& restored, std::uint64_t self,
                                           const tls::Files& files);
 

@@ -13,22 +13,22 @@
 
 namespace conclave::server {
 
-// A snapshot in a file or pipe, ours or etcd's. Errors are those of inspect_snapshot(), and name
-// the path.
+// Reads a Conclave or etcd snapshot from a file or a pipe. Its methods return the same errors as
+// inspect_snapshot(), with the path in the message.
 class SnapshotInput final : private etcd_snapshot::ByteSource {
  public:
   enum class Use : std::uint8_t { feed_once, feed_twice, describe };
 
-  // Checks a file of etcd's as a whole. What comes from a pipe is first copied to a temporary file,
-  // unless it is our format and is read once.
+  // Opens the snapshot, and checks an etcd file completely. Input from a pipe is first copied to a
+  // temporary file, unless it is a Conclave snapshot that will be read only once.
   static Result<SnapshotInput> open(const std::string& path, Use use, const ReadOptions& options);
 
-  // Passes the snapshot to the reader, in our format. `step` names this pass in the progress.
+  // Passes the snapshot to `reader` in Conclave's format. `step` labels the progress reports.
   Result<void> feed(replica::SnapshotReader& reader, std::string_view step);
-  // Finishes the reader that was fed, as a new cluster if there is a `beginning`.
+  // Finishes `reader` after feed(). If `beginning` is given, the data start a new cluster.
   Result<SnapshotSummary> finish(replica::SnapshotReader& reader,
                                  const replica::NewBeginning* beginning = nullptr) const;
-  // Present for a file of etcd's, which need not be fed for this.
+  // Returns the summary of an etcd file, even before feed(). Returns nullopt for a Conclave file.
   std::optional<SnapshotSummary> etcd_summary() const;
 
  private:
@@ -51,8 +51,8 @@ class SnapshotInput final : private etcd_snapshot::ByteSource {
   std::string path_;
   UniqueFd file_;
   ReadOptions options_;
-  std::optional<std::uint64_t> size_;  // empty: a pipe
-  std::string beginning_;              // by which the format was told
+  std::optional<std::uint64_t> size_;  // nullopt for a pipe
+  std::string beginning_;              // the first bytes, which were read to detect the format
   std::optional<etcd_snapshot::Contents> etcd_;
   bool is_hash_checked_ = false;
   std::string_view step_;

@@ -10,9 +10,8 @@
 
 namespace conclave::server {
 
-// Connects the clients' watch streams with the replica.
-//
-// Threads: any thread may call open(). The other methods are for the one that drives the replica.
+// Connects the clients' watch streams with the replica. Any thread may call open(). Only the thread
+// that drives the replica may call the other methods.
 class WatchSinks {
  public:
   WatchSinks(CoreQueue& queue, replica::Replica& replica) : queue_(queue), replica_(replica) {}
@@ -20,7 +19,7 @@ class WatchSinks {
   std::unique_ptr<WatchStream> open(std::shared_ptr<WatchSink> sink);
   void deliver(std::vector<watch::Delivery>& deliveries);
   void close_all(api::Refusal reason);
-  // Closes all streams, and also those that open later.
+  // Closes all streams. Any stream that opens later is closed immediately.
   void stop();
 
  private:

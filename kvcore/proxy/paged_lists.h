@@ -13,18 +13,18 @@
 
 namespace conclave::proxy {
 
-// Reads long ranges from the store in pages, all at the revision of the first. gRPC hands over a
-// response only whole, and a long one would hold up the proxy's thread and its connection, and be
-// in memory several times, uncounted. The next page is read when the client's response has room.
+// Reads large ranges from the upstream store in pages, all at the first page's revision. gRPC
+// delivers a response only whole, so a large response would block the proxy's thread and
+// connection, and its copies would bypass the memory budget. The next page is read when the
+// client's response has memory to grow.
 //
-// Only the store can sort or filter a range, so the rest of such a one is read whole. So is one
-// whose revision is compacted between two pages. Of those that are long, one is read at a time.
-//
-// Threads: the executor's tasks.
+// A sorted or filtered range that exceeds one page is read in a single request, because only the
+// store can sort and filter. So is a range whose revision is compacted between two pages. Only one
+// large read of this kind runs at a time. Use this class only in the executor's tasks.
 class PagedLists {
  public:
   using Done = std::function<void(api::Outcome)>;
-  // As RequestHandler::submit() and abandon(). An abandoned read is answered at once.
+  // These work like RequestHandler::submit() and abandon(). An abandoned read must end at once.
   struct Reader {
     std::function<void(const api::RangeCall&, Done)> read;
     std::function<void(const google::protobuf::Message*)> abandon;
@@ -39,7 +39,7 @@ class PagedLists {
   PagedLists& operator=(const PagedLists&) = delete;
 
   void begin(const api::RangeCall& call, api::ResponseRoom& room, Done done);
-  // Ends the list with this response, if there is one.
+  // Cancels the read that owns `response`, if there is such a read.
   void abandon(const google::protobuf::Message* response);
   void stop();
 
@@ -51,13 +51,13 @@ class PagedLists {
     api::ResponseRoom* room;
     Done done;
     Stage stage = Stage::first_page;
-    etcdserverpb::RangeRequest request{};                 // the next one for the store
-    std::unique_ptr<etcdserverpb::RangeResponse> page{};  // while it is being read
-    std::int64_t count = 0;                               // of the whole range
+    etcdserverpb::RangeRequest request{};                 // the next request to send to the store
+    std::unique_ptr<etcdserverpb::RangeResponse> page{};  // set while a read is in flight
+    std::int64_t count = 0;                               // the number of keys in the whole range
     std::int64_t taken = 0;
     std::uint64_t bytes = 0;
-    std::uint64_t key_bytes = 1;       // of the last page's records, on average
-    std::uint64_t expected_bytes = 0;  // of the next answer
+    std::uint64_t key_bytes = 1;       // the average size of a record in the last page
+    std::uint64_t expected_bytes = 0;  // the expected size of the store's next response
     Instant waits_since{};
   };
 
@@ -74,13 +74,13 @@ class PagedLists {
   const Reader reader_;
   std::map<Id, List> lists_;
   std::unordered_map<const google::protobuf::Message*, Id> by_response_;
-  std::map<std::uint64_t, Id> waiting_;  // for their next read, in the order of turns
-  std::uint64_t last_number_ = 0;        // of lists and of turns
-  // What is expected of the reads under way: pages and short wholes, and long wholes.
+  std::map<std::uint64_t, Id> waiting_;  // the lists that wait for their next read, oldest first
+  std::uint64_t last_number_ = 0;        // the last id of a list, or the last key in waiting_
+  // The bytes expected from reads in flight. Large unpaged reads count in whole_bytes_ only.
   std::uint64_t page_bytes_ = 0;
   std::uint64_t whole_bytes_ = 0;
   Executor::TimerId timer_ = 0;
-  bool is_due_ = false;  // timer_ is set to run at once
+  bool is_due_ = false;  // true if timer_ is set to fire immediately
 };
 
 }  // namespace conclave::proxy

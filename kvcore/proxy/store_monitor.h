@@ -8,13 +8,11 @@
 
 namespace conclave::proxy {
 
-// Decides whether the store can be reached, and keeps dialing it while there is no connection.
-//
-// Threads: the executor's tasks.
+// Tracks whether the upstream store is reachable, and keeps dialing while there is no connection.
+// Use this class only in the executor's tasks.
 class StoreMonitor {
  public:
-  // Calls `on_change` with false when there has been no connection for 3 s, and with true when
-  // there is one again.
+  // Calls on_change(false) after 3 s without a connection, and on_change(true) on reconnecting.
   StoreMonitor(const Upstream& upstream, std::function<void(bool is_reachable)> on_change)
       : upstream_(upstream), on_change_(std::move(on_change)) {
     dial();

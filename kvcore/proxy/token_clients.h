@@ -11,7 +11,7 @@
 
 namespace conclave::proxy {
 
-// Calls the store on behalf of all clients that show the same token, or of those without one.
+// Calls the store on behalf of all clients that use the same auth token, which may be empty.
 struct TokenClient {
   TokenClient(const Upstream& upstream, const std::string& token);
 
@@ -21,14 +21,12 @@ struct TokenClient {
   Instant last_used{};
 };
 
-// Keeps a TokenClient for each token that is in use.
-//
-// Threads: the executor's tasks.
+// Keeps a TokenClient for each auth token in use. Use this class only in the executor's tasks.
 class TokenClients {
  public:
   explicit TokenClients(const Upstream& upstream) : upstream_(upstream) {}
 
-  // Both create the client if necessary, and mark the token as used.
+  // Both overloads create the TokenClient if necessary, and mark the token as used.
   std::shared_ptr<TokenClient> get(const std::string& token);
   std::shared_ptr<TokenClient> get(const api::Credentials* credentials);
 

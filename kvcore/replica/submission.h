@@ -10,7 +10,7 @@
 
 namespace conclave::replica {
 
-// The calls of clients on their way in: each is refused, or handed to the part that carries it out.
+// Receives the clients' calls, and either refuses each call or passes it to the responsible part.
 class Submissions {
  public:
   struct Parts {
@@ -30,9 +30,9 @@ class Submissions {
 
   explicit Submissions(const Parts& parts) : parts_(parts) {}
 
-  // `waiting`: how many calls of this member are not answered yet.
+  // Admits and executes a call. `waiting` is the number of this member's unanswered calls.
   void submit(RequestId id, const api::AnyCall& call, std::size_t waiting, Instant now);
-  // For a call that needs no admission. `deadline`: of a write; none: the usual one.
+  // Executes a call without admission checks. If `deadline` is set, it replaces a write's default.
   void carry_out(RequestId id, const api::AnyCall& call, Instant now,
                  std::optional<Instant> deadline);
 

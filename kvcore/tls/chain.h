@@ -12,24 +12,24 @@ namespace conclave::tls {
 
 using Chain = std::vector<std::shared_ptr<x509_st>>;
 
-// All certificates in a text in PEM form.
+// Parses all certificates in a PEM text.
 Chain certificates_in(const std::string& pem);
 
-// The end of a connection at which a certificate is shown.
+// Says which end of a connection presents the certificate.
 enum class Purpose { client, server };
 
 struct ChainVerdict {
   int fault = 0;                // OpenSSL's reason (X509_V_ERR_…), or X509_V_OK
-  std::time_t valid_until = 0;  // without a fault: when the first certificate of the path expires
+  std::time_t valid_until = 0;  // if the chain is valid, the earliest expiry of its certificates
 };
 
-// Decides, as etcd does, whether there is a valid path from the first of `shown`, through any of
-// the others, to one of `trusted`. OpenSSL checks signatures and constraints, but its own search
-// for the path decides otherwise than etcd: it wants a root at the end, gives up after the first
-// path, and has further rules for key usages and key identifiers.
+// Checks, as etcd does, that a valid path leads from the first certificate in `shown`, through any
+// of the others, to a certificate in `trusted`. OpenSSL checks signatures and constraints, but its
+// path search is not used. That search differs from etcd's: it requires a root CA, tries only one
+// path, and has extra rules for key usages and key identifiers.
 //
-// Unlike etcd, it accepts sound algorithms that Go lacks and the flaws that flaw_of() names, and
-// enforces constraints on subjects.
+// Unlike etcd, this function accepts secure algorithms that Go lacks, accepts the flaws that
+// flaw_of() reports, and enforces name constraints on subjects.
 ChainVerdict verify_chain(const Chain& shown, const Chain& trusted, Purpose purpose,
                           std::time_t now);
 
@@ -37,9 +37,9 @@ ChainVerdict verify_chain(const Chain& shown, const Chain& trusted, Purpose purp
 // certificate without basic constraints". Returns "" if there is none.
 std::string flaw_of(const Chain& certificates);
 
-// Whether a name in a certificate fits a host's. A wildcard stands for the whole first label.
+// Returns true if a certificate's name matches `host`. A wildcard matches the whole first label.
 bool fits_dns_name(std::string_view pattern, std::string_view host);
-// Whether one of the certificate's alternative names fits this DNS name or IP address.
+// Returns true if a subject alternative name of the certificate matches this DNS name or IP.
 bool is_for_host(const x509_st& certificate, const std::string& host);
 
 }  // namespace conclave::tls

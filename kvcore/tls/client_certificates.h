@@ -12,14 +12,12 @@
 
 namespace conclave::tls {
 
-// Remembers the certificate that each client has shown last. An open connection outlasts its
-// certificate, so the expiry would otherwise show only when the server restarts.
+// Remembers each client's latest certificate, so that the server can warn before it expires. Open
+// connections survive an expiry, so it would otherwise go unnoticed until the server restarts.
 //
-// A client is a common name at an address. It is remembered while it has a connection. If its
-// certificate was near its end when it connected, it is also remembered for a day, for the sake of
-// jobs that cron runs.
-//
-// Thread-safe.
+// A client is identified by its common name and its address, and is remembered while it is
+// connected. If its certificate was about to expire when it connected, it is remembered for up to a
+// day, so that cron jobs are reported too. This class is thread-safe.
 class ClientCertificates {
  public:
   struct Shown {
@@ -29,9 +27,9 @@ class ClientCertificates {
     std::time_t at = 0;
   };
 
-  // The connection keeps the result for as long as it is open.
+  // Records a client's certificate. Keep the returned handle for as long as the connection is open.
   std::shared_ptr<const void> note(Shown shown);
-  // Those that are near or past their end, the earliest first. It also forgets former clients.
+  // Returns the expiring and expired certificates, earliest first. Also forgets former clients.
   std::vector<Shown> expiring(std::time_t now);
 
  private:

@@ -10,18 +10,18 @@ struct ssl_st;
 
 namespace conclave::tls {
 
-// Makes the handshakes of a server's context decide about clients' certificates by `rules`. A
-// session can be resumed only until the first certificate that it rests on expires.
+// Makes a server's TLS context verify client certificates by `rules`. A TLS session can be resumed
+// only until a certificate in its chain expires.
 void check_clients(ssl_ctx_st& context, const ClientRules& rules);
 
-// The same for the next context that this thread makes, for gRPC, which gives no access to its
-// contexts. `on_refused` may be empty. It gets what explain_failure() says of a caller that is
-// refused for its certificate, on any thread, once in ten seconds at most.
+// Like check_clients(), but for the next context that this thread creates, because gRPC gives no
+// access to its contexts. If set, `on_refused` receives explain_failure()'s text when a client's
+// certificate is refused. It is called on any thread, at most once in ten seconds.
 void check_clients_of_next_context(const ClientRules& rules,
                                    std::function<void(const std::string& why)> on_refused);
 
-// While this object lives, the TLS connections that its thread makes remember the address of the
-// socket's other end. gRPC gives OpenSSL no socket that could be asked later.
+// While this object exists, new TLS connections on this thread record the peer address of `socket`.
+// Error messages need that address, and gRPC does not give OpenSSL the socket.
 class CallerScope {
  public:
   explicit CallerScope(int socket);
@@ -35,7 +35,7 @@ class CallerScope {
 // the connection. Call it on the thread of the handshake, before OpenSSL's errors are cleared.
 std::string explain_failure(const ssl_st& connection);
 
-// For messages: "10.0.0.7:51234", or words if the socket has no such peer.
+// Returns the socket's peer address for messages, such as "10.0.0.7:51234", or a placeholder text.
 std::string peer_address_of(int socket);
 
 }  // namespace conclave::tls

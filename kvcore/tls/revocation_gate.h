@@ -11,12 +11,11 @@
 
 namespace conclave::tls {
 
-// The revocations that this process enforces, and the open connections that a new one may cut.
-//
-// Thread-safe. Create it with std::make_shared.
+// Holds the revocations that this process enforces, and closes open connections whose certificate
+// is revoked. This class is thread-safe. Create it with std::make_shared.
 class RevocationGate : public std::enable_shared_from_this<RevocationGate> {
  public:
-  // Stands for one open connection, for as long as it lives.
+  // Registers one open connection with the gate. Keep the Pass until the connection closes.
   class Pass {
    public:
     Pass(std::shared_ptr<RevocationGate> gate, CertificateFacts certificate,
@@ -25,7 +24,7 @@ class RevocationGate : public std::enable_shared_from_this<RevocationGate> {
     Pass(const Pass&) = delete;
     Pass& operator=(const Pass&) = delete;
 
-    // Once this is true, nothing that arrives on the connection may be carried out.
+    // Once this returns true, the server must not execute any more requests from the connection.
     bool is_revoked() const { return is_revoked_; }
 
    private:
@@ -38,23 +37,23 @@ class RevocationGate : public std::enable_shared_from_this<RevocationGate> {
     std::atomic<bool> is_revoked_{false};
   };
 
-  // Calls `cut` once if the certificate is revoked: at once, or later on the thread that calls
-  // enforce(), but never after the pass was destroyed. `cut` must not block, or destroy a pass.
+  // Registers a connection. If its certificate is revoked, `cut` is called once, either immediately
+  // or from a later enforce(), unless the Pass is gone. `cut` must not block or destroy a Pass.
   std::unique_ptr<Pass> admit(CertificateFacts certificate, std::function<void()> cut);
 
-  // Adds the entries, and cuts the connections that they cover. Returns whether any was new.
+  // Adds revocations, and closes the connections that they cover. Returns true if any was new.
   bool enforce(const RevocationList& more);
   std::shared_ptr<const RevocationList> list() const;
 
-  // Whether there are open connections with this common name, and `list` covers them all.
+  // Returns true if this common name has open connections, and `list` revokes all of them.
   bool would_cut_all(const RevocationList& list, const std::string& name) const;
 
  private:
-  // Handshakes take only this lock, so that they never wait for a `cut`.
+  // Handshakes take only this lock, so that they never wait for a `cut` callback.
   mutable std::mutex list_mutex_;
   std::shared_ptr<const RevocationList> list_ = std::make_shared<const RevocationList>();
 
-  mutable std::mutex passes_mutex_;  // taken before list_mutex_
+  mutable std::mutex passes_mutex_;  // lock this before list_mutex_
   std::set<Pass*> passes_;
 };
 

@@ -8,13 +8,12 @@
 
 namespace conclave::tls {
 
-// `count` bytes from OpenSSL's generator, in hexadecimal digits.
+// Returns `count` random bytes from OpenSSL's generator, as hexadecimal digits.
 std::string random_digits(std::size_t count);
 
-// One end of a TLS 1.3 connection whose ends prove themselves by a key that both know (RFC 8446,
-// section 2.2), instead of by certificates. It has no socket: its owner carries the bytes.
-//
-// Caveat: the key must be random, and have 32 to 64 bytes. Not thread-safe.
+// One end of a TLS 1.3 connection that authenticates with a pre-shared key (RFC 8446, section 2.2)
+// instead of certificates. It has no socket, so the caller must transfer the bytes. The key must be
+// random and have 32 to 64 bytes. Not thread-safe.
 class SharedKeySession {
  public:
   enum class Role { client, server };
@@ -23,11 +22,11 @@ class SharedKeySession {
   SharedKeySession(const SharedKeySession&) = delete;
   SharedKeySession& operator=(const SharedKeySession&) = delete;
 
-  // Takes bytes from the other end, and appends what they carry to `plain`. A client begins the
-  // handshake with a call without bytes. False: the other end lacks the key, or bytes were altered.
+  // Decrypts `bytes` from the peer, and appends the result to `plain`. Returns false if the peer
+  // has the wrong key or the bytes were altered. A client starts the handshake by passing no bytes.
   bool decrypt(std::string_view bytes, std::string& plain);
   bool is_established() const;
-  // Only once it is established.
+  // Encrypts `plain` for take_output(). Call this only after is_established() returns true.
   bool encrypt(std::string_view plain);
   // Appends the bytes that are to be sent to the other end.
   void take_output(std::string& bytes);

@@ -11,14 +11,14 @@ class DirectHub;
 class Prober;
 class SnapshotOffers;
 
-// The objects that all links of a member share, and that outlive them.
+// The objects that all links of a member share. These objects outlive the links.
 struct Context {
   const Options& options;
   const ChannelMaker& channels;
   Events& events;
   EventLoop& loop;
   DirectHub& hub;
-  WorkThread& disk;  // for the sources and sinks of snapshots
+  WorkThread& disk;  // reads and writes snapshots, which may block on the disk
   Prober& prober;
   SnapshotOffers& offers;
 };

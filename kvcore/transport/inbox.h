@@ -2,19 +2,19 @@
 
 namespace conclave::transport {
 
-// Where the packets of direct connections wait. The transport reads them on a thread of its own,
-// unless the inbox is lent. A thread that waits for other sockets anyway then takes them itself,
-// and no thread has to wake another for a packet.
+// Gives access to the incoming packets of direct connections. The transport normally reads them on
+// its own thread. It can instead lend the inbox to a thread that polls other sockets anyway, which
+// saves waking a thread for each packet.
 //
-// Thread-safe. It may outlive the links, and is empty then.
+// This class is thread-safe. It may outlive the links, and is then empty.
 class Inbox {
  public:
-  // Readable for as long as receive() has work.
+  // Returns a file descriptor that is readable whenever receive() has work to do.
   virtual int descriptor() const = 0;
-  // Passes what has arrived to Events::received(), on this thread, and sends what a full socket had
-  // left. Takes a few milliseconds at most.
+  // Passes the incoming packets to Events::received() on the calling thread, and sends output that
+  // was waiting for a full socket. Takes a few milliseconds at most.
   virtual void receive() = 0;
-  // The transport looks into a lent inbox only twice a second. Does not block.
+  // While the inbox is lent, the transport's thread checks it only twice a second. Does not block.
   virtual void set_lent(bool is_lent) = 0;
 
  protected:

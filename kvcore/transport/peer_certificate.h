@@ -11,11 +11,11 @@
 
 namespace conclave::transport {
 
-// The certificate that the other end of a call has shown, in PEM form; "" if there is none.
+// Returns the certificate that a gRPC call's peer presented, in PEM form, or "" if there is none.
 std::string peer_certificate(const std::shared_ptr<const grpc::AuthContext>& connection);
 
-// Calls `cut` when that certificate is revoked; see RevocationGate::admit(). Null if there is
-// nothing to revoke.
+// Arranges for `cut` to be called when the peer's certificate is revoked; see
+// RevocationGate::admit(). Returns null if there is no certificate that could be revoked.
 std::unique_ptr<tls::RevocationGate::Pass> admit_peer(
     const std::shared_ptr<const grpc::AuthContext>& connection, const tls::Files& files,
     std::function<void()> cut);

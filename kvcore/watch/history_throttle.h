@@ -9,15 +9,15 @@
 
 namespace conclave::watch {
 
-// Limits the time in which watchers that catch up read history from the storage. A read is charged
+// Limits the time that lagging watchers spend reading history from the storage. A read is charged
 // about twice its real duration, so reads use at most half of the thread's time. After an idle
-// period they may use kBurst at once.
+// period, reads that cost up to kBurst may run without a pause.
 class HistoryThrottle {
  public:
   bool allows_read(Instant now) const { return next_read_at_ <= now; }
   Instant next_read_at() const { return next_read_at_; }
 
-  // Accounts for what the hub has read from the storage for this delivery.
+  // Charges the storage reads that were needed for the delivery `taken`.
   void charge(const mvcc::WatchDelivery& taken, Instant now) {
     if (taken.revisions_read == 0) return;
     const auto revisions = static_cast<Duration::rep>(taken.revisions_read);

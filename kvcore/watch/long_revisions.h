@@ -14,23 +14,24 @@
 
 namespace conclave::watch {
 
-// Makes, in steps, the responses for revisions that are too long for one step, such as the deletion
-// of a million keys. A watcher that wants little of such a revision gets it at once. Of the other
-// responses one is made at a time, which bounds the memory: every watcher that waits works on that
-// one, and watchers that want the same events share it. It grows in the room of one of them,
-// and waits while none has any.
+// Builds watch responses in steps for very large revisions, such as the deletion of a million keys.
+// A watcher that wants only a few of the events gets its response at once. Large responses are
+// built one at a time, to limit memory. Every waiting watcher advances the current response, and
+// watchers that want the same events share the result. The response is charged to one waiting
+// watcher's ResponseRoom, and pauses while no waiting watcher has memory.
 class LongRevisions {
  public:
-  // Each body has an owner of its own, since its memory is divided among those who hold it.
+  // Each body has its own shared_ptr, because its size is split among the holders of that pointer
+  // when memory is charged to clients.
   using Bodies = std::vector<std::shared_ptr<const std::string>>;
   struct Responses {
-    Bodies bodies;  // one, or its fragments; none if no event is wanted
+    Bodies bodies;  // the response or its fragments; empty if the watcher wants none of the events
     bool is_too_large = false;
   };
   struct Wanted {
-    std::int64_t revision;  // not below the compact revision
+    std::int64_t revision;  // must not be below the compact revision
     const mvcc::WatchSpec& spec;
-    std::string_view header;  // an encoded WatchResponse with nothing else
+    std::string_view header;  // an encoded WatchResponse that has only its header
     std::uint64_t bytes_max;
     const std::shared_ptr<api::ResponseRoom>& room;  // may be null
   };
@@ -38,13 +39,13 @@ class LongRevisions {
   LongRevisions(const mvcc::Store& store, std::uint64_t fragment_bytes)
       : store_(store), fragment_bytes_(fragment_bytes) {}
 
-  // Returns the responses, or null if the watcher has to ask again. Finished responses that their
-  // watcher does not fetch give way after `skips_max` calls of others.
+  // Does one step of work. Returns the responses, or null if the watcher must call again. If a
+  // watcher does not fetch its finished responses, they are dropped after `skips_max` other calls.
   std::shared_ptr<const Responses> step(const Wanted& wanted, std::size_t skips_max,
                                         mvcc::WalkBudget& budget);
-  // Whether the last step() has done nothing for lack of memory.
+  // Returns true if the last step() made no progress for lack of memory.
   bool lacks_room() const { return lacks_room_; }
-  // Frees what no watcher has asked for in a long time.
+  // Frees the responses that no watcher has asked for recently.
   void tick(Instant now);
 
  private:
@@ -55,7 +56,7 @@ class LongRevisions {
     mvcc::EventWalk walk;
     std::string header;
     std::uint64_t bytes_max;
-    mvcc::EncodedEvents events;  // that are in no body yet
+    mvcc::EncodedEvents events;  // the events that have not been moved into a body yet
     std::uint64_t body_bytes = 0;
     // Runs ahead of `walk` to find the size of a long response, which is then allocated once.
     std::optional<mvcc::EventWalk> measuring;
@@ -64,14 +65,15 @@ class LongRevisions {
     bool is_done = false;
     std::size_t passed_over = 0;
   };
-  // Responses that a watcher has fetched; others may use them as long as they are being sent.
+  // Responses that a watcher has fetched. Other watchers can share them while they are being sent.
   struct Fetched {
     std::int64_t revision = 0;
     mvcc::WatchSpec spec;
     std::vector<std::weak_ptr<const std::string>> bodies;
-    // The first fragment is soon sent. So all are kept until a tick passes without a taker.
+    // Keeps fragments alive after they are sent, so that other watchers can share them. It is
+    // cleared when a whole tick passes in which no watcher takes them.
     Bodies fragments;
-    bool was_taken = true;  // since the last tick
+    bool was_taken = true;  // true if a watcher has taken the responses since the last tick
   };
 
   std::shared_ptr<const Responses> share_fetched();
@@ -85,10 +87,10 @@ class LongRevisions {
   const mvcc::Store& store_;
   const std::uint64_t fragment_bytes_;
   std::optional<Job> job_;
-  std::shared_ptr<api::ResponseRoom> room_;  // in which job_ counts
+  std::shared_ptr<api::ResponseRoom> room_;  // the room to which job_'s memory is charged
   bool lacks_room_ = false;
   Fetched fetched_;
-  bool was_asked_ = false;  // since the last tick
+  bool was_asked_ = false;  // true if step() was called since the last tick
   Instant last_asked_{};
 };
 

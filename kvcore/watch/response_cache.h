@@ -11,10 +11,10 @@
 
 namespace conclave::watch {
 
-// The last few encoded watch responses. Watchers that want the same events and have received the
-// same revisions share one response, so a change that many watch is encoded once.
+// Caches the last few encoded watch responses. Watchers that want the same events and are at the
+// same revision share a response, so a change with many watchers is encoded only once.
 //
-// In both find() and add(), `taken` must have at least one piece, and the response has all of them.
+// In find() and add(), `taken` must have at least one piece, and the response covers all pieces.
 class ResponseCache {
  public:
   using Body = std::shared_ptr<const std::string>;
@@ -22,11 +22,11 @@ class ResponseCache {
   // Returns null if the cache has no such response.
   Body find(const mvcc::WatchSpec& spec, const HeaderBase& header,
             const mvcc::WatchDelivery& taken) const;
-  // Replaces the oldest response.
+  // Adds a response, and evicts the oldest response.
   void add(const mvcc::WatchSpec& spec, const HeaderBase& header, const mvcc::WatchDelivery& taken,
            Body body);
-  // Frees the large responses. Call it when no stream has anything to send, so that no other
-  // watcher is likely to reuse them.
+  // Frees the large responses. Call this when no stream has anything to send, because no other
+  // watcher is then likely to reuse them.
   void evict_large();
 
  private:

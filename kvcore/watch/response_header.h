@@ -6,7 +6,7 @@
 
 namespace conclave::watch {
 
-// The header of every response, without the revision.
+// The fields of a response header, except for the revision.
 struct HeaderBase {
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;
@@ -15,7 +15,7 @@ struct HeaderBase {
   friend bool operator==(const HeaderBase&, const HeaderBase&) = default;
 };
 
-// The revision in the header of a response that ends with `piece`.
+// Returns the revision to put in the header of a response that ends with `piece`.
 inline std::int64_t header_revision(const mvcc::WatchDelivery& taken,
                                     const mvcc::WatchPiece& piece) {
   return taken.caught_up_from_store ? taken.store_revision : piece.events->revision;

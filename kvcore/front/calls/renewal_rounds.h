@@ -7,19 +7,19 @@
 
 namespace conclave::front {
 
-// Passes the renewals of many idle clients to the handler in rounds, so that each round shares one
-// log entry and one sync. While renewals are few, none waits.
+// Batches the lease renewals of many idle clients into rounds, so that a whole round shares one log
+// entry and one disk sync. At a low rate of renewals, none is delayed.
 class RenewalRounds {
  public:
   using Work = std::function<void()>;
 
   explicit RenewalRounds(Timers& timers) : timers_(timers) {}
 
-  // How long a renewal may wait. `silence`: since its stream was last answered, so that a client
-  // that asks again as soon as it has an answer does not wait. `left`: of the lease's TTL.
+  // Returns how long a renewal may be delayed. `silence` is the time since its stream's last
+  // response, so a client that renews in a tight loop is not delayed. `left` is the remaining TTL.
   static Clock::duration max_delay_of(Clock::duration silence, Clock::duration left);
 
-  // Runs `submit` within `max_delay`, after those that were added before.
+  // Runs `submit` within `max_delay`. Functions run in the order in which they were added.
   void add(Clock::duration max_delay, Work submit);
 
  private:
@@ -32,7 +32,7 @@ class RenewalRounds {
   Time next_round_at_ = Time::max();
   Time counted_since_{};
   int counted_ = 0;
-  bool was_busy_ = false;  // in the second before counted_since_
+  bool was_busy_ = false;  // true if renewals were frequent in the second before counted_since_
 };
 
 }  // namespace conclave::front

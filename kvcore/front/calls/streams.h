@@ -5,7 +5,7 @@
 
 #include "conclave/front/grpc/grpc_call.h"
 
-// The calls that are no UnaryCall. Each is described in its source file.
+// These functions create the calls that UnaryCall does not handle. See each call's source file.
 namespace conclave::front {
 
 std::shared_ptr<GrpcCall> make_health_check_call(std::shared_ptr<Calls> calls, const Fields& head);

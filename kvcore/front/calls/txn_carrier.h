@@ -10,8 +10,8 @@
 
 namespace conclave::front {
 
-// The base of a call whose messages hold transactions. It carries a unary call for each of them, so
-// rights, limits and metrics are those of KV/Txn.
+// The base class of a call whose messages contain transactions. It runs each transaction as an
+// internal unary call, so the permissions, limits and metrics of KV/Txn apply.
 class TxnCarrier : public GrpcCall, private Exchange::Carrier {
  protected:
   TxnCarrier(const std::shared_ptr<Calls>& calls, const Fields& head, Kind kind, OpenTxn open_txn)
@@ -21,7 +21,7 @@ class TxnCarrier : public GrpcCall, private Exchange::Carrier {
         certificate_name_(calls->certificate_name),
         open_txn_(std::move(open_txn)) {}
 
-  // Stores the call in `txn` before it begins, because it may answer at once.
+  // Starts an internal call for `request`. Sets `txn` first, because the call may respond at once.
   void carry(std::shared_ptr<GrpcCall>& txn, std::string_view request) {
     calls().client = connection_;
     calls().certificate_name = certificate_name_;

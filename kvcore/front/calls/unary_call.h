@@ -19,24 +19,24 @@
 
 namespace conclave::front {
 
-// One unary call of the API, whatever its messages. The object embeds the first block of its
-// protobuf arena, so that a small call needs only one allocation.
-//
-// Lifetime: the handler may answer on any thread, and after the client has left. Until then the
-// call holds a pointer to itself.
+// Serves one unary call of any API method. The object embeds the first block of its protobuf arena,
+// so that a small call needs only one allocation. The handler may respond on any thread, even after
+// the client has left, so the call keeps itself alive until then.
 class UnaryCall final : public GrpcCall {
  public:
   using Message = google::protobuf::Message;
   using AsCall = api::AnyCall (*)(const Message* request, Message* response,
                                   const api::Credentials* credentials);
 
-  // All that differs between the methods.
+  // Describes the API method that a call serves.
   struct Traits {
-    const Message& request;  // prototypes
+    const Message& request;  // `request` and `response` are the prototypes of the message types
     const Message& response;
     AsCall as_call;
     bool hides_codes;
-    bool waits_for_turn;  // and leaves a key behind unless the node learns that the client has gone
+    // True for Lock and Campaign. The node must be told if the client of such a call leaves, or the
+    // call's key would stay in the queue.
+    bool waits_for_turn;
     bool is_status;
   };
 
@@ -63,7 +63,7 @@ class UnaryCall final : public GrpcCall {
   void give_up(api::Refusal reason) override;
 
  private:
-  // A response in its frame: in `whole` if it is short, else in `pieces`.
+  // A response in its gRPC frame. A short response is in `whole`, and a long response in `pieces`.
   struct Encoded {
     std::string whole{};
     std::vector<std::string> pieces{};
@@ -90,11 +90,11 @@ class UnaryCall final : public GrpcCall {
   bool has_request_ = false;
   bool is_abandoned_ = false;
   std::uint64_t request_bytes_ = 0;
-  std::uint64_t reserved_bytes_ = 0;  // in the connection's ResponseWindow
-  std::shared_ptr<GrpcCall> self_;    // while the handler has the request
+  std::uint64_t reserved_bytes_ = 0;  // the bytes reserved in the connection's ResponseWindow
+  std::shared_ptr<GrpcCall> self_;    // keeps this call alive until the handler responds
   alignas(std::max_align_t) std::byte block_[1024];
   google::protobuf::Arena arena_;
-  // Both lie in block_, so their addresses stay this call's own after answer() has freed them.
+  // Both messages live in block_, so no other call can reuse their addresses after answer().
   Message* const request_;
   Message* const response_;
   CallRoom room_;

@@ -12,10 +12,9 @@
 
 namespace conclave::front {
 
-// Tells the log why the server has closed connections. Each kind of reason gets five lines at once,
-// and then one a minute. So a client can neither fill the log nor hide another kind of reason.
-//
-// Not thread-safe.
+// Logs why the server has closed connections. Each kind of reason is limited to a burst of five
+// lines, and then to one line a minute. So a client can neither fill the log nor crowd out other
+// kinds of reasons. Not thread-safe.
 class CutLog {
  public:
   using Output = std::function<void(const std::string& text)>;

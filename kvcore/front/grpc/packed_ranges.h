@@ -11,36 +11,35 @@
 
 namespace conclave::front {
 
-// As objects, the records of a long range take several times the memory of their encoding, and
-// encoding them at the end would need both at once. So they are *packed*: encoded as they come, and
-// kept in the response as unknown fields. Only framed_pieces() can encode such a response.
+// The records of a large range take several times more memory as protobuf objects than in encoded
+// form. So they are *packed*: each is encoded as soon as it is read, and is kept in the response as
+// an unknown field. Only framed_pieces() can encode a response that has packed records.
 //
-// The previous values of a delete count as a range. Other responses than those of Range,
-// DeleteRange and Txn have no ranges.
+// Packing applies to the records in Range and Txn responses, and to a delete's previous values.
 
-// No shorter response has packed records, except by add_packed_records().
+// A response below this size is not packed, unless add_packed_records() is called on it.
 inline constexpr std::size_t kPackedBytesMin = 128 << 10;
 
-// Packs the records that the ranges of the response have so far. For its first time, the response
-// must be at least kPackedBytesMin long.
+// Packs the records that `response` has so far. At the first call, the response must have at least
+// kPackedBytesMin bytes.
 void pack_ranges(google::protobuf::Message& response);
 
-// Appends records that are encoded already, each with the head of its field. The range must have no
-// records as objects.
+// Appends encoded records to `range`. Each record in `fields` must begin with its protobuf tag and
+// length. `range` must have no unpacked records.
 void add_packed_records(google::protobuf::Message& range, std::string fields);
 
 // Empties the response, and frees the memory that Clear() would keep for the next records.
 void free_ranges(google::protobuf::Message& response);
 
-// Like decode(), for the response of another server. If the response is long and on an arena, as
-// those of UnaryCall are, its records stay packed.
+// Like decode(), but for a response from another server. If the response is large and on an arena,
+// as in UnaryCall, its records stay packed.
 bool decode_response(std::string_view bytes, google::protobuf::Message& response);
 
-// The header of an encoded response, without decoding the rest; empty if there is none.
+// Decodes only the header of an encoded response. Returns an empty header if there is none.
 etcdserverpb::ResponseHeader header_in(std::string_view response);
 
-// The response in its gRPC frame. Each piece can be freed when it is sent. Takes the records out of
-// the response.
+// Encodes `response` as a gRPC frame, in pieces that can be freed as soon as they are sent. The
+// records are moved out of `response`.
 std::vector<std::string> framed_pieces(google::protobuf::Message& response);
 
 }  // namespace conclave::front

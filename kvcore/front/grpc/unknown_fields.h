@@ -5,8 +5,8 @@
 
 #include <google/protobuf/unknown_field_set.h>
 
-// Moves long strings into and out of unknown fields. An older protobuf hands out a field's string,
-// and a current one does not. These are templates only so that they can ask which one they have.
+// These functions move long strings into and out of unknown fields. They are templates so that they
+// can detect older protobuf versions, which give mutable access to a field's string.
 namespace conclave::front {
 
 template <class UnknownFieldSet>
@@ -14,7 +14,7 @@ void add_unknown_field(UnknownFieldSet& fields, int number, std::string bytes) {
   if constexpr (requires { fields.AddLengthDelimited(number); }) {
     *fields.AddLengthDelimited(number) = std::move(bytes);
   } else {
-    // The overload that moves does not link if protobuf was built by gcc, and this by clang.
+    // Copy, because clang cannot link the moving overload from a protobuf that gcc has built.
     fields.AddLengthDelimited(number, bytes);
   }
 }
@@ -25,7 +25,7 @@ std::string take_unknown_field(UnknownField& field) {
     return std::move(*field.mutable_length_delimited());
   } else {
     std::string bytes(field.length_delimited());
-    // An empty string would leave the old buffer allocated, and the response would be held twice.
+    // Assign a heap-allocated string to free the old buffer. An empty string would keep the buffer.
     std::string small;
     small.reserve(small.capacity() + 1);
     field.set_length_delimited(std::move(small));

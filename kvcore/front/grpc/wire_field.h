@@ -7,13 +7,13 @@
 
 namespace conclave::front {
 
-// The beginning of a field in protobuf's encoding, for code that must not decode a whole message.
+// The tag and size of an encoded protobuf field. It lets code scan a message without decoding it.
 struct WireField {
   enum Type { varint = 0, fixed64 = 1, delimited = 2, group = 3, group_end = 4, fixed32 = 5 };
 
   int number = 0;
   int type = varint;
-  std::size_t head_bytes = 0;  // the tag, and the length or the value of a varint
+  std::size_t head_bytes = 0;  // the size of the tag plus the varint (a length or a value) after it
   std::uint64_t body_bytes = 0;
 
   std::uint64_t size() const { return head_bytes + body_bytes; }
@@ -33,12 +33,14 @@ inline std::optional<std::uint64_t> read_varint(std::string_view bytes, std::siz
   return std::nullopt;
 }
 
-// Nothing if the head of the first field is incomplete or malformed. Its body may be incomplete.
+// Parses the first field's head, or returns nullopt if it is truncated or malformed. The field's
+// body may be incomplete.
 inline std::optional<WireField> first_field(std::string_view bytes) {
   WireField field;
   const auto tag = read_varint(bytes, field.head_bytes);
   if (!tag) return std::nullopt;
-  field.number = static_cast<int>(static_cast<std::uint32_t>(*tag) >> 3);  // as protobuf cuts it
+  // Truncate the tag to 32 bits, as protobuf's own parser does.
+  field.number = static_cast<int>(static_cast<std::uint32_t>(*tag) >> 3);
   field.type = static_cast<int>(*tag & 7);
   if (field.type == WireField::fixed64) field.body_bytes = 8;
   if (field.type == WireField::fixed32) field.body_bytes = 4;

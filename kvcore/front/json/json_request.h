@@ -11,20 +11,19 @@
 
 namespace conclave::front {
 
-// The most objects and arrays that may be open at once: fifty nested transactions.
+// The deepest allowed nesting of JSON objects and arrays. It allows fifty nested transactions.
 inline constexpr std::size_t kJsonDepthMax = 152;
 
-// Returns the encoded message that `json` stands for, by the rules of etcd 3.7's gateway: a field
-// has the name of the .proto file or its camelCase form, an integer may be a string, and bytes are
-// base64 in either alphabet, with or without padding and line breaks. Fields that the type does not
-// have are ignored, and so are those that are null.
+// Converts `json` to an encoded protobuf message, by the rules of etcd 3.7's gateway. A field may
+// have its name from the .proto file or the camelCase form, and an integer may be a string. Bytes
+// are base64 in either alphabet, with or without padding and line breaks. Unknown fields and null
+// fields are ignored.
 //
-// An unknown constant is an error, while etcd reads it as the first value. A transaction would then
-// run under another condition than its client means.
+// An unknown enum name is an error. etcd reads it as the enum's first value, which could run a
+// transaction under a condition that the client did not intend.
 //
-// Takes time in proportion to the text that it reads, and stops at the first error.
-//
-// Errors: Errc::invalid_argument, in one line that names the field or the limit.
+// Runs in linear time, and stops at the first error. It then fails with Errc::invalid_argument and
+// a one-line message that names the field or the exceeded limit.
 Result<std::string> message_of_json(std::string_view json, const google::protobuf::Descriptor& type,
                                     std::size_t fields_max = fields_max_for(128));
 

@@ -13,18 +13,18 @@
 
 namespace conclave::front {
 
-// A request of this size on the wire is long. It waits for Resource::input and Resource::time, and
-// so does a compressed one.
+// A request with at least this many bytes on the wire counts as long. Long requests and compressed
+// requests must wait for Resource::input and Resource::time.
 inline constexpr std::size_t kLongRequestBytes = 64 << 10;
 
 // What a call may have to wait for.
 enum class Resource {
   input,     // memory for a long request
-  time,      // this turn of the loop has inflated and decoded enough
-  response,  // a place in the ResponseWindow
+  time,      // processor time for inflating and decoding, which is limited in each loop turn
+  response,  // space in the connection's ResponseWindow
 };
 
-// A call that can wait. It must stop_waiting() on the loop's thread before it is destroyed.
+// A call that can wait for a Resource. Call stop_waiting() on the loop's thread before destruction.
 class Waiter : public boost::intrusive::list_base_hook<
                    boost::intrusive::tag<Waiter>,
                    boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
@@ -33,7 +33,7 @@ class Waiter : public boost::intrusive::list_base_hook<
       boost::intrusive::list_base_hook<boost::intrusive::tag<Waiter>,
                                        boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
 
-  // The call has what it waited for.
+  // Called when the call has been granted the resource that it was waiting for.
   virtual void on_admitted(Resource resource) = 0;
 
  protected:
@@ -42,13 +42,13 @@ class Waiter : public boost::intrusive::list_base_hook<
   void stop_waiting() { Hook::unlink(); }
 };
 
-// Limits the calls of a connection whose responses may be long, and come whether there is room or
-// not: those of writes, and all that a proxy gets. Each reserves as much as the last responses
-// took. The first guess is high, and it falls with each short response.
+// Limits a connection's concurrent calls whose responses may be large and cannot wait for memory.
+// These are writes, and all reads through a proxy. Each call reserves an estimate that is based on
+// recent responses. The estimate starts high, and falls with each small response.
 class ResponseWindow {
  public:
   bool is_open(const BudgetShare& share) const;
-  // Returns the reserved bytes, which are at least `bytes_min`.
+  // Reserves the estimated size of a response, but at least `bytes_min`. Returns the amount.
   std::uint64_t reserve(std::uint64_t bytes_min);
   void release(std::uint64_t reserved_bytes, std::uint64_t response_bytes);
 
@@ -57,8 +57,8 @@ class ResponseWindow {
   std::uint64_t reserved_bytes_ = 0;
 };
 
-// What the calls of one connection share. They may outlive the connection. Everything except
-// `share` is for the loop's thread only.
+// The state that the calls of one connection share. It may outlive the connection, as the calls do.
+// Only `share` and `pages` may be used outside the event loop's thread.
 struct Client {
   explicit Client(std::shared_ptr<MemoryBudget> budget) : share(std::move(budget)) {}
 
@@ -67,23 +67,23 @@ struct Client {
 
   BudgetShare share;
   ResponseWindow window;
-  std::array<Waiters, 3> waiters;  // by Resource
-  bool needs_login = false;        // it is served only while authentication is on
-  bool is_queued = false;          // in Admission
-  int translations = 0;            // of JSON, on other threads
-  std::atomic<int> pages{0};       // requests for pages that are not over
+  std::array<Waiters, 3> waiters;  // one queue for each Resource
+  bool needs_login = false;        // if true, serve the client only while authentication is on
+  bool is_queued = false;          // true while this client is in Admission's queue
+  int translations = 0;            // the JSON translations that are running on other threads
+  std::atomic<int> pages{0};       // the unfinished requests for health and metrics pages
 };
 
-// Lets calls go on as memory and time allow. Connections take turns, and the calls of one keep
-// their order. Pure; for the loop's thread only.
+// Admits waiting calls as memory and processor time become available. Connections take turns, and
+// each connection's calls keep their order. Use this class only on the event loop's thread.
 class Admission {
  public:
-  // True: go on now. False: on_admitted() follows.
+  // Returns true if the call may proceed at once. Otherwise, on_admitted() is called later.
   bool admit(const std::shared_ptr<Client>& client, Waiter& waiter, Resource resource);
-  // Counts the work of inflating and decoding, in bytes made.
+  // Charges the bytes that inflating or decoding has produced to this turn's Resource::time.
   void spend(std::uint64_t bytes) { spent_bytes_ += bytes; }
 
-  // Call it once in each turn of the loop. Returns whether a call went on.
+  // Call this once in each turn of the event loop. Returns true if it has admitted a waiting call.
   bool begin_turn();
   bool has_waiters() const { return !clients_.empty(); }
 
@@ -91,7 +91,7 @@ class Admission {
   bool allows(const Client& client, Resource resource) const;
   bool admit_waiters(Client& client);
 
-  std::deque<std::shared_ptr<Client>> clients_;  // that have waiters
+  std::deque<std::shared_ptr<Client>> clients_;  // the clients that have waiting calls
   std::uint64_t spent_bytes_ = 0;
 };
 

@@ -11,11 +11,11 @@
 
 namespace conclave::front {
 
-// Charges a response to its connection's share while the node makes it, and tells the node when to
-// wait. The records of a response on an arena are packed (packed_ranges.h).
+// Charges a response to its connection's memory budget while the node builds it, and tells the node
+// when to wait for memory. If the response is on an arena, its records are packed (see
+// packed_ranges.h). `share` and `response` must outlive this object.
 //
-// Threads: close() may be called at any time, the others by whoever has the call. Share and
-// response must outlive it.
+// close() is thread-safe. Only the thread that currently owns the call may use the other methods.
 class CallRoom final : public api::ResponseRoom {
  public:
   CallRoom(BudgetShare& share, google::protobuf::Message& response)
@@ -24,19 +24,19 @@ class CallRoom final : public api::ResponseRoom {
   CallRoom(const CallRoom&) = delete;
   CallRoom& operator=(const CallRoom&) = delete;
 
-  // The response may have the same keys many times over, so the store's size does not bound it.
-  // Then it is refused beyond half of the budget.
+  // Limits the response to half of the budget. Call this if the response can repeat the same keys
+  // many times, because it could then be larger than the whole store.
   void limit_size() { bytes_max_ = share_.budget().bytes_max() / 2; }
   bool is_too_large() const { return charge_.bytes() > bytes_max_; }
 
-  // Whether only framed_pieces() can encode the response.
+  // Returns true if the response has packed records, so that only framed_pieces() can encode it.
   bool is_packed() const { return is_packed_; }
 
-  // The response is freed, or passed to the session, which counts it from now on.
+  // Ends the charge. Call this when the response is freed, or when the HTTP session takes it over.
   void release();
-  // The client has read everything that it was sent.
+  // Call this when the client has read everything that was sent to it.
   void drained() { share_.end_overcommit(&overcommit_); }
-  // The client has gone.
+  // Call this when the client has left, so that the node stops building the response.
   void close() { is_closed_.store(true, std::memory_order_relaxed); }
 
   std::uint64_t client() const override { return share_.number(); }

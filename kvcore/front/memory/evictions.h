@@ -9,11 +9,11 @@
 
 namespace conclave::front {
 
-// Finds out whether a client holds memory by its slowness: at its pace, reading what waits for it
-// and sending what it has announced would take over ten seconds. Pure.
+// Detects a client that ties up memory by being slow. A client is slow if, at its current rate, it
+// needs over ten seconds to read its pending responses and finish sending its requests.
 class SlowClientDetector {
  public:
-  // Call it twice a second. `moved_bytes`: sent and received since the connection began.
+  // Call this twice a second. `moved_bytes` is the connection's total of sent and received bytes.
   void sample(const MemoryUsage& held, std::uint64_t moved_bytes);
   bool is_slow() const { return is_slow_; }
 
@@ -24,19 +24,19 @@ class SlowClientDetector {
   bool is_slow_ = false;
 };
 
-// What the choice of connections to evict needs to know about one of them.
+// Describes one connection to the two functions below.
 struct ConnectionUsage {
   const MemoryUsage* held;
   bool is_slow = false;
 };
 
-// The connections to evict, by position, if together they hold more than `bytes_max`: those that
-// hold most, where what a slow one holds counts fourfold.
+// If the connections together hold more than `bytes_max`, returns the indexes of the connections to
+// close. The largest are chosen first, and a slow connection's memory counts fourfold.
 std::vector<std::size_t> choose_over_budget(std::span<const ConnectionUsage> usages,
                                             std::uint64_t bytes_max);
 
-// The connections to evict when others wait for memory: the slow ones that hold most of the
-// requests and responses. None if that would free too little to help.
+// Returns the indexes of the slow connections to close when other connections wait for memory. The
+// largest are chosen first. Returns none if closing them would free too little to help.
 std::vector<std::size_t> choose_slow_clients(std::span<const ConnectionUsage> usages,
                                              std::uint64_t bytes_max);
 

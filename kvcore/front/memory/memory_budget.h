@@ -12,16 +12,15 @@ namespace conclave::front {
 
 inline constexpr std::uint64_t kDefaultClientMemoryBytes = 384 << 20;
 
-// What memory is held for.
 enum class MemoryKind {
-  retained,  // streams, watchers and short requests: the client decides how many
+  retained,  // streams, watchers and short requests, which a client can keep open
   arriving,  // reserved for long requests that the client is still sending
   request,   // long requests that have arrived
-  response,  // responses that the node is making
+  response,  // responses that the node is building
   unsent,    // responses that the client has not read
 };
 
-// Bytes by their kind. Thread-safe.
+// Counts the bytes in use for each MemoryKind. Thread-safe.
 class MemoryUsage {
  public:
   std::uint64_t of(MemoryKind kind) const {
@@ -29,7 +28,7 @@ class MemoryUsage {
   }
   std::uint64_t overcommitted() const { return overcommitted_.load(std::memory_order_relaxed); }
   std::uint64_t input() const { return of(MemoryKind::arriving) + of(MemoryKind::request); }
-  // The next two leave out what is overcommitted.
+  // output() and counted() exclude overcommitted bytes; see MemoryBudget.
   std::uint64_t output() const;
   std::uint64_t counted() const { return of(MemoryKind::retained) + input() + output(); }
 
@@ -40,24 +39,25 @@ class MemoryUsage {
   std::atomic<std::uint64_t> overcommitted_{0};
 };
 
-// Stands for a response that may have to overcommit the budget.
+// Identifies a response that may need to overcommit the budget; see MemoryBudget.
 struct OvercommitRequest {
-  // Counts up in the order in which responses first lack room; 0: it never has.
+  // The response's place in the queue for overcommitting. It is 0 until the response first lacks
+  // memory.
   mutable std::atomic<std::uint64_t> ticket{0};
 };
 
-// All memory that one front holds for its clients. Each connection has a BudgetShare of it.
+// Limits the memory that a front holds for all its clients. Each connection has a BudgetShare.
 //
-// Long requests and responses each have a part of the budget, and wait for room in it. A share has
-// room while it holds less than half of what is free in that part. So one connection takes a third
-// of it at most, and however many connections are greedy, something is left for the next one.
+// Long requests and responses each have their own part of the budget, and wait while it is full. A
+// connection may take more only while it holds less than half of the part's free memory. So one
+// connection gets at most a third of a part, and some memory always remains for a new connection.
 //
-// A response may be larger than the whole budget, as a list of all keys can be. So one response at
-// a time may *overcommit* it: it goes on without room, and does not count. Whether a client reads
-// shows only once its response is made. So after one that did not, the response that came last has
-// the next turn: those that waited longer are likely to be the same client's.
+// A response, such as a list of all keys, may be larger than the whole budget. So one response at a
+// time may *overcommit*: it grows without waiting, and is not counted. If its client turns out not
+// to read it and is evicted, the newest waiting response overcommits next. Older waiting responses
+// are passed over, because they probably belong to the same client.
 //
-// Thread-safe. Pure.
+// This class is thread-safe.
 class MemoryBudget {
  public:
   explicit MemoryBudget(std::uint64_t bytes_max) : bytes_max_(bytes_max) {}
@@ -66,10 +66,10 @@ class MemoryBudget {
   const MemoryUsage& held() const { return held_; }
   bool is_exceeded() const { return held_.counted() > bytes_max_; }
 
-  // Whether, since the last call, somebody had to wait for memory that other connections hold.
+  // Returns true if, since the last call, a connection had to wait for memory that others hold.
   bool take_pressure() { return is_under_pressure_.exchange(false, std::memory_order_relaxed); }
-  // Call it twice a second. `was_evicted`: the connection that overcommitted was just evicted as
-  // slow.
+  // Call this twice a second. Set `was_evicted` if the overcommitting connection has just been
+  // closed for being slow.
   void choose_next_overcommit(bool was_evicted) {
     const std::uint64_t last = last_waiting_.exchange(0);
     next_overcommit_ = was_evicted ? last : 0;
@@ -85,11 +85,11 @@ class MemoryBudget {
   MemoryUsage held_;
   std::atomic<bool> is_under_pressure_{false};
   std::atomic<std::uint64_t> shares_{0};
-  std::mutex overcommit_mutex_;  // for changes of overcommitter_ and the amounts
+  std::mutex overcommit_mutex_;  // guards changes to overcommitter_ and to the overcommitted bytes
   std::atomic<const OvercommitRequest*> overcommitter_{nullptr};
   std::atomic<std::uint64_t> tickets_{0};
-  std::atomic<std::uint64_t> last_waiting_{0};     // the highest ticket that was refused lately
-  std::atomic<std::uint64_t> next_overcommit_{0};  // lower tickets have to wait
+  std::atomic<std::uint64_t> last_waiting_{0};     // the highest ticket that recently had to wait
+  std::atomic<std::uint64_t> next_overcommit_{0};  // lower tickets may not overcommit
 };
 
 // The part of the budget that one connection holds. Thread-safe.
@@ -102,25 +102,26 @@ class BudgetShare {
   std::uint64_t number() const { return number_; }
   const MemoryUsage& held() const { return held_; }
 
-  // Whether the connection retains half of the budget. What would add to that is refused.
+  // Returns true if the connection's MemoryKind::retained bytes exceed half of the budget. Requests
+  // that would add to them are then refused.
   bool retains_too_much() const { return held_.of(MemoryKind::retained) > budget_->bytes_max_ / 2; }
-  // Whether a long request may arrive.
+  // Returns true if there is enough memory to start receiving a long request.
   bool may_receive() const;
-  // Whether this response may grow.
+  // Returns true if there is memory for the response to grow, or if the response may overcommit.
   bool may_grow(const OvercommitRequest* response) const;
 
-  // Call it when a response has grown to `bytes`. It overcommits the budget if it must and may.
+  // Call this when a response has grown to `bytes`. Starts an overcommit if needed and allowed.
   void note_growth(const OvercommitRequest* response, std::uint64_t bytes);
-  // Call it when a response is complete: its overcommit ends if it fits into the budget.
+  // Call this when a response is complete. Ends its overcommit if it fits into the budget.
   void note_completion(const OvercommitRequest* response);
-  // Call it when bytes were sent: no more is overcommitted than is left.
+  // Call this after sending bytes. Lowers the overcommitted amount to the bytes that remain.
   void note_sending();
   void end_overcommit(const OvercommitRequest* response);
 
  private:
   friend class Charge;
 
-  void add(MemoryKind kind, std::uint64_t bytes);  // wraps around to subtract
+  void add(MemoryKind kind, std::uint64_t bytes);  // to subtract, pass a negated `bytes`
   bool has_output_room() const;
   bool is_reading() const;
   bool overcommits(const OvercommitRequest* response) const {
@@ -134,8 +135,8 @@ class BudgetShare {
   MemoryUsage held_;
 };
 
-// Bytes that count for a share while this object exists. The share must outlive it. Not
-// thread-safe, but any thread may own it.
+// Charges bytes to a BudgetShare until this object is destroyed. The share must outlive it. Any
+// thread may use a Charge, but only one thread at a time.
 class Charge {
  public:
   Charge(BudgetShare& share, MemoryKind kind) : share_(share), kind_(kind) {}

@@ -8,25 +8,25 @@
 
 namespace conclave::front {
 
-// The default limit of 128 operations allows 128 nested transactions, each of which takes two
-// levels.
+// The deepest allowed nesting of messages in a request. The default --max-txn-ops allows 128 nested
+// transactions, and each takes two levels.
 inline constexpr int kNestingMax = 300;
 
-// The most fields of a request, over all its levels. Every transaction within --max-txn-ops has
-// fewer: it has eight times as many operations at most, of up to 16 fields each.
+// Returns the limit for the number of fields in a request, including nested fields. It admits any
+// valid transaction, which has at most 8 times --max-txn-ops operations of up to 16 fields each.
 constexpr std::size_t fields_max_for(std::size_t max_txn_operations) {
   return 65536 + 128 * max_txn_operations;
 }
 
-// What decoding a request would cost. Two bytes on the wire can become an object of a hundred.
+// The cost of decoding a request. Two bytes on the wire can become an object of a hundred bytes.
 struct RequestCost {
   enum class Fault { none, malformed, too_deep, too_many_fields };
 
   Fault fault = Fault::none;
-  std::uint64_t bytes = 0;  // of memory, about
+  std::uint64_t bytes = 0;  // the approximate memory that the decoded request would take
 };
 
-// Allocates nothing, and looks at no more than `fields_max` fields.
+// Estimates the cost of decoding `request`. Allocates nothing, and stops after `fields_max` fields.
 RequestCost cost_of(std::string_view request, const google::protobuf::Descriptor& type,
                     std::size_t fields_max);
 

@@ -6,16 +6,16 @@
 
 namespace conclave::front {
 
-// What a request tells about the size of its response.
+// Describes how large a response may become, judging by its request.
 struct ResponseBounds {
-  // What the call reserves at least in its connection's ResponseWindow. 0: it needs no place there,
-  // since its response is short, or the handler asks for room while it makes it.
+  // The least that the call must reserve in its connection's ResponseWindow. It is 0 if the
+  // response is short, or if the handler asks for memory while it builds the response.
   std::uint64_t reserved_bytes_min = 0;
-  // The response has several ranges, and so may be larger than the store.
+  // True if the response has several ranges, and so may be larger than the store.
   bool may_repeat_keys = false;
 };
 
-// `asks_for_room`: see RequestHandler.
+// Pass the result of RequestHandler::asks_for_room() as `asks_for_room`.
 ResponseBounds bounds_of(const api::AnyCall& call, bool asks_for_room);
 
 }  // namespace conclave::front

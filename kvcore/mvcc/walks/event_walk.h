@@ -12,16 +12,16 @@
 
 namespace conclave::mvcc {
 
-// Reads and encodes, in steps, the events that one watcher gets of a revision that is too long for
-// one step. It looks for them in the key index, so the work follows the watcher's range and not the
-// length of the revision. It holds no records: make no further step once the revision is below the
-// compact revision. The store must outlive it.
+// Reads and encodes one watcher's events for a revision that is too large for a single step. It
+// finds the events in the key index, so the work depends on the watcher's range and not on the size
+// of the revision. It does not protect records from compaction, so stop calling step() once the
+// revision is below the compact revision. The store must outlive this object.
 class EventWalk {
  public:
   EventWalk(const Store& store, std::int64_t revision, WatchSpec spec)
       : store_(&store), revision_(revision), spec_(std::move(spec)) {}
 
-  // Appends the next events to `encoded`. Returns true after the last one, or if the store fails.
+  // Appends the next events to `encoded`. Returns true when all are done, or if the store fails.
   bool step(WalkBudget& budget, EncodedEvents& encoded);
 
   std::int64_t revision() const { return revision_; }
@@ -29,11 +29,11 @@ class EventWalk {
 
  private:
   static constexpr std::size_t kGroupSize = 256;
-  // Changes with consecutive sub revisions.
+  // Has one bit for each of kGroupSize changes with consecutive sub revisions.
   struct Group {
     std::bitset<kGroupSize> wanted;
     std::bitset<kGroupSize> deletions;
-    std::bitset<kGroupSize> replaced;  // by a later change of the same revision
+    std::bitset<kGroupSize> replaced;  // the same revision changes the key again later
   };
 
   bool find(WalkBudget& budget);
@@ -44,8 +44,8 @@ class EventWalk {
   std::int64_t revision_;
   WatchSpec spec_;
   bool has_found_all_ = false;
-  std::optional<std::string> next_key_;  // at which find() goes on
-  std::map<std::size_t, Group> groups_;  // by sub revision / kGroupSize; what is not encoded yet
+  std::optional<std::string> next_key_;  // the key at which find() resumes
+  std::map<std::size_t, Group> groups_;  // changes to encode, keyed by sub revision / kGroupSize
 };
 
 }  // namespace conclave::mvcc

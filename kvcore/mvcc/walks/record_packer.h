@@ -13,14 +13,14 @@ namespace conclave::mvcc {
 
 class Store;
 
-// Gives records to the room of a RangeResponse as they are stored, which is the wire's form. That
-// saves decoding and encoding each. Store and room must outlive it.
+// Copies stored records into a RangeResponse without decoding them, which works because they are
+// stored in the wire format. `store` and `room` must outlive this object.
 class RecordPacker {
  public:
   RecordPacker(const Store& store, api::ResponseRoom& room) : store_(store), room_(room) {}
 
-  // Returns the size of the record; nothing if the store has failed. Until end_step(), nothing else
-  // may use the store's storage on this thread.
+  // Adds the record at `revision`, and returns its size, or nullopt if the store has failed. This
+  // thread must not use the store's storage for anything else until it calls end_step().
   std::optional<std::size_t> add(Revision revision);
   void end_step();
 

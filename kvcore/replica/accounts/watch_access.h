@@ -17,8 +17,8 @@ class WatchAccess {
               const api::Credentials* credentials, Instant now);
   void cancel(watch::StreamId stream, std::int64_t watch_id, const api::Credentials* credentials,
               Instant now);
-  // Cancels the watchers of users who have lost the right to read the range, or whose password was
-  // changed. (In etcd such watchers go on.)
+  // Cancels the watchers of users who have lost permission to read the range, or whose password has
+  // changed. etcd lets such watchers continue.
   void check_watchers();
 
  private:

@@ -7,25 +7,21 @@
 
 namespace conclave::replica {
 
-// The cluster's level, as LEVELS.md describes it: what it is, and when it rises.
-
-// The level that the membership records, or a higher one that the data need.
+// Returns the cluster's level, which says what formats the members may use (see LEVELS.md). This is
+// the level that the membership records, or a higher level if the stored data require it.
 Level cluster_level(const StateMachine& state);
 
-// An entry that changes nothing but the cluster's level.
+// Returns a proposal that only raises the cluster's level to `level`.
 Proposal level_proposal(Level level);
 
-// Proposes the next level once all members have reached it.
-//
-// Invariants:
-// - The recorded level never falls, not even with a snapshot. So a member that is too old for it
-//   stays unheard.
-// - A member proposes no level that it could not apply itself.
+// Proposes to raise the cluster's level once all members support a higher level. A member never
+// proposes a level that it could not apply itself. The recorded level never falls, not even when a
+// snapshot is installed, so a member that is too old for that level stays excluded.
 class LevelUpgrade {
  public:
   LevelUpgrade(Core& core, Proposals& proposals, Checkpoints& checkpoints);
 
-  // Whether to take the messages of this member.
+  // Returns false if `peer` is below the cluster's level, so that its messages must be ignored.
   bool accepts(raft::NodeId peer) const;
   void proceed(Instant now);
 

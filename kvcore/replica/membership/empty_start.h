@@ -11,84 +11,85 @@
 
 namespace conclave::replica {
 
-// What a member with an empty data directory does (StartKind::first of start_kind.h).
-//
-// The directory does not say whether the member is new or has lost its volume, and with it its
-// votes and the entries that it had acknowledged. So the member asks the listed peers first.
+// This file decides what a member with an empty data directory does (StartKind::first). The member
+// may be new, or it may have lost its volume, and with it its votes and acknowledged entries. The
+// directory cannot tell these cases apart, so the member first asks its peers.
 
-// How far a member has come. The numbers are sent to other members.
+// The stage of a member's startup. The numbers are sent to other members, so do not change them.
 enum class Phase : std::uint8_t {
-  without_leader = 0,  // it has a history, or has to assume that its cluster has one
-  with_leader = 1,     // and it has applied an entry of that leader's term
-  founding = 2,        // it has the founders' first state, and has seen neither vote nor entry
-  empty = 3,           // it has no data, and is asking its own peers
+  without_leader = 0,  // the member has data, or must assume that its cluster has data
+  with_leader = 1,     // the member has applied an entry from the current Raft leader's term
+  founding = 2,        // the member has only the initial state, and has seen no vote or entry
+  empty = 3,           // the member has no data, and is asking its own peers
 };
 
-// What a member says about itself.
+// The state that a member reports about itself to a peer.
 struct Standing {
-  raft::NodeId member = 0;  // of an empty member: the id that it would have as a founder
+  raft::NodeId member = 0;  // an empty member reports the id that it would have as a founder
   Phase phase = Phase::without_leader;
   raft::Index applied = 0;
-  std::set<raft::NodeId> linked{};  // the members with which it has a link
+  std::set<raft::NodeId> linked{};  // the peers to which this member is connected
 };
 
-// A member's answer to one that has no data.
+// A member's answer to a peer that has no data and asks about the cluster.
 struct ClusterDescription {
-  std::uint64_t cluster_id = 0;  // of an empty member: the cluster that it would found
+  std::uint64_t cluster_id = 0;  // an empty member reports the id that it would give a new cluster
   Membership membership;
-  std::optional<Standing> standing{};  // an outdated member may send none
+  std::optional<Standing> standing{};  // a member of an older release may omit this
 };
 
 // One of the other members of --initial-cluster.
 struct ListedPeer {
-  Member founder;                              // as it would be in a new cluster
-  std::optional<ClusterDescription> answer{};  // empty: it has not answered
+  Member founder;                              // the peer's record if it founded a new cluster
+  std::optional<ClusterDescription> answer{};  // nullopt if the peer has not answered
 };
 
 struct EmptyMember {
-  bool is_state_auto = false;    // else --initial-cluster-state is `new`
-  std::uint64_t cluster_id = 0;  // of the cluster that it would found
-  Member founder;                // itself, as it would be in that cluster
+  bool is_state_auto = false;    // true if --initial-cluster-state is `auto`, false if `new`
+  std::uint64_t cluster_id = 0;  // the id of the cluster that this member would found
+  Member founder;                // this member's record in that new cluster
 };
 
 struct EmptyStart {
   enum class Kind : std::uint8_t {
     found,
-    recover,  // as a damaged member does, without a vote at first; see recovery.h
-    wait,     // and ask again
+    recover,  // get the data from the peers, and do not vote until then; see recovery.h
+    wait,     // ask the peers again later
     refuse,
   };
 
   Kind kind = Kind::found;
-  std::string reason{};  // to wait or to refuse, for the operator
+  std::string reason{};  // tells the operator why the member waits or refuses to start
 
-  // To recover: the cluster, and this member's record in it. The member has to take over the
-  // record's data_incarnation, unless that is 0, since the others accept no other.
+  // For Kind::recover, these are the running cluster and this member's record in it. The member
+  // must adopt the record's data_incarnation unless it is 0, because the peers accept no other.
   ClusterDescription cluster{};
   Member self{};
 };
 
-// Decides from answers that were all given after the member found its directory empty. The server
-// and the simulation both ask this.
+// Decides whether an empty member founds a cluster, recovers, waits or refuses to start. All
+// answers in `peers` must date from after the member found its directory empty.
 //
-// Invariants, whatever the peers answer:
-// - Under `auto`, no member founds a cluster, and so votes at once, while a peer reports data.
-// - A member recovers only under `auto`, and only as a member that the cluster lists.
+// With --initial-cluster-state=auto, a member never founds a cluster while a peer reports data,
+// because a founder may vote at once. A member recovers only with `auto`, and only if the cluster
+// lists it as a member.
 EmptyStart decide_empty_start(const EmptyMember& member, const std::vector<ListedPeer>& peers);
 
-// A member can lose its volume while the entry with its first incarnation is still uncommitted. It
-// then recovers with a new incarnation, and the others refuse it once they apply that entry.
-// For a member under `auto` that has no vote yet, this returns the incarnation with which to begin
-// the recovery again. It returns nothing if `cluster` accepts the member as it is, or does not list
-// it. Ask decide_empty_start() before you use the result, since another process may be using it.
+// Handles a member that lost its volume before the entry with its first data incarnation was
+// committed. It starts to recover with a new incarnation, which the peers refuse once they apply
+// that entry. This applies only with --initial-cluster-state=auto, before the member may vote.
+//
+// Returns the incarnation with which to restart the recovery, or nullopt if `cluster` accepts the
+// member or does not list it. Call decide_empty_start() before using the result, because another
+// process may be using that incarnation.
 std::optional<std::uint64_t> incarnation_to_take_over(const ClusterDescription& cluster,
                                                       raft::NodeId member,
                                                       std::uint64_t data_incarnation);
 
-// The member that has these peer URLs; null if there is none.
+// Returns the member that has these peer URLs, or null if there is none.
 const Member* find_by_peer_urls(const Membership& membership, const std::vector<std::string>& urls);
 
-// Why the cluster does not accept the member with this data directory, if it does not.
+// Returns why the cluster rejects this member with this data directory, or nullopt if it accepts.
 std::optional<std::string> reason_to_refuse(const Membership& membership, raft::NodeId member,
                                             std::uint64_t data_incarnation);
 

@@ -8,11 +8,10 @@
 #include "conclave/raft/types.h"
 #include "conclave/replica/membership/membership.h"
 
-// The rules that keep --force-new-cluster from harming a cluster that still runs. The server and
-// the simulation both ask them.
+// These rules keep --force-new-cluster from harming a cluster that is still running.
 namespace conclave::replica {
 
-// What a member says about itself when it opens a link.
+// The identity that a member reports when it opens a link to a peer.
 struct Introduction {
   raft::NodeId member = 0;
   std::uint64_t data_incarnation = 0;
@@ -22,15 +21,16 @@ struct Introduction {
 struct PeerRefusal {
   std::string reason;
   bool is_final = false;
-  bool is_given_up = false;  // the caller must never serve again
+  bool is_given_up = false;  // true if the caller was removed, and must never serve again
 };
 
-// Why a member refuses a caller that has the id of its cluster, if it does. `own_lineage` is that
-// of `membership`, or, while that is empty, that of the cluster which the member joins.
+// Returns why to refuse a peer that has this cluster's id, or nullopt to accept it. `own_lineage`
+// is the lineage of `membership`, or of the cluster being joined if `membership` is still empty.
 std::optional<PeerRefusal> refusal_of_peer(const Membership& membership, std::uint64_t own_lineage,
                                            const Introduction& caller);
 
-// Whether peer URLs lead to this process, as far as it can tell. It cannot see through NAT.
+// Says which machines can reach this process at some peer URLs. `elsewhere` means that the URLs do
+// not seem to point to this process, which is also the result behind NAT.
 enum class Reach : std::uint8_t { elsewhere, from_this_machine, from_others };
 
 struct PeerAddress {
@@ -38,9 +38,9 @@ struct PeerAddress {
   Reach reach = Reach::elsewhere;
 };
 
-// Whether a forced member takes the address of --initial-advertise-peer-urls instead of the stored
-// one. That flag can be stale, because it counts only at the first start. `is_first` says that the
-// member is known to have had this address then.
+// Returns true if --force-new-cluster should replace the `stored` peer address with `told`, from
+// --initial-advertise-peer-urls. That flag may be stale, because normally only the first start
+// reads it. `is_first` means that `told` is known to be the address from the first start.
 bool takes_told_address(const PeerAddress& stored, const PeerAddress& told, bool is_first);
 
 }  // namespace conclave::replica

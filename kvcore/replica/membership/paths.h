@@ -7,61 +7,62 @@
 
 namespace conclave::replica {
 
-// Judges the paths between the leader and its followers by what arrives, and makes a leader step
+// Monitors the network paths between the Raft leader and its followers, and makes the leader step
 // down if its paths to a majority are broken.
 //
-// Heartbeats prove nothing about a path: they are small, and have a connection of their own. So
-// each member counts what arrives from each peer on the bulk lane, and states the count in
-// heartbeats and their responses. A path is broken if something was sent and the count stands
-// still. A slow disk does not stop the count, and neither does a slow link, since a piece of a
-// message counts too.
+// Heartbeats do not prove that a path works, because they are small and have their own connection.
+// So each member counts what it receives from each peer on the bulk lane, and reports the count in
+// heartbeats and their responses. A path is broken if data was sent and the count does not rise.
+// The count still rises with a slow disk or a slow link, because partial messages count too.
 //
-// Time is counted in ticks, so that a process that was paused does not blame the network.
+// Time is counted in ticks, so that a paused process does not blame the network.
 class Paths {
  public:
   explicit Paths(Core& core) : core_(core) {}
 
-  // `pending_bytes`: the size of the writes that wait at this member.
+  // `pending_bytes` is the total size of this member's unfinished writes.
   void tick(std::uint64_t pending_bytes);
-  // Call them with each message for a peer, and from one.
+  // Call sending() for each message to a peer, and received() for each message from a peer.
   void sending(raft::NodeId to, PeerContent& content);
   void received(raft::NodeId from, const PeerContent& content);
   void piece_arrived(raft::NodeId from) { ++peers_[from].arrivals; }
-  // Whether the link to `peer` shows only whole messages. Long ones then get more time.
+  // Set `hides` if the link cannot report partial messages. Long messages then get more time.
   void hide_pieces(raft::NodeId peer, bool hides) { peers_[peer].hides_pieces = hides; }
 
-  // Whether one leader, or several in a row, have waited in vain for a commit.
+  // Returns true if commits have been stuck for kStallTimeout, even across changes of the leader.
   bool commit_hangs() const { return core_.has_leader() && stuck_time_ >= kStallTimeout; }
-  // Whether the writes that this follower forwards have mostly been stuck of late.
+  // Returns true if this follower's forwarded writes have recently been stuck most of the time.
   bool forward_hangs() const { return reign_.blocked_time >= kStallTimeout; }
   std::uint64_t abdications() const { return abdications_; }
 
  private:
   struct Peer {
-    std::uint64_t arrivals = 1;  // from the peer; 0 would mean that there is no count
+    // The number of messages and partial messages from the peer on the bulk lane. It starts at 1,
+    // because 0 in a heartbeat means that the sender does not count.
+    std::uint64_t arrivals = 1;
     bool hides_pieces = false;
-    Duration shunned_for{};  // it has failed as a leader, or to become one
+    Duration shunned_for{};  // a peer that failed to lead is not made leader for this long
   };
-  // The path from this member to a peer, under one leader.
+  // The state of the path from this member to one peer. It is reset when the leader changes.
   struct Path {
-    std::uint64_t arrivals = 0;  // as the peer last stated
-    Duration silence{};          // since then
-    Duration wait{};             // for which that count should have risen
-    Duration grace{};            // what a slow link may need for the bytes that it waits for
-    Duration complaint{};        // for which the follower has said that its own writes are stuck
+    std::uint64_t arrivals = 0;  // the count that the peer last reported
+    Duration silence{};          // the time since the peer's last report
+    Duration wait{};             // how long sent data has waited for `arrivals` to rise
+    Duration grace{};            // the extra time that a slow link may need for the data in flight
+    Duration complaint{};        // how long the follower has reported that its writes are stuck
     bool is_leaving = false;
   };
-  // What is forgotten when the leader changes.
+  // The state that is reset when the term or the Raft leader changes.
   struct Reign {
     raft::Term term = 0;
     raft::NodeId leader = 0;
     std::map<raft::NodeId, Path> paths{};
-    raft::Index committed = 0;  // by the leader
+    raft::Index committed = 0;  // the leader's commit index
     Duration commit_wait{};
-    bool is_stuck = false;  // the leader is
+    bool is_stuck = false;  // true if the leader cannot commit, or lacks working paths to a quorum
     bool wants_probe = false;
     Duration blocked_time{};
-    bool has_forwarded = false;  // since the leader's count last rose
+    bool has_forwarded = false;  // true if a write was forwarded since the leader's count last rose
   };
 
   void follow_leader();
@@ -70,13 +71,13 @@ class Paths {
   void step_down(const std::map<raft::NodeId, raft::ProgressView>& progress);
   Duration time_for_entries_after(raft::Index index) const;
   Duration overdue(raft::NodeId peer) const;
-  // A path is suspect after this time, and broken after twice as long.
+  // Returns the wait after which a path is suspect. After twice that time it counts as broken.
   Duration patience() const;
 
   Core& core_;
   std::map<raft::NodeId, Peer> peers_;
   Reign reign_;
-  Duration time_for_bytes_{};  // what a slow link may need for the writes under way
+  Duration time_for_bytes_{};  // the time that a slow link may need for the writes in flight
   raft::Index stuck_at_ = 0;   // the highest commit index of any leader
   Duration stuck_time_{};
   Duration probe_pause_{};

@@ -8,8 +8,8 @@
 
 namespace conclave::replica {
 
-// The levels that other members have shown when their links opened. A level counts only while the
-// member is linked: one that is down may come back with another program.
+// Remembers the level (see LEVELS.md) that each peer reported when it connected. A level is
+// reliable only while the peer is connected, because the peer may restart with another release.
 class PeerLevels {
  public:
   void greeted(raft::NodeId peer, Level level) { peers_[peer] = {level, true}; }
@@ -17,7 +17,7 @@ class PeerLevels {
     if (const auto found = peers_.find(peer); found != peers_.end()) found->second.linked = false;
   }
 
-  // kUnknownLevel unless the member is linked.
+  // Returns the peer's level, or kUnknownLevel if the peer is not connected.
   Level present(raft::NodeId peer) const {
     const auto found = peers_.find(peer);
     return found != peers_.end() && found->second.linked ? found->second.level : kUnknownLevel;
@@ -29,7 +29,7 @@ class PeerLevels {
     }
     return members;
   }
-  // kUnknownLevel if the member has not been linked since this process began.
+  // Returns the peer's last known level, or kUnknownLevel if it never connected to this process.
   Level last(raft::NodeId peer) const {
     const auto found = peers_.find(peer);
     return found != peers_.end() ? found->second.level : kUnknownLevel;

@@ -6,16 +6,17 @@
 #include "conclave/replica/membership/contacts.h"
 #include "conclave/replica/writes/proposals.h"
 
-// The leader promotes the learners that were added in place of a voter (api/late_vote.h), and no
-// others. Their ids tell them apart. Every release stores and hands on an id, so this needs no
-// level, and outlasts restarts and snapshots.
+// If a voter is added to a cluster of one, it may join as a learner (see api/late_vote.h). The Raft
+// leader promotes only such learners automatically, and recognizes them by the form of their member
+// ids. Every release stores and forwards ids, so this mark survives restarts and snapshots, and
+// needs no new cluster level.
 namespace conclave::replica {
 
-// Makes the id of such a learner from a random number.
+// Turns a random number into a member id that marks a learner for automatic promotion.
 raft::NodeId id_for_late_vote(std::uint64_t random);
 bool has_late_vote(raft::NodeId member);
 
-// Call it at each tick. A proposal that is refused or lost is made again at the next one.
+// Call this at each tick. If the promotion is refused or lost, the next tick proposes it again.
 void promote_if_due(const Core& core, const Contacts& contacts, Proposals& proposals, Instant now);
 
 }  // namespace conclave::replica

@@ -8,31 +8,31 @@
 
 namespace conclave::replica {
 
-// Decides when a member that has started can take the place of the next one that stops.
+// Decides when a restarted member is ready, so that a rolling restart may stop the next member.
 //
-// To follow the leader is not enough for that. If members get new addresses while DNS still gives
-// out the old ones, two restarted members each reach the third, but not each other. So a member
-// also needs a link with every voter that another member has a link with. A voter that nobody
-// reaches is dead, and holds nobody up.
+// Following the Raft leader is not enough. If members get new addresses while DNS still returns the
+// old addresses, two restarted members may each reach the third but not each other. So a member
+// must also be connected to every voter that any other member is connected to. A voter that nobody
+// reaches counts as dead, and does not delay readiness.
 //
-// The decision is made once for each start: a member does not turn unready because another stops.
-// A link that is missing later is reported instead, in Core::missing_links.
+// A member stays ready until it restarts, even if another member stops. A link that goes missing
+// later is only reported, in Core::missing_links.
 class Readiness {
  public:
   explicit Readiness(Core& core) : core_(core) {}
 
-  // Asks the other members for their links, while this one lacks a link with a voter.
+  // Asks the peers which links they have, as long as this member lacks a link to some voter.
   void tick();
   void receive(raft::NodeId from, const LinkReport& report);
   void proceed() { is_reached_ = is_reached_ || obstacle().empty(); }
 
   bool is_reached() const { return is_reached_; }
-  // What the member still waits for, as a sentence for the operator. Empty: nothing.
+  // Returns a sentence that tells the operator why the member is not ready, or "" if it is ready.
   std::string obstacle() const;
 
  private:
   std::set<raft::NodeId> unlinked_voters() const;
-  // A member that has a link with `voter`; 0 if none has said so.
+  // Returns a member that has reported a link to `voter`, or 0 if there is none.
   raft::NodeId link_to(raft::NodeId voter) const;
   void count_missing_links(const std::set<raft::NodeId>& unlinked);
   std::string name_of(raft::NodeId member) const;
@@ -41,7 +41,7 @@ class Readiness {
   bool is_reached_ = false;
   int ticks_asked_ = 0;
   int ticks_to_question_ = 0;
-  std::map<raft::NodeId, Duration> missing_for_;  // the links that others have
+  std::map<raft::NodeId, Duration> missing_for_;  // how long each expected link has been missing
   std::map<raft::NodeId, std::set<raft::NodeId>> links_of_others_;
 };
 

@@ -6,31 +6,29 @@
 
 namespace conclave::replica {
 
-// What a starting member finds on its disk.
-//
-// A first start writes the log, then the store, then the file with the identity, each durably. So
-// whatever lacks a part that comes earlier in this order has lost it.
+// Describes what a starting member finds on its disk. A first start durably writes the log, then
+// the store, then the identity file. So if a later part exists without an earlier part, the earlier
+// part has been lost.
 struct FoundParts {
   bool has_log = false;
-  // There are other files that a member writes only after its log: identity, store, marks.
+  // True if a file exists that is written after the log: the identity, the store or a marker file.
   bool has_later_files = false;
-  raft::Index stored_index = 0;  // 0: the store is missing or empty
+  raft::Index stored_index = 0;  // the store's applied index, or 0 if it is missing or empty
   raft::Index log_begins_after = 0;
-  bool knows_founders = false;  // the log is a founder's first, and the other founders are known
+  bool knows_founders = false;  // the log is a founder's first log, and all founders are known
   bool joined = false;          // the member gets its first state from a leader
-  bool repairs = false;         // its damaged data were put aside; see recovery.h
-  bool installs = false;        // a snapshot was about to replace store and log
+  bool repairs = false;         // the member's damaged data were moved aside; see recovery.h
+  bool installs = false;        // a snapshot was about to replace the store and the log
 };
 
 enum class StartKind : std::uint8_t {
-  first,        // the member has never been here
+  first,        // the member has never run in this directory
   resume,       // nothing is lost; the store may still wait for its first snapshot
-  build_store,  // the log holds everything since the founding: rebuild_store() of cluster_start.h
-  lost_log,     // and with it votes, and entries that were acknowledged
-  lost_store,   // and the log does not hold all that it had
+  build_store,  // the store is missing, but rebuild_store() can rebuild it from the log
+  lost_log,     // the log is lost, and with it the member's votes and acknowledged entries
+  lost_store,   // the store is lost, and the log is not enough to rebuild it
 };
 
-// Decides how a member starts. The server and the simulation both ask this.
 StartKind kind_of_start(const FoundParts& found);
 
 }  // namespace conclave::replica

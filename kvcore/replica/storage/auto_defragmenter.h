@@ -8,17 +8,17 @@
 
 namespace conclave::replica {
 
-// Decides when a member defragments its store by itself. The quota counts only the pages in use,
-// but etcd's alerts compare it with the size of the file, which does not shrink when history is
-// removed. So a file of more than 95 % of the quota is shrunk once the data take less than 90 %.
+// Decides when a member defragments its store automatically. The quota counts only pages in use,
+// but etcd's alerts compare the quota with the file's size, which compaction does not reduce. So
+// the file is defragmented if it exceeds 95 % of the quota while the data take less than 90 %.
 class AutoDefragmenter {
  public:
   explicit AutoDefragmenter(std::uint64_t quota_bytes) : quota_bytes_(quota_bytes) {}
 
-  // Call it at every tick. True: defragment now.
+  // Call this at every tick. Returns true if the store should be defragmented now.
   bool is_due(std::uint64_t size_bytes, std::uint64_t size_in_use_bytes, Instant now) {
     const bool has_room = size_in_use_bytes < quota_bytes_ - quota_bytes_ / 10;
-    if (!has_room) next_at_ = {};  // the store has filled again, so another copy is worth it
+    if (!has_room) next_at_ = {};  // the store has refilled, so cancel the pause
     if (!has_room || size_bytes <= quota_bytes_ - quota_bytes_ / 20) {
       least_in_use_bytes_.reset();
       return false;
@@ -33,13 +33,13 @@ class AutoDefragmenter {
   }
 
  private:
-  // The copy is smaller, and sooner made, once a compaction has removed all that it will.
+  // Wait until the data have stopped shrinking for this long, because a smaller copy is faster.
   static constexpr std::chrono::seconds kQuietPeriod{2};
-  // After a copy that failed or did not help for long. The alert waits for twice as long.
+  // The pause between attempts, in case one fails to help. etcd's alert fires after twice as long.
   static constexpr std::chrono::minutes kPause{5};
 
   std::uint64_t quota_bytes_;
-  std::optional<std::uint64_t> least_in_use_bytes_;  // since the file is too large
+  std::optional<std::uint64_t> least_in_use_bytes_;  // the minimum since the file became too large
   Instant fell_at_{};
   Instant next_at_{};
 };

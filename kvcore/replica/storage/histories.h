@@ -7,29 +7,30 @@
 
 namespace conclave::replica {
 
-// Compacts Raft's log, and keeps the digest of the last entry that it drops.
+// Compacts the Raft log, and keeps the digest of the last dropped entry for Histories to compare.
 void compact_log(Core& core, raft::Index index);
 
-// Finds out whether the members have two histories, as after a disk was reset to an earlier
-// snapshot, and then halts them all. HISTORIES.md says why each rule is a proof.
+// Detects that the members' logs have diverged, for example after a disk was reset to an earlier
+// snapshot, and then halts all members. HISTORIES.md explains why each check proves a divergence.
 class Histories {
  public:
   explicit Histories(Core& core) : core_(core) {}
 
-  // Adds this member's landmark to a message that is about to leave.
+  // Adds this member's landmark, which says how far it has applied, to an outgoing message.
   void stamp(raft::Message& message) const;
-  // False: the message must not be stepped. `arrived` is the state that a snapshot brings.
+  // Returns false if Raft must not see the message. For a snapshot, pass its state as `arrived`.
   bool accepts(const raft::Message& message, std::uint64_t data_incarnation,
                const StateMachine* arrived = nullptr);
-  std::string describe() const;                        // for the operator of a halted member
-  bool has_lost_log() const { return has_lost_log_; }  // a peer remembers a longer one
-  // Whether a peer was seen that would serve this restored state without dating it.
+  std::string describe() const;                        // explains the halt to the operator
+  bool has_lost_log() const { return has_lost_log_; }  // true if a peer remembers a longer log
+  // Returns true if a peer would serve the restored data without raising their revision first.
   bool has_peer_without_dating() const { return has_peer_without_dating_; }
 
  private:
   Core& core_;
-  std::map<raft::NodeId, Landmark> landmarks_;  // the last that each peer has shown
-  std::map<raft::NodeId, raft::Index> kept_;    // its log reaches this far for good
+  std::map<raft::NodeId, Landmark> landmarks_;  // the last landmark that each peer has sent
+  // For each peer, the highest index that it has applied. Its log must never become shorter.
+  std::map<raft::NodeId, raft::Index> kept_;
   bool has_lost_log_ = false;
   bool has_peer_without_dating_ = false;
 };

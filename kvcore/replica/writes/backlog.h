@@ -13,44 +13,43 @@
 
 namespace conclave::replica {
 
-// The committed entries that are not applied yet. They are applied in slices of
-// Options::apply_slice, one slice in each Replica::process(), so that heartbeats and reads go on
-// however many entries there are and however much one of them does. The entries themselves stay in
-// raft's log.
+// Tracks the Raft log's entries that are committed but not yet applied. Each Replica::process()
+// applies only one slice of work (Options::apply_slice), so that heartbeats and reads continue even
+// if the entries are many or large.
 class Backlog {
  public:
   explicit Backlog(Core& core) : core_(core) {}
 
-  // Raft has handed out the entries up to `index`.
+  // Call this when Raft has committed the entries up to `index`.
   void committed(raft::Index index) { last_ = index; }
-  // Whether an entry waits that can be worked on, in this slice or the next.
+  // Returns true if an entry is ready to be applied, in this slice or the next.
   bool has_more() const;
 
-  // Takes note of how far the cluster is, if this is a heartbeat of the leader.
+  // Records the cluster's commit index if `message` is a heartbeat from the Raft leader.
   void note_leader_commit(const raft::Message& message) {
     if (message.kind == raft::MessageKind::heartbeat && message.term >= core_.raft.term()) {
       leader_commit_ = message.log_index;
     }
   }
-  // The next entry, if the cluster has committed it and this member cannot work on it yet, because
-  // it waits for its log, its store or the leader. Otherwise 0.
+  // Returns the next entry's index if the cluster has committed that entry, but this member must
+  // wait for its log, its store or the leader before applying it. Otherwise returns 0.
   raft::Index blocked_entry() const;
 
   void begin_slice() { slice_ = core_.options.apply_slice; }
   bool can_continue() const { return !slice_.spent() && has_more(); }
-  // What is left of the slice.
+  // Returns the work budget that remains in the current slice.
   mvcc::WalkBudget& slice() { return slice_; }
 
-  // Works on the next entry. Returns it once only StateMachine::apply() is left to do, and null if
-  // the slice ends before. can_continue() must be true. Errc::corrupt: the entry cannot be read.
+  // Works on the next entry, and returns it once it is ready for StateMachine::apply(). Returns
+  // null if the slice ends first, and Errc::corrupt if it is unreadable. Requires can_continue().
   Result<const raft::Entry*> prepare_next();
-  // The request in that entry, if it is a normal one with a payload.
+  // Returns the prepared entry's request. Valid only for a normal entry that has a payload.
   const Proposal& proposal() const { return *parsed_->proposal; }
-  // Keeps proposal() alive for whoever needs it after the next entry has begun.
+  // Returns a handle that keeps proposal() alive after work on the next entry has begun.
   std::shared_ptr<const void> keep_proposal() const { return parsed_; }
 
  private:
-  // A transaction consists of a dozen small messages; in the block they need no allocation.
+  // A transaction consists of a dozen small messages. The inline block saves their allocations.
   struct Parsed {
     alignas(std::max_align_t) std::array<char, 2048> block;
     std::optional<google::protobuf::Arena> arena;

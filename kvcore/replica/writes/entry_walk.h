@@ -16,11 +16,9 @@
 
 namespace conclave::replica {
 
-// Makes, in steps, the changes of a log entry that can touch any number of keys: a delete, a
-// transaction, or the end of leases. Readers of the store see none of the changes until publish().
-// Only the lists of the leases' keys change earlier.
-//
-// The store and the proposal must outlive the walk.
+// Applies, in steps, a log entry that can touch any number of keys: a delete, a transaction, or a
+// lease's revocation or expiry. Readers of the store see no change until publish(), but the
+// lessor's lists of keys change earlier. The store and the proposal must outlive the walk.
 class EntryWalk {
  public:
   static bool is_needed_for(const Proposal& proposal) {
@@ -47,8 +45,8 @@ class EntryWalk {
   // Makes the changes visible, and returns their events in the order of revisions. Call it once,
   // when the walk is done without a refusal.
   std::vector<mvcc::SharedEvents> publish();
-  // Fills in the response of a delete or a transaction, after publish(). If the response still
-  // lacks records, it returns the walk that adds them.
+  // Fills in the response of a delete or a transaction. Call this after publish(). If the response
+  // also needs records, returns the walk that adds them.
   std::optional<mvcc::ResponseWalk> respond(google::protobuf::Message& response) const;
 
  private:
@@ -58,15 +56,15 @@ class EntryWalk {
   const Proposal* proposal_;
   std::int64_t cluster_time_ms_;
   std::optional<api::Refusal> refusal_;
-  std::optional<mvcc::WriteWalk> write_;    // of a delete or a transaction
-  std::optional<mvcc::Changes> deletions_;  // of the keys of leases that end
+  std::optional<mvcc::WriteWalk> write_;    // set for a delete or a transaction
+  std::optional<mvcc::Changes> deletions_;  // deletes the keys of revoked or expired leases
   std::size_t next_lease_ = 0;
-  std::vector<mvcc::SharedEvents> events_;  // of the leases before that one
+  std::vector<mvcc::SharedEvents> events_;  // the events of the leases before next_lease_
   bool has_changed_leases_ = false;
   bool is_done_ = false;
 };
 
-// The ids of the leases that a lease_expire names.
+// Returns the ids of the leases that a lease_expire proposal lists.
 std::span<const std::int64_t> expiring_leases(const Proposal& proposal);
 
 // Updates the lessor's lists of keys after a write has moved keys between leases.

@@ -9,30 +9,30 @@
 
 namespace conclave::replica {
 
-// Decides whether a write that finds the log idle waits for a second one, to share its sync and its
-// round between the members.
+// Decides whether a write that finds the log idle should wait for a second write, so that both
+// share one disk sync and one round trip between the members.
 //
-// When a busy lock is released, two clients write next: the former holder queues again, and the new
-// one releases. Whichever comes first would otherwise have a commit to itself, for which the other
-// has to wait. So a write waits only right after a release, only if the last two releases were of
-// different keys, and only while such waits end in a shared commit. In a quiet store nothing waits.
+// When a busy lock is released, two writes follow: the former holder queues again, and the new
+// holder releases. Without a wait, the second write would have to wait for the first write's
+// commit. So a write waits only right after a release, only if the last two releases deleted
+// different keys, and only while such waits usually end in a shared commit.
 class GroupCommit {
  public:
-  // `window`: how long after a release's commit a write may begin to wait, and for how long.
+  // A write may start to wait within `window` after a release commits, and waits at most that long.
   explicit GroupCommit(Duration window) : window_(window) {}
 
-  // The leader has taken a transaction that deletes `key`.
+  // Call this when the Raft leader accepts a transaction that deletes `key`.
   void note_release(std::string_view key) {
     if (key == last_released_) return;
     last_released_ = key;
     is_release_under_way_ = true;
   }
-  // All entries of the log are committed.
+  // Call this when all entries of the log are committed.
   void note_idle(Instant now) {
     if (std::exchange(is_release_under_way_, false)) busy_until_ = now + window_;
   }
 
-  // For a write that finds the log idle. If it is to wait, end_wait() must follow.
+  // Returns true if a write that finds the log idle should wait. If so, call end_wait() afterwards.
   bool begin_wait(Instant now) {
     note_idle(now);
     if (now >= std::exchange(busy_until_, Instant::min())) return false;
@@ -54,10 +54,11 @@ class GroupCommit {
   }
 
  private:
-  // So waits go on while four of five end in a shared commit.
+  // A wait that no second write joins costs 4 credits, and a shared commit earns 1. So waiting
+  // continues as long as four of five waits end in a shared commit.
   static constexpr int kCostOfLoneWait = 4;
   static constexpr int kCreditMax = 16;
-  // In chances that are skipped.
+  // When the credit runs out, this many waits are skipped. The number doubles each time.
   static constexpr int kFirstPause = 4;
   static constexpr int kLongestPause = 256;
 

@@ -13,35 +13,36 @@
 
 namespace conclave::replica {
 
-// Estimates what a write will make when it is applied, which can be far more than its own size.
-// Whatever is refused or delayed for that is so before it is proposed: apply knows no such limits.
+// Estimates the cost of applying a write, which can far exceed the request's size. A costly write
+// must be refused or delayed before it is proposed, because applying does not check these limits.
 class WriteCosts {
  public:
   struct Cost {
-    // In the units of mvcc::WalkBudget, beyond what the size of the request shows; long_work() at
-    // most.
+    // The work beyond what the request's size implies, in mvcc::WalkBudget units. It is capped at
+    // long_work().
     std::size_t work = 0;
-    std::uint64_t copied_bytes = 0;  // of the values that puts with ignore_value write again
+    std::uint64_t copied_bytes = 0;  // the size of the values that puts with ignore_value rewrite
   };
-  // Whether the quota has room for so many bytes more.
+  // Returns true if `bytes` more would fit into the store's quota.
   using HasRoom = std::function<bool(std::uint64_t bytes)>;
 
   WriteCosts(const Core& core, HasRoom has_room) : core_(core), has_room_(std::move(has_room)) {}
 
   Cost of(const Proposal& proposal);
-  // The work from which an entry counts as long.
+  // Returns the amount of work at which an entry counts as long.
   std::size_t long_work() const;
-  // Whether a write may be proposed while this member has so much work in flight. At most one of
-  // its entries is long, so that the entries of other clients wait for no more than that one.
+  // Returns true if a write that costs `work` may be proposed while `in_flight` work is pending. A
+  // member has at most one long entry in flight, which limits the delay for other clients.
   bool admits(std::size_t work, std::size_t in_flight) const;
-  // Refusals: request_too_large, no_space.
+  // Returns request_too_large or no_space if the write would copy too many bytes.
   std::optional<api::Refusal> refusal_of(const Cost& cost) const;
 
-  // For the leader. Refusals: too_many_requests, if the copies under way leave no memory for these.
+  // Returns too_many_requests if pending writes leave no memory for the values that this write
+  // would copy. Only the Raft leader calls this.
   std::optional<api::Refusal> refuse_for_memory(const Cost& cost) const;
-  // The last entry of the log has this cost.
+  // Records the cost of the entry that was just appended to the log.
   void appended(const Cost& cost);
-  // What the entries that this member has appended, and not applied yet, will copy.
+  // Returns the bytes that this leader's appended but unapplied entries will copy.
   std::uint64_t copies_under_way() const;
 
  private:
@@ -62,10 +63,10 @@ class WriteCosts {
 
   const Core& core_;
   const HasRoom has_room_;
-  // For each entry with copies, the sum of all copies up to it; the first may be applied already.
+  // A running total of copied bytes, with an item for each entry that copies values.
   std::deque<Sized> copies_;
-  // The longest values that the entries up to read_ put, and the last entry that puts the key. Only
-  // a request with ignore_value brings it up to date, so other writes do not pay for it.
+  // For each key, the largest value size in the entries up to read_, and the last entry that puts
+  // the key. Only requests with ignore_value update this map, so other writes do not pay for it.
   std::map<std::string, Sized, std::less<>> long_values_;
   raft::LogPosition read_;
   std::size_t prune_at_ = 0;

@@ -15,20 +15,19 @@
 
 namespace conclave::transport {
 
-// Carries the packets of one link, both ways, on a socket of its own.
-//
-// Thread-safe: whichever thread has a packet writes it, and whichever has the inbox reads. No call
-// waits for the peer.
+// Carries one link's packets in both directions on a dedicated socket, bypassing gRPC. This class
+// is thread-safe: the sending thread writes to the socket, and the thread that serves the Inbox
+// reads from it. No method waits for the peer.
 class DirectConnection {
  public:
   struct Settings {
     std::uint64_t waiting_bytes_max = 0;
     std::uint64_t packet_bytes_max = 0;
-    // Neither is called once close() has returned. `deliver` gets one packet at a time, in order,
-    // and may send. `broken` is called once at most, and must not call the connection.
+    // `deliver` receives one packet at a time, in order, and may call send(). `broken` is called at
+    // most once, and must not call this connection. Neither is called after close() returns.
     std::function<void(std::string packet)> deliver;
     std::function<void()> broken;
-    // Called like `deliver`, when bytes have arrived that complete no packet.
+    // Called under the same rules as `deliver`, when only a part of a packet has arrived.
     std::function<void()> progressed{};
   };
   struct KeepAlive {
@@ -36,7 +35,7 @@ class DirectConnection {
     std::chrono::milliseconds ping_timeout{};
   };
 
-  // The connection reports to `epoll`, under `number`, when on_ready() has work.
+  // Registers the socket in `epoll` with the tag `number`. Call on_ready() for its events.
   DirectConnection(DirectSocket socket, Settings settings, std::shared_ptr<const UniqueFd> epoll,
                    std::uint64_t number);
   DirectConnection(const DirectConnection&) = delete;
@@ -44,20 +43,20 @@ class DirectConnection {
 
   std::uint64_t number() const { return number_; }
 
-  // Takes the packets up to the first for which there is no room.
+  // Sends or queues the packets in order, and stops at the first packet that does not fit.
   Taken send(std::span<std::string> packets);
-  // Until this call, packets of the peer wait in the socket.
+  // Starts delivering packets. Until this call, the peer's packets wait in the socket.
   void begin_reading();
   void on_ready(std::uint32_t events);
-  // Pings a silent peer, and breaks if it stays silent. `passed`: since the last call.
+  // Pings a silent peer, and fails if it stays silent. `passed` is the time since the last call.
   void check_liveness(std::chrono::milliseconds passed, const KeepAlive& keep_alive);
-  // Delivers what has arrived, and closes the socket.
+  // Delivers the packets that have already arrived, and closes the socket.
   void close();
 
  private:
   bool read_some();  // delivery_mutex_ must be held
 
-  // mutex_ must be held for these.
+  // The caller of the following functions must hold mutex_.
   bool receive(FrameReader::Found& found);
   void send_control_frame(std::uint32_t frame);
   bool prepare_output();
@@ -70,20 +69,20 @@ class DirectConnection {
   const std::shared_ptr<const UniqueFd> epoll_;
   const std::uint64_t number_;
 
-  std::mutex delivery_mutex_;  // held from a read until its packets are delivered; taken first
+  std::mutex delivery_mutex_;  // held while reading and delivering; lock it before mutex_
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards all fields below
   DirectSocket socket_;
   FrameReader reader_;
   LaneQueue queue_;
-  std::string control_frame_;  // a ping or pong that waits
-  std::string output_;         // as it goes to the socket
-  std::size_t sent_ = 0;       // of output_
+  std::string control_frame_;  // a ping or pong that is waiting to be sent
+  std::string output_;         // the bytes for the socket, already encrypted if TLS is on
+  std::size_t sent_ = 0;       // the number of bytes of output_ that have been sent
   std::uint32_t awaited_ = 0;
   bool is_reading_ = false;
-  bool is_blocked_ = false;  // something waits until on_ready() finds room in the socket
+  bool is_blocked_ = false;  // true if output must wait until the socket is writable
   bool is_broken_ = false;
-  bool owes_frame_ = false;  // the peer has sent data since this end last sent anything
+  bool owes_frame_ = false;  // true if the peer has sent data since this end last sent anything
   std::chrono::milliseconds silence_{};
 };
 

@@ -9,16 +9,16 @@
 
 namespace conclave::transport {
 
-// Decides which links get no direct connection. Some firewalls let an unknown protocol open, and
-// drop it after a few packets; a link would then break again and again.
+// Decides which links should stay on gRPC because their direct connections keep failing. Some
+// firewalls let an unknown protocol connect, and then drop it after a few packets.
 //
-// A caller that comes back on the same connection of gRPC has lost only its direct connection. A
-// restart or a partition ends both, so it does not count. Not thread-safe.
+// A failure counts only if the caller returns on the same gRPC connection. A restart or a partition
+// ends the gRPC connection too, so it does not count. Not thread-safe.
 class DirectFailures {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  // A link that had a direct connection has ended. `caller`: the address and port of its stream.
+  // Records that a link with a direct connection ended. `caller` is the gRPC peer's IP and port.
   void add(std::string caller, Time now) {
     if (ends_.size() == kRememberedMax) ends_.pop_front();
     ends_.push_back({std::move(caller), now});

@@ -19,30 +19,29 @@
 
 namespace conclave::transport {
 
-// All direct connections of a member. Its thread opens them, pings the silent ones, and reads the
-// inbox unless that is lent.
-//
-// Thread-safe. Callbacks run on its thread, and not after stop().
+// Manages all direct connections of a member. The hub's thread opens them, pings silent peers, and
+// reads incoming packets unless the inbox is lent to another thread (see inbox.h). This class is
+// thread-safe. Callbacks run on the hub's thread, and never after stop().
 class DirectHub final : public Inbox {
  public:
-  using PassOn = std::function<void(int connection)>;        // takes the descriptor
-  using Dialled = std::function<void(DirectSocket socket)>;  // without a descriptor if it failed
+  using PassOn = std::function<void(int connection)>;        // takes ownership of the descriptor
+  using Dialled = std::function<void(DirectSocket socket)>;  // on failure, `socket` has no fd
 
   DirectHub(DirectConnection::KeepAlive keep_alive, std::chrono::milliseconds opening_timeout);
   ~DirectHub() { stop(); }
   DirectHub(const DirectHub&) = delete;
   DirectHub& operator=(const DirectHub&) = delete;
 
-  // Ends the thread, and drops the connections that are being opened. Not on the hub's thread.
+  // Stops the hub's thread, and drops half-open connections. Do not call this on the hub's thread.
   void stop();
 
-  // Takes a connection that has come to the members' port. It goes to `pass_on`, unread, unless it
-  // begins as a direct one.
+  // Takes a connection that was accepted on the peer port. If it does not begin like a direct
+  // connection, it is handed to `pass_on` with all its bytes unread.
   void answer(UniqueFd connection, PassOn pass_on);
-  // From now on accepts connections with the ticket that it returns; a later one replaces an
-  // earlier.
+  // Returns a new ticket, with which a peer can open a direct connection. If several connections
+  // use the same ticket, the latest replaces the others.
   Ticket issue_ticket(bool has_tls);
-  // Ends the ticket, and returns the connection that was accepted with it, if there is one.
+  // Invalidates the ticket, and returns the connection that was accepted with it, if any.
   DirectSocket redeem(const Ticket& ticket);
   void dial(const SocketAddress& address, Ticket ticket, Dialled done);
 
@@ -59,7 +58,7 @@ class DirectHub final : public Inbox {
   struct Attempt {
     Opening opening;
     Clock::time_point begun;
-    PassOn pass_on{};  // one of these two is set
+    PassOn pass_on{};  // exactly one of `pass_on` and `done` is set
     Dialled done{};
     bool is_ready = true;
   };
@@ -83,10 +82,10 @@ class DirectHub final : public Inbox {
   const UniqueFd wake_;
   std::atomic<bool> is_lent_{false};
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards all fields below
   bool stopping_ = false;
   std::list<Attempt> new_attempts_;
-  std::map<std::string, Issued> issued_;  // by the ticket's name
+  std::map<std::string, Issued> issued_;  // keyed by the ticket's name
   std::map<std::uint64_t, std::shared_ptr<DirectConnection>> connections_;
   std::uint64_t last_number_ = 0;
 

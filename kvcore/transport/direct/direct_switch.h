@@ -10,12 +10,12 @@
 
 namespace conclave::transport {
 
-// Moves the packets of one link from its stream to a direct connection. The caller switches first,
-// and the called member when it learns of that. Each marks the last message of its stream that may
-// have packets, and reads the connection only after the other's mark, so that no packet overtakes
-// another. If no direct connection can be opened, the packets stay on the stream.
+// Moves one link's traffic from its gRPC stream to a direct connection. The caller switches first,
+// and the called member follows. Each end marks its last stream message that may carry packets. It
+// reads the direct connection only after it has seen the peer's mark, so packets stay in order. If
+// no direct connection can be opened, the packets stay on the stream.
 //
-// Used on the loop's thread. The link must call close() before it ends.
+// Use this class only on the event loop's thread. The link must call close() before it ends.
 class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
  public:
   struct Link {
@@ -30,14 +30,14 @@ class DirectSwitch final : public std::enable_shared_from_this<DirectSwitch> {
   DirectSwitch(EventLoop& loop, DirectHub& hub, Link link)
       : loop_(loop), hub_(hub), link_(std::move(link)) {}
 
-  // Each end calls one of these two.
+  // The called member calls offer(), and the caller passes the offered ticket to dial().
   const Ticket& offer(bool has_tls);
   void dial(const SocketAddress& address, const Ticket& ticket, std::function<void()> gave_up);
 
-  // The peer's mark has come, after all packets that it sent on the stream.
+  // Call this when the peer's mark arrives, which means that its stream has no more packets.
   void peer_switched();
-  // Delivers the packets that have arrived. Nothing of the link is used afterwards. Returns
-  // whether a direct connection had been opened.
+  // Delivers the packets that have arrived, and never uses the Link afterwards. Returns true if a
+  // direct connection had been opened.
   bool close();
 
  private:

@@ -13,9 +13,9 @@
 
 namespace conclave::transport {
 
-// On a direct connection each packet follows its length, as four bytes in little-endian order. Two
-// lengths stand for frames without a packet.
-inline constexpr std::uint32_t kPingFrame = 0xffffffff;  // asks for any frame
+// On a direct connection, each packet is preceded by its length as a 32-bit little-endian integer.
+// These two reserved lengths denote control frames, which have no packet.
+inline constexpr std::uint32_t kPingFrame = 0xffffffff;  // asks the peer to reply with any frame
 inline constexpr std::uint32_t kPongFrame = 0xfffffffe;
 
 inline void append_frame(std::string& bytes, std::string_view packet) {
@@ -23,18 +23,18 @@ inline void append_frame(std::string& bytes, std::string_view packet) {
   bytes += packet;
 }
 
-// Splits bytes into frames, in whatever pieces they arrive.
+// Splits a byte stream into frames. The bytes may arrive in pieces of any size.
 class FrameReader {
  public:
   struct Found {
     std::vector<std::string> packets;
     bool has_ping = false;
-    bool has_data = false;  // a packet, or a part of one
+    bool has_data = false;  // true if at least a part of a packet has arrived
   };
 
   explicit FrameReader(std::uint64_t packet_bytes_max) : packet_bytes_max_(packet_bytes_max) {}
 
-  // False if a packet is too long; the reader is of no use then.
+  // Adds the completed frames to `found`. Returns false if a packet is too long; then stop reading.
   bool add(std::string_view bytes, Found& found) {
     while (true) {
       const std::size_t wanted = length_.value_or(sizeof(std::uint32_t));
@@ -65,8 +65,8 @@ class FrameReader {
   }
 
   const std::uint64_t packet_bytes_max_;
-  std::optional<std::size_t> length_;  // of the packet that is arriving
-  std::string part_;                   // of that packet, or else of the next length
+  std::optional<std::size_t> length_;  // the length of the incoming packet, once it is known
+  std::string part_;                   // the bytes received so far of a packet or its length
 };
 
 }  // namespace conclave::transport

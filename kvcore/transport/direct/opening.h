@@ -12,14 +12,14 @@
 
 namespace conclave::transport {
 
-// What lets a member open a direct connection for a link that it has dialled. It travels in the
-// link's greeting, so only a member that has passed all checks of the link has it.
+// A secret that lets the dialling member open a direct connection for a link. It is sent in the
+// link's greeting, so only a member that has passed all of the link's checks can have it.
 struct Ticket {
   static constexpr std::size_t kNameBytes = 32;
   static constexpr std::size_t kKeyBytes = 64;
 
-  std::string name{};  // empty: there is no ticket
-  std::string key{};   // of the connection's TLS; empty if the link has no TLS
+  std::string name{};  // empty if there is no ticket
+  std::string key{};   // the pre-shared TLS key; empty if the link has no TLS
 
   static Ticket draw(bool has_tls);
   bool is_usable(bool has_tls) const {
@@ -27,34 +27,33 @@ struct Ticket {
   }
 };
 
-// A connected socket that never blocks.
+// A connected, non-blocking socket.
 struct DirectSocket {
   UniqueFd fd{};
-  std::unique_ptr<tls::SharedKeySession> tls{};  // null: there is none
+  std::unique_ptr<tls::SharedKeySession> tls{};  // null if the connection has no TLS
 };
 
-// The first bytes of a direct connection. The caller sends a preface with the ticket's name. A TLS
-// handshake follows if the ticket has a key. Then the called member sends one byte to accept.
-//
-// Not thread-safe; never blocks.
+// Performs the handshake of a direct connection. The caller sends a preface with the ticket's name.
+// A TLS handshake follows if the ticket has a key. Then the called member sends one byte to accept.
+// This class never blocks, and is not thread-safe.
 class Opening {
  public:
   enum class State {
     pending,
     foreign,  // the caller speaks another protocol; nothing was read
     failed,
-    opened,  // the called member still has to accept()
+    opened,  // the handshake succeeded; the called member must still call accept()
   };
   using FindTicket = std::function<std::optional<Ticket>(const std::string& name)>;
 
   static Opening dial(const SocketAddress& address, Ticket ticket);
   static Opening answer(UniqueFd connection, FindTicket find_ticket);
 
-  // Call it at first, and then whenever poll(2) reports events() for fd().
+  // Advances the handshake. Call this at the start, and whenever poll(2) reports events() for fd().
   State proceed();
   int fd() const { return socket_.fd.get(); }
   short events() const;
-  // Whether a caller has sent nothing yet.
+  // Returns true if this is an incoming connection that has not sent any bytes yet.
   bool is_silent() const { return stage_ == Stage::silent; }
 
   const Ticket& ticket() const { return ticket_; }
@@ -78,7 +77,7 @@ class Opening {
   DirectSocket socket_;
   Ticket ticket_;
   FindTicket find_ticket_;
-  std::string received_;  // decrypted
+  std::string received_;  // the bytes received so far, after decryption
 };
 
 }  // namespace conclave::transport
