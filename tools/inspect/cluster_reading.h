@@ -13,37 +13,37 @@
 #include "conclave/client/client.h"
 #include "conclave/client/member_errors.h"
 
-// What a client can see of a cluster's members.
+// The state of one cluster member, as far as a client can see it.
 namespace conclave::inspect {
 
 struct MemberState {
-  // `unknown`: it answers, but does not tell this user its status.
+  // The role is `unknown` if the member responds, but does not let this user read its status.
   enum class Role : std::uint8_t { leader, follower, learner, unreachable, unknown };
   std::uint64_t id = 0;
   std::string name{};
   std::string address{};
   Role role = Role::unreachable;
   std::string version{};
-  std::uint64_t lag = 0;  // entries of the log that it has not applied
+  std::uint64_t lag = 0;  // the number of Raft log entries that the member has not applied
   std::int64_t size_bytes = 0;
   std::int64_t used_bytes = 0;
-  std::int64_t quota_bytes = 0;               // 0: it does not say
-  std::vector<client::MemberError> errors{};  // its alarms, and whether its disk hangs
+  std::int64_t quota_bytes = 0;               // 0 if the member reports no quota
+  std::vector<client::MemberError> errors{};  // its alarms, and whether it is stalled
   std::vector<std::string> warnings{};        // such as a certificate that expires soon
   bool knows_leader = true;
   bool is_etcd = false;
-  std::string wrong_address{};     // says who answers at `address` in this member's place
-  bool is_absent_founder = false;  // it is listed by name, but has never told the cluster its URLs
-  // Set if the member runs with other data than the cluster that lists it.
+  std::string wrong_address{};     // the error, if another server responds at `address`
+  bool is_absent_founder = false;  // true if it is listed by name but never published its URLs
+  // `split` is set if the member's data has a different history than the cluster that lists it.
   struct Split {
-    std::int64_t own_revision = 0;  // 0: it does not tell this user
+    std::int64_t own_revision = 0;  // 0 if this user may not read the member's revision
     std::int64_t cluster_revision = 0;
 
     friend bool operator==(const Split&, const Split&) = default;
   };
   std::optional<Split> split{};
-  std::size_t lacking_revocations = 0;  // the cluster has them, but they do not hold at this member
-  bool enforces_revocations = true;     // false: its program is too old for that
+  std::size_t lacking_revocations = 0;  // how many of the cluster's revocations the member lacks
+  bool enforces_revocations = true;     // false if the member's release is too old
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
@@ -53,20 +53,20 @@ inline std::string_view name_of(MemberState::Role role) {
 }
 
 struct ClusterState {
-  std::vector<MemberState> members{};  // by name
+  std::vector<MemberState> members{};  // sorted by name
   std::int64_t revision = 0;
-  bool has_leader = false;  // a member says so
-  // The endpoint of this cluster that answered first, and those at which another cluster answers.
+  bool has_leader = false;  // true if any member reports a Raft leader
+  // The first endpoint at which this cluster responded, and those at which another cluster did.
   std::string own_endpoint{};
   std::vector<std::string> foreign_endpoints{};
-  std::vector<std::string> stale_endpoints{};  // silent, while every member answers elsewhere
-  std::string certificate_warning{};           // about the reader's own
-  // Whether the store still has its first revision, and one that is far back.
+  std::vector<std::string> stale_endpoints{};  // dead, although all members respond elsewhere
+  std::string certificate_warning{};           // set if the client's own certificate expires soon
+  // These say whether the store still has its first revision, and whether it has very old ones.
   bool was_never_compacted = false;
   bool has_long_history = false;
-  std::string ca_file_with_key{};  // the path of the reader's CA file, if it holds a private key
+  std::string ca_file_with_key{};  // the path of the client's CA file, if it holds a private key
 
-  // Whether the state of some member could not be seen.
+  // Returns true if no members are known, or if some member's role is `unknown`.
   bool is_partly_unknown() const {
     return members.empty() ||
            std::ranges::count(members, MemberState::Role::unknown, &MemberState::role) > 0;
@@ -75,13 +75,13 @@ struct ClusterState {
   friend bool operator==(const ClusterState&, const ClusterState&) = default;
 };
 
-// Asks all endpoints at once, and then the remaining members. It never fails, and no request takes
-// more than 2 s. If no endpoint lists the members, they are taken from `before`.
+// Queries all endpoints in parallel, and then the remaining members. It never fails, and each
+// request takes at most 2 s. If no endpoint returns the member list, the list in `before` is used.
 ClusterState read_cluster(Client& client, const ClusterState& before,
                           const std::stop_token& stop = {});
 
-// Asks the endpoints at once. Returns, by member id, the own_fingerprint() of each member of that
-// cluster that has answered. It is empty if the member states none. Never fails.
+// Queries the endpoints in parallel, and maps each responding member of `cluster_id` to its
+// own_fingerprint(), or to "" if it reports none. The call never fails.
 std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
                                                        const std::vector<std::string>& endpoints,
                                                        const CallOptions& options);

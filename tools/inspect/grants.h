@@ -6,22 +6,22 @@
 #include "conclave/client/client.h"
 #include "conclave/inspect/key_ranges.h"
 
-// Finds out what a client's user may do. The requests block, and have the errors of a read.
+// Finds out the permissions of a client's user. The requests block, and pass on read errors.
 namespace conclave::inspect {
 
 struct Grants {
   KeyRanges reads{};
   KeyRanges writes{};
-  bool is_of_login = false;  // they come from the roles of a user who has logged in
+  bool is_of_login = false;  // true if the ranges come from the roles of a user with a password
 };
 
-// The name with which the client logs in, or else that in its certificate. Empty: it has neither.
+// Returns the client's login name, or else the common name in its certificate, or else "".
 std::string user_name_of(const Client& client);
-// The store's revision, from a linearizable request that needs the right to read these ranges but
-// reads nothing.
+// Tests whether the user may read `ranges`, with a linearizable request that reads no keys. Returns
+// the store's revision.
 Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options);
-// If the user's roles cannot be found, the result has those of `tried` that the user may read.
+// Returns the user's permissions. If the roles are unavailable, it probes the ranges in `tried`.
 Result<Grants> read_grants(Client& client, const KeyRanges& tried, const CallOptions& options);
 
 }  // namespace conclave::inspect

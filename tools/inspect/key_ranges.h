@@ -7,12 +7,12 @@
 
 namespace conclave::inspect {
 
-// The keys from `begin` up to `end`, which is not among them. An empty `end`: all further keys.
+// The keys from `begin` up to, but not including, `end`. An empty `end` means no upper bound.
 struct KeyRange {
   std::string begin{};
   std::string end{};
 
-  // From a key and a range_end as requests have them.
+  // Converts the `key` and `range_end` of an etcd request to a range.
   static KeyRange of_request(const std::string& key, const std::string& range_end);
   static KeyRange of_prefix(const std::string& prefix);
   std::string request_key() const { return begin.empty() ? std::string(1, '\0') : begin; }
@@ -21,16 +21,16 @@ struct KeyRange {
   bool is_empty() const { return !end.empty() && end <= begin; }
   bool is_before_end(std::string_view key) const { return end.empty() || key < end; }
   KeyRange intersection(const KeyRange& other) const;
-  // These keys as a client in the namespace names them; nullopt if it sees none of them.
+  // Returns the part of this range that is inside the namespace, if any, without its prefix.
   std::optional<KeyRange> seen_from(const std::string& key_namespace) const;
 
   friend bool operator==(const KeyRange&, const KeyRange&) = default;
 };
 
-// Sorted ranges that do not touch each other.
+// A sorted list of ranges that neither overlap nor touch.
 using KeyRanges = std::vector<KeyRange>;
 
-// The same keys as KeyRanges.
+// Sorts the ranges, and merges those that overlap or touch.
 KeyRanges merged(std::vector<KeyRange> ranges);
 KeyRanges intersection(const KeyRanges& some, const KeyRanges& others);
 bool covers(const KeyRanges& ranges, const KeyRange& wanted);

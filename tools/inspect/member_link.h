@@ -10,44 +10,43 @@
 
 namespace conclave::inspect {
 
-// A URL, and the member that is meant by it.
+// A URL, and the member that is expected to respond at it.
 struct MemberAddress {
   std::string url;
-  // An id of 0 matches every answer. That is for an endpoint that the user has named.
+  // An id of 0 matches any response. Use 0 for an endpoint that the user gave.
   std::uint64_t cluster_id = 0;
   std::uint64_t member_id = 0;
   std::string name{};
-  // Where to look for the member if another one answers at `url`.
+  // Other URLs to try if a different member responds at `url`.
   std::vector<std::string> alternatives{};
-  // How often to ask at `url` again, since a load balancer may choose the right member next time.
+  // How many times to retry `url`, because a load balancer may pick the right member next time.
   int retries = 0;
 };
 
-// One address for each client URL of each member. `endpoints` become alternatives of all of them.
+// Returns an address for each client URL of each member, with `endpoints` among its alternatives.
 std::vector<MemberAddress> member_addresses(const etcdserverpb::MemberListResponse& list,
                                             const std::vector<std::string>& endpoints);
 
-// Fails with Errc::unavailable, and says what to do, if the answer with this header comes from
-// another member or cluster than `address` means. Some answers of etcd and of proxies have no ids,
-// and those pass.
+// Fails with unavailable and advice if `header` comes from a different member or cluster than
+// `address` expects. Some responses from etcd and from proxies have no ids, and are accepted.
 Result<void> check_identity(const MemberAddress& address,
                             const etcdserverpb::ResponseHeader& header);
 
-// Makes calls to one member, and makes sure that no other member answers them. An advertised URL
-// does not ensure that: all members may advertise localhost, or the same load balancer.
+// Sends calls to one particular member, and verifies that this member responded. Its advertised URL
+// does not guarantee that, because all members may advertise localhost or the same load balancer.
 //
-// The calls block. Lifetime: the client must outlive the link.
+// The calls block. The client must outlive the link.
 class MemberLink {
  public:
   MemberLink(Client& client, MemberAddress address, CallOptions options = {})
       : client_(&client), address_(std::move(address)), options_(std::move(options)) {}
 
   const MemberAddress& address() const { return address_; }
-  // Where the calls go: the address's URL, or an alternative at which the member was found.
+  // Returns the URL that calls go to: the address's URL, or the alternative that locate() found.
   const std::string& endpoint() const { return alternative_.empty() ? address_.url : alternative_; }
 
-  // Looks for the member, once; later calls return the same result. Errors: those of
-  // check_identity(), and those of a call that nobody answers.
+  // Searches for the member. Later calls return the first call's result. Fails with the error of
+  // check_identity(), or if nothing responds at the URL.
   Result<void> locate();
 
   // Like client::call_at(), after locate(). A write is sent only once.
@@ -55,7 +54,7 @@ class MemberLink {
   Result<typename Call::Response> call(const typename Call::Request& request = {},
                                        CallKind kind = CallKind::read) {
     if (const Result<void> located = locate(); !located) return located.error();
-    // A load balancer that speaks gRPC chooses a member for each call.
+    // A gRPC load balancer picks a member for each call, so a retry may reach the right member.
     for (int retries = kind == CallKind::read ? address_.retries : 0;; --retries) {
       auto reply = client::call_at<Call>(connection(), endpoint(), request, options_, kind);
       if (!reply) return reply;
@@ -74,7 +73,7 @@ class MemberLink {
   CallOptions options_;
   std::optional<Result<void>> located_;
   std::string alternative_;
-  std::optional<Client> own_client_;  // its connection through a load balancer ends at the member
+  std::optional<Client> own_client_;  // set if a new connection was needed to reach the member
 };
 
 }  // namespace conclave::inspect

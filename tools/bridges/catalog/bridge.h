@@ -16,11 +16,10 @@ struct ServeOptions {
   http::ServerOptions listener{};
   DirectoryOptions directory{};
   http::OperatorLog log{};
-  std::optional<AgentOptions> agent{};  // nullopt: the catalog is read-only
+  std::optional<AgentOptions> agent{};  // if nullopt, the catalog is read-only
 };
 
-// Runs the whole bridge until a stop is requested. Errors: those of http::Server, of
-// http::DirectorySource and of AgentDriver.
+// Runs the bridge until it is stopped, or its server, DirectorySource or AgentDriver fails.
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::catalog

@@ -15,27 +15,28 @@
 
 namespace conclave::catalog {
 
-// The answers to all queries for one view of the registry, and their indexes. Pure; not
+// Answers Consul's catalog queries from one view of the registry. The class is pure and not
 // thread-safe.
 //
-// A new view costs what its changed services cost. The JSON of an instance is written when it is
-// first asked for, and shared by all answers until the instance changes.
+// A new view causes work only for the services that changed. An instance's JSON is generated on
+// first use, and all responses share it until the instance changes.
 //
-// An answer's index is that of the view in which its instances last changed. A view's is twice its
-// revision, so bridges that run side by side understand each other's. The first view has one more:
-// a client then reads again after a restart, since the former process may have shown `missing`
-// instances at the same revision. Within a process indexes only rise, also after a restore.
+// A response's index (X-Consul-Index) is the index of the view in which its instances last changed.
+// A view's index is twice its revision, so a client can use one bridge's index with another bridge.
+// The first view's index is one higher, which makes clients read again after a restart: the
+// previous process may have shown `missing` instances at the same revision. Within a process,
+// indexes never decrease, even if the store is restored from a backup.
 class Catalog {
  public:
   explicit Catalog(CatalogOptions options) : options_(std::move(options)) {}
 
-  // Returns the services whose instances differ.
+  // Switches to `view`, and returns the names of the services whose instances changed.
   std::vector<std::string> show(std::shared_ptr<const DirectoryView> view);
   bool has_view() const { return index_ > 0; }
 
-  // These need a view.
+  // Call index_of(), is_current() and answer() only if has_view() is true.
   std::uint64_t index_of(const Query& query) const;
-  // Whether the client has the present answer, and is to wait for another.
+  // Returns true if the client already has the current response, so its query must wait.
   bool is_current(const Query& query) const;
   http::Response answer(const Query& query);
 
@@ -45,23 +46,25 @@ class Catalog {
   struct Row {
     InstancePointer known;
     std::uint64_t index = 0;
-    std::array<std::string, kInstanceRoutes> entries{};  // after a comma; empty: not written yet
+    // The instance's JSON for each route, with a leading comma. Each entry is built on first use.
+    std::array<std::string, kInstanceRoutes> entries{};
   };
-  using Rows = std::vector<std::shared_ptr<Row>>;  // by id
-  // The bodies of the last few different queries.
+  using Rows = std::vector<std::shared_ptr<Row>>;  // sorted by instance id
+  // A cache of the response bodies for the last few distinct queries.
   using Bodies = std::vector<std::pair<Query, std::shared_ptr<const http::Body>>>;
   struct Service {
     std::shared_ptr<const Rows> rows = std::make_shared<const Rows>();
-    std::shared_ptr<const std::string> entry{};  // in the list of services, after a comma
+    // The service's JSON in /v1/catalog/services, with a leading comma.
+    std::shared_ptr<const std::string> entry{};
     std::uint64_t index = 0;
     Bodies bodies{};
   };
 
-  // Returns whether its instances differ.
+  // Updates one service from view_, and returns true if its instances changed.
   bool show_service(const std::string& name, std::uint64_t index);
   std::shared_ptr<const http::Body> body_of(const Query& query);
   void append_instances(const Service& service, const Query& query, http::Body& body) const;
-  // For the list of services; nullptr: the query selects none of the rows.
+  // Returns the service's JSON for /v1/catalog/services, or nullptr if the query selects no row.
   static std::shared_ptr<const std::string> entry_of(const std::string& name, const Rows& rows,
                                                      const Query& query);
 
@@ -69,10 +72,10 @@ class Catalog {
   std::shared_ptr<const DirectoryView> view_ = std::make_shared<const DirectoryView>(
       0, DirectoryView::Services(), std::vector<std::string>());
   std::map<std::string, Service> services_;
-  Bodies bodies_;            // of queries about all services
-  std::uint64_t index_ = 0;  // of the view
+  Bodies bodies_;            // cached responses to queries about all services
+  std::uint64_t index_ = 0;  // the current view's index
   std::uint64_t instances_index_ = 0;
-  std::uint64_t removal_index_ = 0;  // for every service that is not there
+  std::uint64_t removal_index_ = 0;  // the index that is reported for any absent service
 };
 
 }  // namespace conclave::catalog

@@ -11,30 +11,32 @@
 
 namespace conclave::catalog {
 
-// The JSON of Consul's API and of Prometheus's http_sd. Bytes that are not UTF-8 become U+FFFD.
+// Generates the JSON of Consul's API and of Prometheus's http_sd. Bytes that are not UTF-8 become
+// U+FFFD.
 //
-// An instance is a service on a node that is named after its host. It has one check, which passes
-// while it gets requests and is critical otherwise: gateways go on sending to a "warning".
-// An instance of an agent can also have a warning, and a second check for its maintenance.
+// Each instance appears as a service on a node that is named after its host. It has one check,
+// which is "passing" if the instance should get requests and otherwise "critical", because gateways
+// keep sending requests on "warning". An instance that was registered through an agent can also
+// have the status "warning", and a second check for maintenance.
 
 struct CatalogOptions {
   std::string datacenter = "dc1";
-  // Traefik ignores Consul's weights. This adds the tag from which it takes them.
+  // If true, each instance's weight is added as a tag, because Traefik ignores Consul's weights.
   bool traefik_weights = false;
 };
 
-// Traefik drops a whole service for one address that it cannot parse, so such a one is critical.
+// An instance with an invalid host is critical, because Traefik would otherwise drop its service.
 State state_of(const KnownInstance& known);
 
-// The instance's part of a list; `index` is the catalog's at the instance's last change.
+// Returns the instance's JSON for `route`. `index` is the index at which the instance last changed.
 std::string instance_entry(Route route, const KnownInstance& known, std::uint64_t index,
                            const CatalogOptions& options);
-// One member of the object /v1/catalog/services: "web":["a","b"]
+// Returns one member of the JSON object at /v1/catalog/services, such as "web":["a","b"].
 std::string service_entry(std::string_view name, const std::set<std::string_view>& tags);
-// The whole answer of Route::nodes or Route::node, from the selected instances of all services.
+// Returns the response body for Route::nodes or Route::node, given all selected instances.
 std::string nodes_answer(const Query& query, const std::vector<InstancePointer>& instances,
                          const CatalogOptions& options);
-// The whole answer of Route::agent, datacenters or leader.
+// Returns the response body for Route::agent, Route::datacenters or Route::leader.
 std::string fixed_answer(Route route, const CatalogOptions& options);
 
 }  // namespace conclave::catalog

@@ -14,7 +14,7 @@
 namespace conclave::catalog {
 
 enum class Route : std::uint8_t {
-  // Lists with one entry for each instance.
+  // The first four routes return a list with one entry for each instance.
   health,     // /v1/health/service/NAME
   instances,  // /v1/catalog/service/NAME
   checks,     // /v1/health/checks/NAME, /v1/health/state/STATE
@@ -26,33 +26,32 @@ enum class Route : std::uint8_t {
   agent,        // /v1/agent/self
   datacenters,  // /v1/catalog/datacenters
   leader,       // /v1/status/leader
-  keys,         // /v1/kv/…: there are none
+  keys,         // /v1/kv/…, which always returns 404
 };
 inline constexpr std::size_t kInstanceRoutes = 4;
 
-// Which instances a list has, by the status of their checks.
+// The status of an instance's check. A query uses it to filter instances.
 enum class State : std::uint8_t { any, passing, critical, warning };
 
-// What a request asks for.
 struct Query {
   Route route = Route::services;
-  std::optional<std::string> service{};  // nullopt: all
+  std::optional<std::string> service{};  // nullopt selects all services
   State state = State::any;
   InstanceSelector selector{};
   std::string node{};
 
-  std::uint64_t index = 0;  // of the answer that the client has; 0: none
+  std::uint64_t index = 0;  // the index of the response that the client already has, or 0
   Duration wait = std::chrono::minutes(5);
 
   bool lists_nodes() const { return route == Route::nodes || route == Route::node; }
   bool lists_instances() const { return static_cast<std::size_t>(route) < kInstanceRoutes; }
 };
 
-// A time in Go's form, such as "120000ms" or "1m30s"; a number alone is seconds.
+// Parses a Go duration such as "120000ms" or "1m30s" into seconds. A bare number counts as seconds.
 std::optional<double> seconds_in(std::string_view text);
 
-// The error is the answer to a request for what is not served. A parameter that would narrow the
-// answer is never ignored: the gateway would get instances that were not meant for it.
+// Parses a request, or returns the error response. An unsupported filter is refused, because
+// ignoring it would give the gateway instances that were not meant for it.
 Result<Query, http::Response> read_query(const http::Request& request, std::string_view datacenter);
 
 }  // namespace conclave::catalog

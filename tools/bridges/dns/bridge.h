@@ -10,15 +10,14 @@
 namespace conclave::dns {
 
 struct ServeOptions {
-  DnsOptions zone{};  // its own_addresses follow from `listen`
+  DnsOptions zone{};  // serve() sets zone.own_addresses from `listen`
   HostPort listen{};
   std::optional<Url> metrics_url{};
   DirectoryOptions directory{};
   http::OperatorLog log{};
 };
 
-// Runs the whole bridge until a stop is requested. Errors: those of DnsServer, http::Server and
-// http::DirectorySource.
+// Runs the bridge until it is stopped, or DnsServer, http::Server or http::DirectorySource fails.
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::dns

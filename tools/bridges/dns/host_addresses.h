@@ -11,17 +11,18 @@
 
 namespace conclave::dns {
 
-// An address for each host name that instances have registered. A gateway asks the bridge for the
-// targets of its SRV records, and no other name server. Pure.
+// Caches an IP address for each instance's host name, because a gateway resolves the targets of SRV
+// records only through the bridge. The class is pure.
 class HostAddresses {
  public:
   void apply(const std::vector<InstanceChange>& changes);
-  // The names that are new, or whose last answer is 10 s old. Each is to be given to on_lookup().
+  // Returns the names that are new or at least 10 s old. Resolve each, then call on_lookup().
   std::vector<std::string> take_lookups(Instant now);
-  // Only not_found takes an address away. Returns whether the name is newly without an address.
+  // Records a lookup's result, and returns true if the name has just become unresolvable. After any
+  // error other than not_found, the old address is kept.
   bool on_lookup(Instant now, const std::string& host, const Result<std::vector<std::string>>& ips);
 
-  // 4 or 16 bytes, or empty. A loopback address is only for a `client` that has one, too.
+  // Returns the host's address (4 or 16 bytes), or "". Only local clients get a loopback address.
   std::string address_for(std::string_view host, std::string_view client) const;
   bool is_being_looked_up(std::string_view host) const;
 
@@ -30,7 +31,7 @@ class HostAddresses {
     int instances = 0;
     std::string address{};
     bool has_failed = false;
-    Instant due = Instant::min();  // max() during a lookup
+    Instant due = Instant::min();  // when to resolve the name next; max() during a lookup
   };
 
   std::map<std::string, Host> hosts_;

@@ -20,33 +20,33 @@
 namespace conclave::dns {
 
 struct DnsOptions {
-  std::string domain{};  // "example.internal"
+  std::string domain{};  // such as "example.internal"
   std::uint32_t ttl_seconds = 2;
-  // Instances in this zone have priority 0 in SRV records, others 1. Empty: all have 0.
+  // If this is set, SRV records give priority 0 to the instances in this zone and 1 to the others.
   std::string zone{};
-  // The longest reply over UDP, for a client that announces as much. The default is HAProxy's most.
+  // No UDP reply is larger than this. The default is the most that HAProxy accepts.
   std::int64_t udp_bytes_max = 8192;
-  // The names in the zone's NS records. Empty: ns.<domain>.
+  // The names in the zone's NS records. The default is ns.<domain>.
   std::vector<std::string> name_servers{};
-  // Those of ns.<domain>, 4 or 16 bytes each.
+  // The IP addresses of ns.<domain>, with 4 or 16 bytes each.
   std::vector<std::string> own_addresses{};
-  // Whether a query that asks for no recursion gets CNAMEs, too. It is that of a resolver to which
-  // the domain is delegated. Such a one asks for A before any other type (RFC 9156), and follows
-  // the alias: so its clients do not find the SRV records of that name.
+  // If true, non-recursive queries get CNAME records too. Such queries come from a resolver that
+  // follows a delegation. That resolver asks for the A record first (RFC 9156) and follows the
+  // CNAME, so its clients would not find the name's SRV records.
   bool has_aliases_for_all = false;
-  // Whether the system's resolver may ask this server. A host name is then refused while it is
-  // being looked up, or the server would confirm its own last answer forever.
+  // Set this if the system's resolver may query this server. While the bridge resolves a host name,
+  // it then refuses queries for that name, so that it cannot confirm its own last answer.
   bool may_ask_itself = false;
-  // Is called with each name that is refused. May be empty.
+  // This optional callback gets the name of each query that is refused because no address is known.
   std::function<void(const std::string& name)> on_refused{};
-  // Whether an SRV weight depends on its instance alone, so that two services can be compared.
+  // If true, SRV weights are not scaled per service, so they can be compared across services.
   bool has_absolute_weights = false;
 
-  // Errors: invalid_argument, with the flag that is wrong.
+  // Validates the options. Returns invalid_argument with a message that names the wrong flag.
   Result<void> check() const;
 };
 
-// The services of a directory as a DNS zone:
+// Serves the services of a directory as a DNS zone, with these names:
 //
 //   <service>.<domain>              A, AAAA: instances that get requests
 //                                   SRV: their names, ports and weights
@@ -58,52 +58,52 @@ struct DnsOptions {
 //   ns.<domain>                     A, AAAA: this server, unless a service has that name
 //   <an instance's host name>       A or AAAA: its address in hosts()
 //
-// In names, every character that is not a letter or digit of ASCII becomes "-"; a "_" may also
-// stay. An instance whose address is a host name has a CNAME in place of A and AAAA. A name can
-// have only one, and no address beside it: so a service has one, chosen at random, only if all its
-// instances have host names. Otherwise the service has their addresses, too.
+// In a DNS name, every character other than an ASCII letter or digit becomes "-". A name with "_"
+// also resolves with the "_" kept. An instance whose address is a host name gets a CNAME record
+// instead of A or AAAA. DNS allows only one CNAME per name, and no address beside it. So a service
+// gets a CNAME, to a random instance, only if all its instances have host names. Otherwise the
+// service's A and AAAA records include the addresses of those hosts.
 //
-// Pure but for its random order of records. Not thread-safe.
+// The class is pure, except that it shuffles the records. It is not thread-safe.
 class DnsZone {
  public:
-  // `options` have been checked.
+  // `options` must have passed DnsOptions::check().
   DnsZone(DnsOptions options, std::uint64_t seed);
 
-  // Sets the view and the time for the next queries. Costs little if the view is the same as
-  // before.
+  // Sets the view and the time for later queries. The call is cheap if the view has not changed.
   void show(const std::shared_ptr<const DirectoryView>& view, Instant now = {});
-  // The caller keeps them up to date.
+  // Returns the addresses of the instances' host names. The caller must keep them up to date.
   HostAddresses& hosts() { return hosts_; }
 
-  // Returns the reply to a query, both in the form of RFC 1035. Over UDP the query says how long
-  // the reply may be. A longer one contains only as many records as fit, and is marked as
-  // truncated, so that the client may ask again over TCP. Which these are depends on `client`, its
-  // address without the port (service_records.h). The result is empty if the message gets no reply.
+  // Returns the reply to a query, or an empty string if no reply should be sent. Both use the wire
+  // format of RFC 1035. Over UDP, a reply that exceeds the query's size limit is truncated and
+  // marked as such, so the client can retry over TCP. `client` is the client's IP address, which
+  // decides the records that a truncated reply keeps (see RecordRing).
   std::string answer(std::string_view query, bool over_udp, std::string_view client = {});
 
  private:
   struct Service {
-    std::set<std::string> names;  // "my_app" and "my-app" have one label
-    ServiceRecords records;       // brought up to date when they are asked for
+    std::set<std::string> names;  // different names can share a label, as "my_app" and "my-app" do
+    ServiceRecords records;       // updated only when a query needs them
   };
   class Reply;
 
   void add_service_records(Reply& reply, const RecordRing& records, const std::string& label,
                            bool may_be_alias, std::string_view client);
-  // nullptr: no service has the label.
+  // Returns the current records of the service with this DNS label, or nullptr if it is unknown.
   ServiceRecords* find(std::string_view label);
-  // `relative`: the labels before the domain, in lower case. False: there is no such name.
+  // Returns false if the name is unknown. `relative` has its lower-case labels before the domain.
   bool add_records(Reply& reply, const std::vector<std::string>& relative, std::string_view client);
-  // For a name outside the domain. False: the query is refused.
+  // Adds the address of a host name outside the domain. Returns false if the query must be refused.
   bool add_host(Reply& reply, const std::string& name) const;
 
   DnsOptions options_;
   HostAddresses hosts_;
-  std::vector<std::string> domain_;  // its labels
+  std::vector<std::string> domain_;  // the domain, split into labels
   Random random_;
   Instant now_{};
   std::shared_ptr<const DirectoryView> view_;
-  std::map<std::string, Service, std::less<>> services_;  // by label
+  std::map<std::string, Service, std::less<>> services_;  // keyed by DNS label
 };
 
 }  // namespace conclave::dns

@@ -12,20 +12,20 @@
 
 namespace conclave::fleetlock {
 
-// With the time for the store's answers, it stays below the 25 s that some clients wait.
+// Some clients time out after 25 s, so a long poll plus its store requests must take less time.
 inline constexpr std::chrono::seconds kLongPollMax(20);
 
 struct ServeOptions {
-  std::vector<std::string> groups{};  // that are served
+  std::vector<std::string> groups{};  // requests for any other group are refused
   Duration long_poll = kLongPollMax;
   http::ServerOptions listener{};
-  http::OperatorLog log{};  // is informed of each permit that is given or given back
+  http::OperatorLog log{};  // gets a line for each permit that is granted or released
 };
 
-// Whether the protocol allows this name: letters, digits, "." and "-".
+// Returns true for a valid FleetLock group name, which consists of letters, digits, "." and "-".
 bool is_group(std::string_view name);
 
-// Runs the whole bridge until a stop is requested. Errors: those of http::Server.
+// Runs the bridge until a stop is requested. Returns any error of http::Server.
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::fleetlock

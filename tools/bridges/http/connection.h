@@ -33,7 +33,7 @@ using Steady = std::chrono::steady_clock;
 using Timer =
     asio::basic_waitable_timer<Steady, asio::wait_traits<Steady>, asio::io_context::executor_type>;
 
-// What a connection reads or writes before the others have their turn.
+// After reading or writing this many bytes on one connection, the server turns to the others.
 constexpr std::size_t kTurnBytes = std::size_t{64} << 10;
 
 // Why this server has ended a connection.
@@ -48,11 +48,11 @@ enum class Cause : std::uint8_t {
 constexpr std::array<std::string_view, 6> kCauses = {"slow_request", "unread_answer", "connections",
                                                      "memory",       "handshake",     "error"};
 
-// What the server keeps for one client. Only server.cc includes this.
+// The server's state for one client connection. Only server.cc includes this header.
 struct Connection : std::enable_shared_from_this<Connection> {
   enum class State : std::uint8_t { handshake, idle, reading, waiting, writing, lingering, closed };
 
-  // Takes the descriptor. `context` is nullptr without TLS.
+  // Takes ownership of `fd`. `context` is nullptr if the server does not use TLS.
   Connection(asio::io_context& io, int fd, tls::ServerContext* context, const Limits& limits)
       : peer_ip(peer_ip_of(fd)),
         events(io),
@@ -61,25 +61,25 @@ struct Connection : std::enable_shared_from_this<Connection> {
     if (context != nullptr) {
       tls::Ssl accepted = context->accept(fd);
       ssl = accepted.get();
-      // The context would agree to HTTP/2. Without an agreement, clients speak HTTP/1.1.
+      // Turn ALPN off, so that clients use HTTP/1.1. The TLS context would negotiate HTTP/2.
       SSL_CTX_set_alpn_select_cb(SSL_get_SSL_CTX(ssl), nullptr, nullptr);
       socket = std::make_unique<tls::TlsSocket>(fd, std::move(accepted));
       state = State::handshake;
     } else {
       socket = std::make_unique<Socket>(fd);
     }
-    // Otherwise the kernel would hold megabytes for each client that does not read.
+    // Without this limit, the kernel would buffer megabytes for a client that does not read.
     const int unsent_max = 2 * kTurnBytes;
     ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_max, sizeof(unsent_max));
   }
 
-  // Returns the result of SSL_get_error().
+  // Advances the TLS handshake, and returns the result of SSL_get_error().
   int continue_handshake() const {
     ERR_clear_error();
     return SSL_get_error(ssl, SSL_do_handshake(ssl));
   }
 
-  // With a reset, the kernel drops what it still holds for this client.
+  // Makes close() send a TCP reset, so that the kernel drops the data buffered for this client.
   void reset_on_close() const {
     const linger none{1, 0};
     ::setsockopt(socket->fd(), SOL_SOCKET, SO_LINGER, &none, sizeof(none));
@@ -90,7 +90,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
     timer.cancel();
   }
 
-  // Fills `unsent` with the next bytes of `body`. Returns whether it has taken the last of them.
+  // Fills `unsent` with the next bytes of `body`. Returns true once the whole body has been taken.
   bool take_from_body() {
     const auto& pieces = body->pieces();
     while (piece < pieces.size() && unsent.size() < kTurnBytes) {
@@ -108,16 +108,16 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::unique_ptr<Socket> socket;
   std::unique_ptr<tls::RevocationGate::Pass> pass;  // may be null; must not outlive `socket`
   std::string peer_ip;
-  SSL* ssl = nullptr;  // belongs to `socket`
+  SSL* ssl = nullptr;  // owned by `socket`
   Descriptor events;   // borrows the descriptor of `socket`
   Timer timer;
   RequestReader reader;
   State state = State::reading;
-  // Waits and timers of an earlier epoch have no effect, even if they were due already.
+  // Incrementing an epoch cancels the pending wait or timer, even if its handler is already queued.
   std::uint64_t wait_epoch = 0;
   std::uint64_t timer_epoch = 0;
   Steady::time_point progress_at = Steady::now();
-  std::size_t charged_bytes = 0;  // of `reader`
+  std::size_t charged_bytes = 0;  // how many of `reader`'s bytes count toward the memory limit
 
   std::uint64_t request = 0;
   Framing framing;
@@ -125,7 +125,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::function<void()> gone;
   std::function<void()> half_closed;
 
-  std::string unsent;  // TLS must be offered the same bytes again
+  std::string unsent;  // kept after a short write, because TLS must retry with the same bytes
   std::shared_ptr<const Body> body;
   std::size_t piece = 0;
   std::size_t piece_offset = 0;

@@ -13,24 +13,22 @@
 
 namespace conclave::http {
 
-// The registry as a bridge follows it, with the bridge's /health and /metrics.
+// Follows the service registry for a bridge, and provides the bridge's /health and /metrics.
 //
-// Threads: open() and set_ready() on one thread, the monitor on any. Lifetime: stop the server that
-// uses the monitor before destroying this.
+// Call open() and set_ready() on one thread. The monitor may be used on any thread. Stop the server
+// that uses the monitor before you destroy this object.
 class DirectorySource {
  public:
-  // `log` must outlive it. `own_metrics` adds those of the bridge, and may be empty.
+  // `log` must outlive this object. `own_metrics`, if given, adds metrics to /metrics.
   explicit DirectorySource(const OperatorLog& log,
                            std::function<void(MetricsText&)> own_metrics = {})
       : log_(log), own_metrics_(std::move(own_metrics)) {}
 
   Monitor monitor() const;
-  // For a bridge whose own protocol is not HTTP: serves the monitor at `url`, if there is one.
-  // Errors: those of Server.
+  // Serves /health and /metrics at `url`, if given, for a bridge that has no HTTP server.
   Result<void> serve_monitor(const std::optional<Url>& url);
-  // Blocks until the registry has been read, and from then on reports outages and missing
-  // instances. Errors: those of Directory::open() that waiting cannot cure; any, if a stop is
-  // requested first.
+  // Blocks until the registry has been read, and from then on logs outages and missing instances.
+  // Fails if Directory::open() returns a permanent error, or if a stop is requested first.
   Result<void> open(Store& store, const DirectoryOptions& options, const std::stop_token& stop);
   const Directory& directory() const { return directory_.value(); }
   // Makes /health succeed. Call it after open(), when the bridge can answer its clients.
@@ -45,7 +43,7 @@ class DirectorySource {
   std::optional<Directory> directory_;
   std::optional<DirectoryReporter> reporter_;
   std::atomic<const Directory*> ready_ = nullptr;
-  std::unique_ptr<Server> server_;  // last, because its handler uses the others
+  std::unique_ptr<Server> server_;  // declared last, because its handler uses the other members
 };
 
 }  // namespace conclave::http

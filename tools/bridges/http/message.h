@@ -10,32 +10,32 @@
 
 namespace conclave::http {
 
-// Names with their values, in the order in which they came. A name may occur several times.
+// Name-value pairs in their original order. A name may occur several times.
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct Request {
-  std::string method{};  // HEAD comes as GET; the server leaves the body out
-  std::string path{};    // decoded: any bytes, also "/" and ".." that were written with "%"
-  Fields query{};        // decoded; "?stale" has an empty value
-  Fields headers{};      // names in lower case
+  std::string method{};  // HEAD arrives as GET, and the server omits the response's body
+  std::string path{};    // percent-decoded, so it may contain any bytes, including ".."
+  Fields query{};        // percent-decoded; "?stale" has an empty value
+  Fields headers{};      // the names are in lower case
   std::string body{};
-  std::string peer_ip{};  // of the client, or of a proxy in between
+  std::string peer_ip{};  // the IP address of the client, or of its proxy
 
-  // The first value of that name.
+  // These return the first value of the query parameter or the header, or nullopt if it is absent.
   std::optional<std::string_view> parameter(std::string_view name) const;
   std::optional<std::string_view> header(std::string_view lower_case_name) const;
 };
 
-// Sets path and query from the target of a request line. Returns false if it is malformed.
+// Parses a request line's target into request.path and request.query. Returns false if malformed.
 bool read_target(std::string_view target, Request& request);
 
-// The bytes of an answer. They are not copied: any number of answers may share one body, and
+// The body of a response, as a list of pieces that are not copied. Responses may share a body, and
 // bodies may share pieces.
 class Body {
  public:
   static std::shared_ptr<const Body> of(std::string text);
 
-  // `piece` must be a literal, or lie in something that was given to keep().
+  // `piece` must be a string literal, or point into an object that was passed to keep().
   void append(std::string_view piece);
   void keep(std::shared_ptr<const void> owner) { owners_.push_back(std::move(owner)); }
 
@@ -50,9 +50,9 @@ class Body {
 
 struct Response {
   int status = 200;
-  // The server adds Content-Length and Connection. Control characters become blanks.
+  // The server adds Content-Length and Connection, and replaces control characters with spaces.
   Fields headers{};
-  std::shared_ptr<const Body> body{};  // nullptr: empty
+  std::shared_ptr<const Body> body{};  // nullptr for an empty body
   bool closes_connection = false;
 
   Response with_header(std::string name, std::string value) && {
@@ -61,10 +61,9 @@ struct Response {
   }
 };
 
-// A line for people, as text/plain.
 Response text_response(int status, std::string_view line);
 Response json_response(int status, std::shared_ptr<const Body> json);
-// One line with a JSON object whose members are texts. Bytes that are not UTF-8 become U+FFFD.
+// Returns a response with a one-line JSON object of strings. Invalid UTF-8 becomes U+FFFD.
 Response json_object_response(int status, const Fields& members);
 
 }  // namespace conclave::http

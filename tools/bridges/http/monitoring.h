@@ -8,34 +8,35 @@
 
 namespace conclave::http {
 
-// Where a bridge writes lines for its operator. Both may be called on any thread.
+// The log that a bridge writes for its operator. Both functions may be called on any thread.
 struct OperatorLog {
   std::function<void(const std::string&)> warn = [](const std::string&) {};
-  std::function<void(const std::string&)> inform = [](const std::string&) {};  // of normal events
+  std::function<void(const std::string&)> inform = [](const std::string&) {};  // logs normal events
 };
 
 struct Health {
-  // Whether clients should come here. A bridge that serves its last view says yes: a balancer
-  // would otherwise take out all bridges at once when the store is unreachable.
+  // True if clients should use this bridge. It stays true while the bridge serves its last view
+  // during an outage of the store. Otherwise a load balancer would remove all bridges at once.
   bool serves = true;
-  std::string reason{};    // what is wrong, also if it serves
-  bool is_current = true;  // false: another bridge may know better
+  std::string reason{};    // describes any problem, even if `serves` is true
+  bool is_current = true;  // false if another bridge may have newer data
 };
 
-// What a bridge tells of itself. Both are called on the server's thread, and must not block.
-// Either may be empty.
+// The callbacks behind a bridge's /health and /metrics. Both are optional, run on the server's
+// thread, and must not block.
 struct Monitor {
   std::function<Health()> health{};
   std::function<void(MetricsText& text)> metrics{};
 };
 
-// The metrics of the monitor and of `server`, for Prometheus.
+// Returns the metrics of `monitor` and `server` in Prometheus's text format.
 Response metrics_page(const Server& server, const Monitor& monitor);
 
-// A handler that answers these two, and gives all other requests to `rest` (empty: 404):
-//   /health    200 or 503, {"health":"true","reason":""}, as the store's members do
-//             With ?current, also 503 while the bridge is not current.
-//   /metrics   those of the monitor and of `server`, for Prometheus
+// Returns a handler for the two paths below. Other requests go to `rest`, or get 404 if `rest` is
+// empty.
+//   /health    returns 200 or 503, with a body such as {"health":"true","reason":""} as in etcd.
+//              With ?current, it also returns 503 while Health::is_current is false.
+//   /metrics   returns metrics_page().
 Handler with_monitoring(const Server& server, Monitor monitor, Handler rest = {});
 
 }  // namespace conclave::http

@@ -12,14 +12,15 @@
 
 namespace conclave::http {
 
-// Tells the operator what a bridge has refused, because gateways often hide the answer. They also
-// ask again and again, so a reason is logged once an hour, and at most 50 reasons are. Thread-safe.
+// Logs the requests that a bridge refuses, because gateways often hide the response. Gateways also
+// retry constantly, so each reason is logged only once an hour, and at most 50 reasons are logged
+// per hour. The class is thread-safe.
 class RefusalLog {
  public:
   explicit RefusalLog(std::function<void(const std::string&)> warn) : warn_(std::move(warn)) {}
 
   void add(Instant now, std::string_view what, std::string_view why);
-  // The reason is the first line of the response. The query is left out, since it may have a token.
+  // Logs the response's first line. The query string is left out, because it may contain a token.
   void add(Instant now, const Request& request, const Response& response);
 
  private:

@@ -10,13 +10,13 @@
 
 namespace conclave::http {
 
-// What a request says about the form of its answer.
+// The properties of a request that determine how its response is sent.
 struct Framing {
   bool keeps_alive = false;
   bool is_head = false;
 };
 
-// Makes requests of the bytes of one connection, with Beast's parser. Pure.
+// Parses the bytes of one connection into HTTP requests, using Boost.Beast. The class is pure.
 class RequestReader {
  public:
   struct NeedsMore {
@@ -26,7 +26,7 @@ class RequestReader {
     Request request;
     Framing framing;
   };
-  // The connection is of no further use.
+  // The request is invalid. The caller must respond with `status`, and then close the connection.
   struct Refused {
     int status;
     std::string why;
@@ -38,9 +38,9 @@ class RequestReader {
 
   void add(std::string_view bytes) { input_ += bytes; }
   Step next();
-  // Drops what has been read.
+  // Discards all buffered input, including a partly parsed request.
   void clear();
-  // The bytes that belong to no complete request yet.
+  // Returns the number of received bytes that are not yet part of a complete request.
   std::size_t held_bytes() const { return parsed_bytes_ + input_.size(); }
 
  private:
@@ -52,10 +52,9 @@ class RequestReader {
   const std::size_t body_bytes_max_;
   std::string input_;
   std::size_t parsed_bytes_ = 0;
-  std::unique_ptr<Parser> parser_;  // only while a request is incomplete
+  std::unique_ptr<Parser> parser_;  // non-null only while a request is incomplete
 };
 
-// The status line and the headers.
 std::string head_of(const Response& response, Framing framing);
 
 }  // namespace conclave::http

@@ -23,64 +23,64 @@ class Loop;
 struct Exchange;
 
 struct Limits {
-  // Fewer if the process may not open so many files. One more ends the connection that has been
-  // silent longest. A tenth of them is kept for requests that are answered at once: a request that
-  // would wait beyond that gets 503.
+  // The limit on open connections, which is lowered to fit the limit on open files. At the limit, a
+  // new connection evicts the one that has been idle longest. Waiting requests may use only nine
+  // tenths of the connections. Beyond that, a request that would have to wait gets status 503.
   std::size_t connections_max = 20'000;
-  std::size_t head_bytes_max = std::size_t{16} << 10;  // beyond it: 431
-  std::size_t body_bytes_max = std::size_t{64} << 10;  // beyond it: 413
-  // For unfinished requests and unread answers; a shared body counts once. Beyond it, those of
-  // their connections that have been silent longest are ended.
+  std::size_t head_bytes_max = std::size_t{16} << 10;  // longer headers get status 431
+  std::size_t body_bytes_max = std::size_t{64} << 10;  // a longer body gets status 413
+  // The memory limit for incomplete requests and unsent responses. A shared body counts once. Above
+  // the limit, the server closes connections that hold such memory, the longest idle first.
   std::size_t memory_bytes_max = std::size_t{256} << 20;
-  // For a whole request, from its first byte; for the first one, from the connection: 408.
+  // A request gets 408 if it takes longer to arrive. The first request is timed from the connect.
   std::chrono::milliseconds request_timeout{10'000};
-  std::chrono::milliseconds write_timeout{10'000};  // in which the client reads nothing
-  std::chrono::milliseconds idle_timeout{120'000};  // between requests
+  std::chrono::milliseconds write_timeout{10'000};  // how long a client may read nothing
+  std::chrono::milliseconds idle_timeout{120'000};  // the longest pause between requests
 };
 
 struct ServerOptions {
-  Url url{"http", "127.0.0.1", 0};  // its scheme follows from `tls`
-  // The files are read again when they change. Caveat: the process must ignore SIGPIPE.
+  Url url{"http", "127.0.0.1", 0};  // the scheme is ignored, because `tls` decides it
+  // The TLS files are reloaded when they change. With TLS, the process must ignore SIGPIPE.
   std::optional<tls::Files> tls{};
   Limits limits{};
 };
 
-// The way back to the client of one request. Copies are the same reply. If the last copy is
-// destroyed without an answer, the client gets 500.
+// A handle for sending the response to one request. All copies refer to the same request. If the
+// last copy is destroyed before a response is sent, the client gets status 500.
 //
-// Threads: any; nothing blocks. It may outlive its server.
+// A Reply may be used on any thread, never blocks, and may outlive its server.
 class Reply {
  public:
   explicit Reply(std::shared_ptr<Exchange> exchange) : exchange_(std::move(exchange)) {}
 
-  // Only the first answer counts.
+  // Sends the response. Only the first call has an effect.
   void send(Response response) const;
-  // Calls `expired` on the server's thread after this time, unless the request is over by then.
+  // Calls `expired` on the server's thread after `time`, unless the request has ended by then.
   void after(Duration time, std::function<void()> expired) const;
-  // Calls `gone` on the server's thread if the request ends without its answer: the client has
-  // left, or too many wait, or the server stops. Never from within this call.
+  // Calls `gone` later, on the server's thread, if the request ends without a response because the
+  // client disconnected, too many requests are waiting, or the server stops.
   void on_gone(std::function<void()> gone) const;
-  // A client that has closed only its sending half looks like one that has left. After this call,
-  // from within the handler, such a connection stays open for the answer, and `half_closed` is
-  // called on the server's thread. Answer soon then, because nobody may be there any more.
+  // By default, a client that half-closes its connection counts as disconnected. If the handler
+  // calls this function, the connection stays open for the response, and `half_closed` is called on
+  // the server's thread. Respond soon after that, because the client may really be gone.
   void on_half_close(std::function<void()> half_closed) const;
 
  private:
   std::shared_ptr<Exchange> exchange_;
 };
 
-// Called on the server's thread, so it must not block. It may keep the reply and answer later.
-// If it throws, the client gets 500. An exception from any other callback ends its connection at
-// most, never the server.
+// A handler runs on the server's thread, so it must not block. It may keep `reply` and respond
+// later. If it throws, the client gets status 500. An exception from any other callback closes at
+// most that connection, and never stops the server.
 using Handler = std::function<void(const Request& request, const Reply& reply)>;
 
-// Makes the answers that the server gives by itself, such as 413.
+// Builds the error responses that the server sends without calling the handler, such as status 413.
 using Refusal = Response (*)(int status, std::string_view why);
 
-// The HTTP/1.1 server of the bridges. One thread serves all connections; a request that waits for
-// its answer costs no thread.
+// The bridges' HTTP/1.1 server. One thread serves all connections, so a waiting request does not
+// tie up a thread.
 //
-// Threads: bind(), start() and stop() from one thread; the rest from any.
+// Call bind(), start() and stop() on one thread. The other methods may be called on any thread.
 //
 //   auto server = Server::bind({.url = {"http", "127.0.0.1", 8500}});
 //   if (!server) return server.error();
@@ -89,21 +89,21 @@ using Refusal = Response (*)(int status, std::string_view why);
 //   });
 class Server {
  public:
-  // Connections are refused until start(). Errors: io, naming the address or the TLS file.
+  // Binds the address, but refuses connections until start(). Errors: io, also for a bad TLS file.
   static Result<std::unique_ptr<Server>> bind(ServerOptions options);
   ~Server();
 
-  // With the port that the system chose, if 0 was asked for.
+  // Returns the server's URL. If port 0 was requested, the URL has the port that the system chose.
   const Url& url() const;
-  // Errors: io, if another process listens on the port by now.
+  // Starts accepting connections. Fails with io if another process took the port after bind().
   Result<void> start(Handler handler, Refusal refusal = text_response);
-  // Runs `work` on the server's thread, in the order of the calls; after stop(), not at all.
+  // Runs `work` on the server's thread, in the order of the calls. After stop(), `work` is dropped.
   void post(std::function<void()> work) const;
-  // Closes all connections. Once it returns, no handler or callback runs or will run: call it
-  // before destroying what they use. May be called more than once.
+  // Closes all connections. After it returns, no handler or callback is running or will run, so
+  // call it before you destroy anything that they use. It may be called more than once.
   void stop();
 
-  // conclave_http_…: connections, waiting requests, answers by status, ended connections by cause.
+  // Adds the conclave_http_* metrics, which count connections, waiting requests and responses.
   void add_metrics(MetricsText& text) const;
 
  private:

@@ -10,14 +10,14 @@
 
 namespace conclave::http {
 
-// Runs what a handler must not wait for: in order, on threads that are started as they are needed.
-// Thread-safe. The destructor waits for the jobs that have begun, and drops the others.
+// Runs blocking jobs for HTTP handlers. Jobs start in order, on threads that are created on demand.
+// The class is thread-safe. The destructor waits for the running jobs, and drops the queued jobs.
 class ThreadPool {
  public:
   ThreadPool(std::size_t threads_max, std::size_t queued_max)
       : threads_max_(threads_max), queued_max_(queued_max) {}
 
-  // Returns false if the job is not taken: all threads are busy, and the queue is full.
+  // Queues the job. Drops it and returns false if all threads are busy and the queue is full.
   [[nodiscard]] bool run(std::function<void()> job);
 
  private:
@@ -28,7 +28,7 @@ class ThreadPool {
   std::mutex mutex_;
   std::condition_variable_any has_job_;
   std::deque<std::function<void()>> queue_;
-  std::size_t unfinished_ = 0;  // queued or running
+  std::size_t unfinished_ = 0;  // the number of queued and running jobs
   std::vector<std::jthread> threads_;
 };
 

@@ -12,25 +12,25 @@
 namespace conclave::mirror {
 
 struct Options {
-  std::string prefix{};                        // in the source
-  std::string dest_prefix{};                   // in a destination cluster
-  Duration timeout = std::chrono::seconds(5);  // of a small request
-  // The mirror ends after one copy, and gives up after `timeout` without any answer.
+  std::string prefix{};                        // the prefix to copy from the source
+  std::string dest_prefix{};                   // the prefix of the copy, if the target is a cluster
+  Duration timeout = std::chrono::seconds(5);  // the timeout of a small request
+  // If true, the mirror exits after one copy, or if a cluster does not respond for `timeout`.
   bool once = false;
-  // The copy is to equal the source, also where it has keys that are no copy of this origin.
+  // If true (--replace), the mirror may overwrite or delete keys that others wrote to the copy.
   bool replaces = false;
-  std::string key_namespace{};  // of both links; the prefixes lie within it
+  std::string key_namespace{};  // applies to both clusters; the prefixes are relative to it
 };
 
 Error interrupted();
-// The keys that begin with `prefix`.
+// Returns a request that reads all keys that begin with `prefix`.
 Get range_of(const std::string& prefix);
 
-// One of a mirror's two clusters. Requests are repeated while the cluster is unreachable or full,
-// and large ones get more time if the link proves to be slow.
+// Sends requests to one of a mirror's two clusters, and retries them while the cluster is
+// unreachable or full. Large requests get a longer timeout if the link turns out to be slow.
 class Cluster {
  public:
-  // `name` is for messages. The user may read below `prefix`.
+  // `name` identifies the cluster in messages. The user must be allowed to read `prefix`.
   Cluster(Link& link, Process& process, std::string name, std::string prefix, Options options)
       : link_(link),
         process_(process),
@@ -42,12 +42,12 @@ class Cluster {
   Process& process() { return process_; }
   Duration timeout() const { return options_.timeout; }
 
-  // Runs before each repetition of a request.
+  // This callback runs before each retry of a request.
   std::function<void()> while_waiting = [] {};
 
   enum class Size : std::uint8_t { small, large };
-  // Repeats `attempt(timeout)` until it is answered. Errors: cancelled; the cluster's refusal; with
-  // `once` also the last failure.
+  // Retries `attempt(timeout)` until it succeeds, fails permanently or the mirror is stopped. With
+  // Options::once, it also gives up if the cluster is full or stays unreachable.
   template <class Attempt>
   auto call(Size size, const Attempt& attempt) -> decltype(attempt(Duration())) {
     for (Instant answered_at = process_.now();;) {
@@ -71,14 +71,14 @@ class Cluster {
   Result<TxnResult> txn(const Txn& txn, Size size) {
     return call(size, [&](Duration timeout) { return link_.txn(txn, timeout); });
   }
-  // The cheapest read that the user has the right to.
+  // Returns the cheapest read that the user is permitted to make.
   Get probe() const { return {.key = range_of(prefix_).key, .count_only = true}; }
 
  private:
   void answered();
   void report(const std::string& problem, const Error& error);
   bool probe_until_answered();
-  // Returns an error if the request is not to be repeated.
+  // Waits before a retry. Returns an error if the request must not be retried.
   Result<void> wait(const Error& error, bool may_be_slow, Instant& answered_at);
 
   Link& link_;
@@ -87,27 +87,26 @@ class Cluster {
   const std::string prefix_;
   const Options options_;
   Duration large_timeout_ = options_.timeout;  // the timeout of large requests
-  Instant slow_until_{};                       // then it is the usual one again
-  std::string reported_problem_{};             // that the operator was told of
+  Instant slow_until_{};                       // when large_timeout_ returns to its default
+  std::string reported_problem_{};             // the problem that was last logged, or empty
 };
 
-// Is told from time to time how many of how many keys are done.
+// A callback that periodically reports that `done` out of `all` keys have been processed.
 using Progress = std::function<void(std::int64_t done, std::int64_t all)>;
 
-// Reads a range in pages that take about a second each, whatever the link and the size of the
-// values. With `at_one_revision`, the first page sets `range.revision` if it is 0. Errors: those of
-// Cluster::call().
+// Reads a range in pages that take about a second each, and passes each key to `take`. If
+// `at_one_revision` is true and `range.revision` is 0, the first page sets the revision.
 Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,
                         const Progress& progress, const std::function<void(KeyValue&)>& take);
 
-// Reads the keys below `prefix` at `revision`, or for 0 at the present one. Values that `known` has
-// are not fetched. If the store compacts meanwhile, a reading of the present goes on at a later
-// revision and keeps what has not changed, so that it finishes even over a slow link. Errors:
-// compacted; mismatch: another store has taken this one's place; those of Cluster::call().
+// Reads the keys under `prefix` at `revision`, where 0 means the latest. Values that `known`
+// already has are not fetched. If a read of the latest revision is compacted, it continues at a
+// newer revision and keeps the unchanged values, so it finishes even over a slow link. Errors:
+// compacted; mismatch if the store was replaced during the read; any error of Cluster::call().
 Result<Snapshot> read_source(Cluster& source, const std::string& prefix, std::int64_t revision,
                              const SourceKeys& known, const Progress& progress);
 
-// False for the keys in which mirrors keep their states.
+// Returns false for the keys in which mirrors store their own state, which are never copied.
 bool is_copied(const std::string& key);
 
 }  // namespace conclave::mirror

@@ -17,8 +17,8 @@
 
 namespace conclave::mirror {
 
-// The names at which the copy differs from the source for one reason. The operator is told of each
-// name once, however often the two sides are compared.
+// The names of the keys at which the copy differs from the source for one particular reason. Each
+// name is logged only once, however often the two sides are compared.
 struct Differences {
   const char* reason;
   std::set<std::string> names{};
@@ -36,26 +36,26 @@ struct Differences {
   void report(Process& process, const std::string& prefix);
 };
 
-// A mirror from its start to its end. It compares source and copy, makes the changes that rules.h
-// allows, and then follows the source's events. Whenever one side is not as it should be, it
-// compares them again. It touches the world only through ports.h and its target.
+// Runs a mirror. It compares the source with the copy, makes the changes that rules.h allows, and
+// then follows the source's watch events. Whenever either side is in an unexpected state, it
+// compares both again. All I/O goes through ports.h and the MirrorTarget.
 class Copier {
  public:
-  // `source` and `target` must outlive it.
+  // `source` and `target` must outlive the Copier.
   Copier(Cluster& source, MirrorTarget& target, Options options);
 
-  // Blocks until a signal (cancelled) or, with `once`, until the copy is made. Errors: refused: the
-  // copy would come to harm, or with `once` it differs from the source; those of the clusters and
-  // the target.
+  // Blocks until a signal arrives, and then returns cancelled. With Options::once, returns after
+  // one copy. Fails with refused if continuing could damage the copy, or if the copy still differs
+  // from the source after that single pass. Errors of the clusters and the target are passed on.
   Result<void> run();
 
  private:
-  // What the source has for a name.
+  // The state that the copy of one key should get, according to the source.
   struct Intent {
     std::string name{};
     std::optional<SourceKey> wanted{};
     bool was_deleted = false;
-    bool is_event = false;  // it is written even if the value stays, for the copy's watchers
+    bool is_event = false;  // if true, even an unchanged value is written, so that watchers see it
   };
 
   Result<void> compare();
@@ -72,9 +72,9 @@ class Copier {
   Result<void> probe();
 
   Action action_of(const Intent& intent) const;
-  // Brings the copy to `source_keys_`.
+  // Applies the intents, so that the copy matches `source_keys_`.
   Result<void> carry_out(std::vector<Intent> intents);
-  // Returns how many of the intents are settled.
+  // Writes one batch, and returns how many intents at the front of `intents` are finished.
   Result<std::size_t> write_some(std::span<const Intent> intents);
   void record_pending(std::span<const Intent> rest, MirrorState& state) const;
   void record_action(const Intent& intent, Action action);
@@ -89,7 +89,7 @@ class Copier {
   MirrorTarget& target_;
   const Options options_;
 
-  MirrorState state_{};  // as the target has it
+  MirrorState state_{};  // the state that is stored in the target
   Snapshot source_keys_{};
   Manifest manifest_{};
   bool has_compared_ = false;
@@ -98,7 +98,7 @@ class Copier {
   Duration count_interval_{};
   Instant progress_at_{};
 
-  std::size_t changes_max_;  // of one write
+  std::size_t changes_max_;  // the limit on changes per write
   std::size_t bytes_max_;
   std::map<LeaseId, std::chrono::seconds> ttls_{};
   bool has_reported_leases_ = false;

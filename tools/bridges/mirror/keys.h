@@ -15,21 +15,20 @@
 
 namespace conclave::mirror {
 
-// What a mirror remembers of the keys on both sides. A name is a key without the prefix.
+// What a mirror remembers about the source and the copy. A "name" is a key without its prefix.
 
-// A key of the source.
 struct SourceKey {
   std::int64_t created = 0;
   std::int64_t modified = 0;
   std::int64_t version = 0;
   LeaseId lease = 0;
-  Digest digest = 0;                           // of the value
-  std::shared_ptr<const std::string> value{};  // only until it is copied
+  Digest digest = 0;                           // the digest of the value
+  std::shared_ptr<const std::string> value{};  // dropped once the value has been copied
 };
 SourceKey source_key_of(KeyValue kv);
 using SourceKeys = std::map<std::string, SourceKey>;
 
-// The source's keys at one revision. A change costs the logarithm of their number.
+// The source's keys at one revision. Changing a key takes logarithmic time.
 class Snapshot {
  public:
   Snapshot() = default;
@@ -38,13 +37,13 @@ class Snapshot {
   const SourceKeys& keys() const { return keys_; }
   const SourceKey* find(const std::string& name) const;
   std::int64_t revision() const { return revision_; }
-  // The name of the key without a lease that was created last; nullptr: there is none.
+  // Returns the name of the newest key that has no lease, or nullptr if there is none.
   const std::string* newest() const;
   SourcePoint point(std::size_t witnesses_max = 0) const;
 
-  // Whether the event can follow these keys. If not, it is of another history.
+  // Returns false if `event` cannot be this key's next change, and so comes from another history.
   bool leads_to(const std::string& name, const Event& event) const;
-  // nullopt: the key is deleted.
+  // Updates the key, or deletes it if `key` is nullopt.
   void set(const std::string& name, const std::optional<SourceKey>& key);
   void advance_to(std::int64_t revision) { revision_ = revision; }
   void drop_values();
@@ -58,37 +57,36 @@ class Snapshot {
   std::set<std::pair<std::int64_t, std::string>> by_create_revision_{};
 };
 
-// Who has written a key of the copy.
+// Who wrote a key in the copy.
 enum class Author : std::uint8_t {
   mirror,
-  probably_mirror,  // a mirror that kept no record of its values has, unless others came later
+  probably_mirror,  // written by an older mirror, but possibly overwritten by others since
   unknown,
   other,
-  unmanaged,  // a file that is not among the mirror's names; not even --replace touches it
+  unmanaged,  // a file that the mirror does not track; even --replace leaves it alone
 };
 
-// A key of the copy.
 struct CopiedKey {
-  Digest digest = 0;          // of the value
-  std::int64_t revision = 0;  // of the last write; 0 in a directory
+  Digest digest = 0;          // the digest of the value
+  std::int64_t revision = 0;  // the revision of the last write, or 0 in a directory
   Author author = Author::unknown;
   bool is_leased = false;
 };
 using CopiedKeys = std::map<std::string, CopiedKey>;
 
-// The keys of the copy, with what MirrorState records of them.
+// Tracks the keys in the copy, and maintains the summary of their authors in MirrorState.
 class Manifest {
  public:
   Manifest() = default;
-  // The caller then adds all keys that the target had at the revision `listed_at`.
+  // The caller must then set() every key that the target had at revision `listed_at`.
   explicit Manifest(std::int64_t listed_at) : listed_at_(listed_at) {}
 
   const CopiedKeys& keys() const { return keys_; }
   std::optional<CopiedKey> find(const std::string& name) const;
-  // nullopt: the key is gone.
+  // Updates the key, or removes it if `copied` is nullopt.
   void set(const std::string& name, const std::optional<CopiedKey>& copied);
   void record_in(MirrorState& state);
-  // Adds a key whose change is still to come to MirrorState::pending, if it needs that.
+  // Adds an outdated key to state.pending if a later mirror could not otherwise recognize it.
   void record_as_pending(const std::string& name, MirrorState& state) const;
 
  private:
@@ -96,17 +94,16 @@ class Manifest {
   CopiedKeys keys_{};
   Digest own_sum_ = 0;
   std::set<Digest> foreign_{};
-  std::shared_ptr<const std::set<Digest>> foreign_list_{};  // a copy of them
-  bool foreign_changed_ = false;                            // since that copy
+  std::shared_ptr<const std::set<Digest>> foreign_list_{};  // a shareable copy of foreign_
+  bool foreign_changed_ = false;                            // true if foreign_list_ is out of date
 };
 
-// Whether the key's name shows that a recipe has written it with a lease.
+// Returns true if the key's name shows that it is a recipe's key that always has a lease.
 bool is_always_leased(std::string_view key);
-// Whether a key with this lease belongs to a lock, an election or another recipe, of Conclave or of
-// etcd's clients.
+// Returns true if the key belongs to a recipe, such as a lock, of Conclave or an etcd client.
 bool is_recipe_key(std::string_view key, LeaseId lease);
 
-// What one key adds to MirrorState::own_sum.
+// Returns the amount that one key contributes to the checksum MirrorState::own_sum.
 Digest summand_of(std::string_view name, const CopiedKey& copied);
 
 }  // namespace conclave::mirror

@@ -9,15 +9,15 @@
 
 namespace conclave::mirror {
 
-// All that a mirror knows of the world. The command implements these ports with a Client and the
-// real clock, the simulation with a model of the store and virtual time.
+// The interfaces through which a mirror reaches the outside world. The command implements them with
+// a Client and the real clock. The simulation uses a model of the store and virtual time.
 
-// One cluster. Each call blocks for `timeout` at most; errors are those of store/store.h.
+// A connection to one cluster. Calls block for at most `timeout`. See store/store.h for errors.
 class Link {
  public:
   virtual ~Link() = default;
 
-  virtual std::uint64_t cluster_id() = 0;  // of the last answer
+  virtual std::uint64_t cluster_id() = 0;  // returns the cluster id of the last response
   virtual Result<GetResult> get(const Get& get, Duration timeout) = 0;
   virtual Result<PutResult> put(const Put& put, Duration timeout) = 0;
   virtual Result<TxnResult> txn(const Txn& txn, Duration timeout) = 0;
@@ -25,10 +25,10 @@ class Link {
   virtual Result<Renewal> renew(LeaseId id, Duration timeout) = 0;
   virtual Result<LeaseInfo> lease_info(LeaseId id, Duration timeout) = 0;
 
-  // The next notice of the present watch. If there is no watch, it begins `watch` first. Errors:
-  // timed_out: there is no notice; any other: the watch has failed, and is to be stopped.
+  // Returns the next notice of the current watch, or timed_out. Starts `watch` if no watch is
+  // running. After any other error, the watch has failed and the caller must call stop_watch().
   virtual Result<WatchNotice> next(const Watch& watch, Duration timeout) = 0;
-  // Ends the present watch, if there is one, and drops its notices.
+  // Cancels the current watch, if there is one, and drops its pending notices.
   virtual void stop_watch() = 0;
 };
 
@@ -37,10 +37,10 @@ class Process {
   virtual ~Process() = default;
 
   virtual Instant now() = 0;
-  // Whether a signal has asked for the end. All blocking calls return at once from then on.
+  // Returns true once a signal has stopped the mirror. All blocking calls then return at once.
   virtual bool is_stopped() = 0;
   virtual void pause(Duration time) = 0;
-  // A line for the operator: about something that is wrong, or about what goes well.
+  // These log a line for the operator: warn() for a problem, and inform() for normal progress.
   virtual void warn(const std::string& line) = 0;
   virtual void inform(const std::string& line) = 0;
 };

@@ -10,48 +10,49 @@
 
 namespace conclave::mirror {
 
-// When a mirror may delete or overwrite. README.md has the reasons.
+// The rules for when a mirror may delete or overwrite a key. README.md gives the reasons.
 
-// How the source relates to the one that was copied.
+// How certain the mirror is that the source continues the history that was copied.
 enum class History : std::uint8_t {
-  unbroken,   // it still has the copy's revision, with the same keys
-  witnessed,  // it has compacted that revision, but a key that has survived vouches for it
-  unknown,    // it has compacted that revision, or nothing was copied yet
+  unbroken,   // the source still has the copy's revision, with the same keys
+  witnessed,  // that revision is compacted, but a surviving key proves the history
+  unknown,    // that revision is compacted without such proof, or nothing was copied yet
 };
 
-// `past`: the source at the copy's revision; nullptr if it does not have that. `copy`: after
-// attribute().
+// Checks whether the source was wiped or restored since the copy was made. `past` is the source at
+// the copy's revision, or nullptr if that revision is unavailable. `copy` must have been passed
+// through attribute().
 //
-//   the source                                                     result
-//   is below the copy's revision                                   refused
-//   has other keys at that revision than were copied               refused
-//   has the same keys at that revision                             unbroken
-//   compacted; has a key that old, with another value than copied  refused
-//   compacted; the copy has kept keys whose names are not known    unknown
-//   compacted; has a witness, and some key that is unchanged       witnessed
-//   compacted; had only keys with a lease                          witnessed
-//   compacted; an earlier release recorded too few witnesses,      witnessed
-//     and there is no sign of a wipe or a restore
-//   compacted; anything else                                       unknown
+//   the source                                                                          result
+//   is at an older revision than the copy                                               refused
+//   has other keys at the copy's revision than were copied                              refused
+//   has the same keys at the copy's revision                                            unbroken
+//   is compacted, and a key that has not changed since differs from its copy            refused
+//   is compacted, and the copy has kept keys whose names were not recorded              unknown
+//   is compacted, and still has a witness and at least one unchanged key                witnessed
+//   is compacted, and had only keys with a lease                                        witnessed
+//   is compacted, the state lacks witnesses, and nothing suggests a restore             witnessed
+//   is compacted, in any other case                                                     unknown
 Result<History> classify_history(const MirrorState& state, const Snapshot& now,
                                  const Snapshot* past, const CopiedKeys& copy);
 
-// Where the history is witnessed, a key that the source lacks was deleted, unless its name is among
-// these: it is newer than every witness that has survived, so a backup may lack it, or an earlier
-// run has kept it.
+// Returns the digests of the names that must stay in the copy even if the history is `witnessed`.
+// These keys were either kept by an earlier run, or are newer than every surviving witness, so a
+// restore may have lost them.
 std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const CopiedKeys& copy);
 
-// Decides for each key of an unknown or probable author whether a mirror has written it. The first
-// line that applies counts:
+// Decides whether a mirror wrote each key whose author is `unknown` or `probably_mirror`. The first
+// matching row wins:
 //
 //   the key                                                        author
-//   is as this process has left it (`remembered`)                  as remembered
-//   is among the state's others                                    other
-//   adds up to the state's sum, together with the rest             mirror
-//   is unchanged since a mirror has listed it, or is `pending`     mirror
+//   has the value that this process saw last (`remembered`)        as remembered
+//   is listed as foreign in `state`                                other
+//   is part of a copy whose checksum matches state.own_sum         mirror
+//   is unchanged since state.listed_at, or is in state.pending     mirror
 //   has the value that the source had at the copy's revision       mirror
-//   is probably a mirror's, and the source cannot tell             mirror, unless the source has
-//                                                                  not changed it and it differs
+//   is `probably_mirror`, and `past` is unavailable                mirror, unless its value differs
+//                                                                  from a source key that has not
+//                                                                  changed since the copy
 //   anything else                                                  other
 void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
                const Snapshot* past, const CopiedKeys& remembered);
@@ -59,33 +60,34 @@ void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
 struct KeyCase {
   bool in_source = false;
   bool in_copy = false;
-  bool is_same = false;      // on both sides
-  bool is_own = false;       // a mirror has written what the copy has
-  bool was_deleted = false;  // in the source's unbroken history
-  bool replaces = false;     // the operator has said that the copy is to equal the source
+  bool is_same = false;      // both sides have the same value
+  bool is_own = false;       // a mirror wrote the copy's value
+  bool was_deleted = false;  // the source is known to have deleted the key, not lost it
+  bool replaces = false;     // the operator gave --replace
 };
 
 enum class Action : std::uint8_t {
   none,
   put,
   erase,
-  keep,   // the source has lost it, and the copy may be all that is left
-  leave,  // others have written it
+  keep,   // the source has lost the key, so the copy may be the only one left
+  leave,  // someone else wrote the key, so the mirror does not touch it
 };
 
-//   source  copy                         action   with `replaces`
-//   has it  lacks it                     put      put
-//   has it  the same                     none     none
-//   has it  another value, own           put      put
-//   has it  another value, of others     leave    put
-//   lacks   lacks it                     none     none
-//   lacks   of others                    leave    erase
-//   lacks   own, and it was deleted      erase    erase
-//   lacks   own, and nobody saw it go    keep     erase
+// Decides what to do with one key. "Own" means that a mirror wrote the copy's value.
+//   source    copy                         action   with `replaces`
+//   present   absent                       put      put
+//   present   same value                   none     none
+//   present   different value, own         put      put
+//   present   different value, not own     leave    put
+//   absent    absent                       none     none
+//   absent    not own                      leave    erase
+//   deleted   own                          erase    erase
+//   lost      own                          keep     erase
 Action action_for(const KeyCase& key);
 
-// The nonces of all mirrors through which keys reach a source, given the states of those that write
-// to it. A mirror that finds its own nonce among them is part of a cycle.
+// Returns the nonces of all mirrors that feed a source, even indirectly, given the states of those
+// that write to it directly. A mirror that finds its own nonce there is part of a cycle.
 std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states);
 
 }  // namespace conclave::mirror

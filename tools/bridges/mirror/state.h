@@ -14,71 +14,72 @@
 
 namespace conclave::mirror {
 
-// Each mirror keeps its state in a key below roots::kMirrors, in the cluster to which it writes. A
-// long list of other writers' keys is below this prefix, which sorts behind the states of all
-// prefixes that are text. A state's key has no second "/".
+// Returns the prefix of the keys that hold long lists of foreign keys (MirrorState::foreign_list).
+// Each mirror stores its state under roots::kMirrors in the target. This prefix sorts after the
+// state keys of all textual prefixes, and cannot clash with a state key, which has no second "/".
 inline std::string foreign_lists_prefix() {
   return std::string(roots::kMirrors) + "\xff\xff/";
 }
 
-// Which keys the target has a copy of.
+// Identifies the cluster and the prefix from which the target was copied.
 struct MirrorOrigin {
-  std::uint64_t cluster_id = 0;         // 0: not known
-  std::optional<std::string> prefix{};  // with its namespace; nullopt: not known
+  std::uint64_t cluster_id = 0;         // 0 if unknown
+  std::optional<std::string> prefix{};  // includes the namespace; nullopt if unknown
 };
 
-// A key of the source. A store that has it, created at the same revision, has had all older keys.
+// A key that serves as evidence: a store with the same key and create revision had all older keys.
 struct Witness {
   Digest name = 0;
   std::int64_t created = 0;
 };
 
-// A revision of the source, with the marks by which its history can be told from another one. A
-// store that was wiped or restored may have the same cluster id and the same revision numbers.
+// A revision of the source, with evidence that identifies the source's history. Without it, a wiped
+// or restored store with the same cluster id and revision numbers would go unnoticed.
 struct SourcePoint {
-  std::int64_t revision = 0;            // 0: none
-  std::optional<Digest> fingerprint{};  // of all keys: names, revisions and values
-  // The keys without a lease that were created last, the newest first.
+  std::int64_t revision = 0;            // 0 if nothing has been copied
+  std::optional<Digest> fingerprint{};  // covers the names, revisions and values of all keys
+  // The most recently created keys that have no lease, newest first.
   std::vector<Witness> witnesses{};
-  // Release 0.1 recorded no witness, and release 0.2 only the newest.
+  // True for a state from release 0.1, which recorded no witness, or 0.2, which recorded only one.
   bool lacks_witnesses = false;
 };
 
-// What a mirror stores at its target. Earlier releases wrote only the origin, the revision and the
-// writer, and they ignore the rest.
+// The state that a mirror stores in its target. Older releases write only the origin, the revision
+// and the writer, and ignore the other fields.
 struct MirrorState {
   MirrorOrigin origin{};
-  SourcePoint point{};       // every deletion up to it has been dealt with
-  bool is_complete = false;  // and so has every put
-  bool has_kept = false;     // the copy has keys that the source has lost without deleting them
-  std::set<Digest> kept{};   // their names; empty if they are too many, or were not recorded
+  SourcePoint point{};       // all deletions up to this point have been handled
+  bool is_complete = false;  // true if all puts up to `point` have been copied too
+  bool has_kept = false;     // true if the copy has keys that the source lost without a deletion
+  std::set<Digest> kept{};   // the names of those lost keys; empty if too many or not recorded
 
-  // The sum over the names and values that mirrors have written, and the names of the other keys.
+  // `own_sum` is a checksum of what mirrors wrote. `foreign` names the keys that others wrote.
   std::optional<Digest> own_sum{};
   std::set<Digest> foreign{};
-  // The state is written with each change, so it has no room for many names. These have a key of
-  // their own, and the state has only the digest of its value; 0: there is no such key.
+  // A long list of foreign names is stored in a separate key, because the state is written with
+  // every change. The state holds only the digest of that key's value, or 0 if there is no key.
   std::shared_ptr<const std::set<Digest>> foreign_list{};
   Digest foreign_list_digest = 0;
-  // If the sum does not add up, these tell own keys whose values are older than `point`: a key that
-  // is unchanged since this revision of the target, and not among `foreign`, is a mirror's;
+  // If `own_sum` does not match, the next two fields identify a mirror's keys whose values are
+  // older than `point`. A key is a mirror's if it is not foreign and has not changed since the
+  // target's revision `listed_at`.
   std::int64_t listed_at = 0;
-  std::set<Digest> pending{};  // and so is a newer one whose summand is here
-  // Without own_sum: the target's revision at which the last mirror has written.
+  std::set<Digest> pending{};  // the summand_of() values of newer keys that are also a mirror's
+  // The target's revision at the previous mirror's last write. It is used if `own_sum` is absent.
   std::int64_t written_at = 0;
 
-  std::string writer{};         // the mirror's nonce, and the number of its transaction
-  bool follows = false;         // that mirror copies later changes, too
-  std::set<Digest> upstream{};  // the nonces of the mirrors through which keys come to its source
+  std::string writer{};         // the writing mirror's nonce and transaction number
+  bool follows = false;         // true if the writing mirror runs without --once
+  std::set<Digest> upstream{};  // the nonces of the mirrors that feed the writing mirror's source
 
   std::uint64_t nonce() const;
   bool is_foreign(std::string_view name) const;
-  // Of more than `names_max` names it records only that there are some.
+  // Adds `names` to `kept`. With more than `names_max` names, it clears `kept` and sets `has_kept`.
   void record_kept(const std::set<std::string>& names, std::size_t names_max, bool forgets_earlier);
   std::string encode() const;
-  // A malformed text gives an empty state.
+  // Parses the result of encode(). Returns an empty state if the text is malformed.
   static MirrorState decode(std::string_view text);
-  // Describes the origin of the copy if it differs from `wanted`.
+  // Returns a description of the copy's origin if it differs from `wanted`, and nullopt otherwise.
   std::optional<std::string> other_than(const MirrorOrigin& wanted) const;
 };
 

@@ -20,76 +20,80 @@ namespace conclave::mirror {
 
 struct Change {
   std::string name{};
-  std::shared_ptr<const std::string> value{};  // nullptr: delete the key
-  std::chrono::seconds ttl{};                  // of its lease; 0: it has none
-  std::optional<CopiedKey> expected{};         // what the copy must have; nullopt: nothing
+  std::shared_ptr<const std::string> value{};  // nullptr deletes the key
+  std::chrono::seconds ttl{};                  // the TTL of the key's lease, or 0 for no lease
+  std::optional<CopiedKey> expected{};  // the copy's current key; nullopt if it must be absent
 };
 
 struct WriteResult {
   enum class Outcome : std::uint8_t {
     done,
-    // After the following, nothing was changed.
-    unexpected,  // `found` has the keys that are not as expected
-    too_many,    // the target takes fewer changes at a time
-    too_large,   // or fewer bytes
+    // The remaining outcomes mean that nothing was written.
+    unexpected,  // `found` lists the keys that differ from Change::expected
+    too_many,    // the batch has more changes than the target accepts
+    too_large,   // the batch has more bytes than the target accepts
   };
   Outcome outcome = Outcome::done;
-  std::int64_t revision = 0;  // for CopiedKey::revision
+  std::int64_t revision = 0;  // the write's revision, to be stored in CopiedKey::revision
   std::map<std::string, std::optional<CopiedKey>> found{};
 };
 
-// The destination of a mirror. It decides nothing about keys.
+// The destination of a mirror: a cluster or a directory. It only reads and writes, and the Copier
+// makes the decisions.
 //
-// Errors of all functions: mismatch: the copy is not as the mirror has left it, and open() has to
-// be called again; refused: another mirror has taken over; those of Cluster::call(), or io.
+// Every method can fail with io or an error of Cluster::call(). The error refused means that
+// another mirror has taken over. The error mismatch means that the copy changed unexpectedly, and
+// the caller must call open() again.
 class MirrorTarget {
  public:
   virtual ~MirrorTarget() = default;
 
-  // Takes the copy over from earlier mirrors, and returns their state. Errors: refused: the target
-  // has keys or files that are no copy of the same origin; it is left unchanged.
+  // Takes the copy over from earlier mirrors, and returns their state. Fails with refused, and
+  // changes nothing, if the target has keys or files that were not copied from `origin`.
   virtual Result<MirrorState> open(const MirrorOrigin& origin) = 0;
   virtual Result<CopiedKeys> list(const Progress& progress) = 0;
-  // list() has seen every write up to this CopiedKey::revision; 0: the target has no revisions.
+  // Returns the target's revision up to which list() saw every write, or 0 if it has no revisions.
   virtual std::int64_t listed_at() const { return 0; }
-  // Makes the changes, if all keys are as expected, and stores the state.
+  // Applies the changes and stores the state, provided that every key matches Change::expected.
   virtual Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state) = 0;
-  // Looks whether the state is still there and, if `counts`, as many keys as there should be.
+  // Verifies that the stored state is unchanged and, if `counts` is true, the number of keys too.
   virtual Result<void> check(bool counts) = 0;
 
-  // How many changes write() is given at a time.
+  // Returns the maximum number of changes to pass to one write().
   virtual std::size_t changes_max() const = 0;
   virtual bool has_leases() const { return false; }
-  // Renews those that are due. Waits for one timeout at most.
+  // Renews the leases that are due. It stops at the first failure, so it waits at most one timeout.
   virtual void renew_leases() {}
-  // Errors: refused: what the mirror writes comes back to its source.
+  // Fails with refused if other mirrors copy this mirror's writes back to its source.
   virtual Result<void> check_cycle() { return {}; }
-  // Tells the target who has written a key whose author it did not know.
+  // Records the author of a key, once the Copier has determined who wrote it.
   virtual void set_author(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
 };
 
-// Copies keys to a prefix in another cluster. A key of its own has the state, and changes in the
-// same transaction as the copied keys. So no change is written twice or left out, even if answers
-// are lost, and of two mirrors to the same prefix only the later one continues.
+// Returns a target that copies keys to a prefix in another cluster. The mirror's state is stored in
+// a separate key, which is updated in the same transaction as the copied keys. So no change is
+// repeated or skipped, even if responses are lost. If two mirrors write to the same prefix, only
+// the one that started later continues.
 //
-// Keys with a lease share one lease for each TTL. Its id follows from the prefix and the TTL, so
-// the next mirror knows it, too.
+// Copied keys with the same TTL share one lease. Its id is derived from the prefix and the TTL, so
+// a restarted mirror can keep renewing it.
 //
 // `nonce` must differ for each mirror. `link` and `source` must outlive the target.
 std::unique_ptr<MirrorTarget> make_cluster_target(Link& link, Cluster& source,
                                                   const Options& options, std::uint64_t nonce);
 
-// Copies each key to a file, with a directory for each "/" in the key: app/limits becomes the file
-// limits in the directory app. Files are replaced atomically.
+// Returns a target that copies each key to a file, with a directory for each "/" in the key. For
+// example, app/limits becomes the file limits in the directory app. Files are replaced atomically.
 //
-// If there are both "a" and "a/b", the value of "a" is in a/%value. A key that is too long for the
-// file system is in %long/, under the digest of its name. The file %state has the MirrorState, and
-// %names the files that the mirror has written, with the digests of their values.
+// If both "a" and "a/b" exist, the value of "a" is stored in a/%value. A key that is too long for
+// the file system is stored in %long/, under the digest of its name. The file %state holds the
+// MirrorState. The file %names lists the files that the mirror has written, with the digests of
+// their values.
 //
-// Its open() also refuses a directory to which another mirror is writing. Files that others have
-// added to a copy, such as an editor's, stay. `replaces`: also replace the copy of another origin.
-// `access` is for new files; if it is empty, they take after %state, or are private in a new copy.
-// `process` must outlive the target.
+// open() refuses a directory to which another mirror is writing. Files that others have added, such
+// as an editor's backups, are left alone. If `replaces` is true, a copy of another origin is
+// overwritten. `access` sets the owner and mode of new files. If it is empty, new files get those
+// of %state, or are private in a new copy. `process` must outlive the target.
 std::unique_ptr<MirrorTarget> make_directory_target(Process& process, std::filesystem::path root,
                                                     bool replaces, FileAccess access = {});
 

@@ -11,18 +11,17 @@
 
 namespace conclave::pipe_bridge {
 
-// Follows keys for a sender that keeps a copy of them. An answer has only the keys that have
-// changed since the version that the sender has.
+// Follows keys for a program that caches them. A reply contains only the keys that have changed.
 class Caches {
  public:
   explicit Caches(Calls& calls) : calls_(calls) {}
 
-  // The operations `cache` and `close_cache`. After an error the call has yet to be answered.
+  // These handle `cache` and `close_cache`. On an error, the caller must send the reply.
   Result<void> read(const Call& call, Request& request);
   Result<void> close(const Call& call, Request& request);
 
  private:
-  // A view, which the answers up to `last_version` have had.
+  // A view of the keys that was sent to the program. Replies up to `last_version` were based on it.
   struct Sent {
     KeyView view;
     std::uint64_t reloads = 0;
@@ -30,17 +29,17 @@ class Caches {
   };
   struct Followed {
     KeyCache cache;
-    std::map<std::int64_t, Sent> sent{};  // the latest views, by their first version
+    std::map<std::int64_t, Sent> sent{};  // recent views, keyed by their first version
   };
 
   void await_change(const Call& call, const std::string& name, const KeyView& seen,
                     std::optional<bool> current);
   void open(const Call& call, const std::string& name, const KeyCacheOptions& options);
-  // Without a `seen`, the answer has all keys.
+  // Replies with the keys that have changed since `seen`, or with all keys if `seen` is nullopt.
   void answer(const Call& call, const std::string& name, const std::optional<KeyView>& seen);
 
   Calls& calls_;
-  std::map<std::string, Followed> followed_;  // by the name that the sender has chosen
+  std::map<std::string, Followed> followed_;  // keyed by the name that the program chose
 };
 
 }  // namespace conclave::pipe_bridge

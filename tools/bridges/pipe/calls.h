@@ -18,19 +18,20 @@
 
 namespace conclave::pipe_bridge {
 
-// A request that has no answer yet.
+// A request that has not been answered yet.
 struct Call {
   RequestId id = 0;
   std::string op{};
-  std::string name{};      // of its lock, election, semaphore or service
-  std::stop_token stop{};  // fires when the sender releases the request, or the input ends
+  std::string name{};      // the name of the lock, election, semaphore or service
+  std::stop_token stop{};  // fires when the program cancels the request, or the input ends
 };
 
 Json json_of(const Error& error);
 
-// What all operations share: the client, the output, and the requests that have no answer yet.
+// Holds what all operations share: the client, the output, and the requests that have not been
+// answered yet.
 //
-// Threads: as everything in this room but Output, it is used by the client's loop thread only.
+// Like every class in this folder except Output, it may be used only on the client's loop thread.
 class Calls {
  public:
   Calls(const ServeOptions& options, Client& client, Output& output)
@@ -38,41 +39,40 @@ class Calls {
 
   const ServeOptions& options() const { return options_; }
   Client& client() const { return client_; }
-  // A second client, for caches. Loading many keys keeps a client's loop thread busy,
-  // and that of client() renews the sessions. Handlers must post their work to executor().
+  // Returns a second client, so that loading a large cache does not delay the session renewals of
+  // client(). The second client's handlers must post their work to executor().
   Client& reader();
   Client* started_reader() { return reader_ && *reader_ ? &**reader_ : nullptr; }
-  // reader() starts with the given endpoints, and with the one that client() has connected to,
-  // since all given members may have been replaced by then.
+  // These record the endpoints that reader() starts with. The endpoint that client() is connected
+  // to is included, because all configured members may have been replaced by then.
   void note_given(std::vector<std::string> endpoints) { given_ = std::move(endpoints); }
   void note_connected(std::string endpoint) { connected_ = std::move(endpoint); }
-  // Call it regularly. While client() knows members that reader() has yet to learn, it tells
-  // reader() of the one that answers.
+  // Call this regularly. If client() has learned of members that reader() does not know, it passes
+  // its working endpoint to reader().
   void guide_reader();
-  ClientCounters counters() const;  // of both clients
+  ClientCounters counters() const;  // returns the sum over both clients
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
 
   Call begin(RequestId id, std::string op);
-  // Exactly once for each call.
+  // Sends the reply. Call this exactly once for each call.
   void answer(const Call& call, Result<Json> result);
-  // Instead of answer(), for an answer that may be long. `make` runs on another thread.
+  // Like answer(), but for a reply that may be large. `make` builds the reply on a worker thread.
   void answer_from_worker(const Call& call, std::function<Json()> make);
-  // The operation `report_changes`.
   Result<void> report_changes(const Call& call, Request& request);
-  // What that adds to the answer of a write. `keys` are those of its operations, in their order.
+  // Returns the fields that `report_changes` adds to a reply. `keys` has each operation's key.
   Json changes_of(const std::vector<std::string>& keys, const TxnResult& done) const;
   bool is_open(RequestId id) const { return open_.contains(id); }
-  // False: no such call is open.
+  // Asks the call to stop. Returns false if no call with this id is open.
   bool cancel(RequestId id);
-  // Cancels all calls, and runs `done` when each has its answer.
+  // Cancels all calls, and runs `done` once all of them have been answered.
   void cancel_all(std::function<void()> done);
 
-  // For the few calls of the library that only have a blocking form. Runs `work` on another thread,
-  // and then the task that it returns on the loop thread.
+  // Runs `work` on a worker thread, and then runs the task that `work` returns on the loop thread.
+  // Use this for the few library calls that have no asynchronous form.
   void run_blocking(std::function<Executor::Task()> work);
-  // From the main thread, once no further request can arrive.
+  // Stops the worker threads. Call this on the main thread, once no more requests can arrive.
   void join_workers();
 
  private:

@@ -24,13 +24,13 @@ namespace conclave::pipe_bridge {
 
 SessionOptions session_options(const ServeOptions& options);
 
-// Locks, leaderships, permits and tasks, each under the id of the request that asked for it. They
-// share one session, which is opened again when a request finds it lost.
+// Manages the program's holds: its locks, leaderships, permits and tasks. Each hold has the id of
+// the request that acquired it. All holds share one session, which is reopened on demand if lost.
 class Holds {
  public:
   explicit Holds(Calls& calls);
 
-  // The operations of the same names. After an error the call has yet to be answered.
+  // These handle the operations of the same names. On an error, the caller must send the reply.
   Result<void> lock(Call& call, Request& request);
   Result<void> campaign(Call& call, Request& request);
   Result<void> semaphore(Call& call, Request& request);
@@ -39,47 +39,48 @@ class Holds {
   Result<void> downgrade(const Call& call, Request& request);
   Result<void> guard_subprocesses(const Call& call, Request& request);
   Result<void> commit_and_release(const Call& call, Request& request);
-  // The operations get_checkpoint and put_checkpoint.
+  // Handles the operations `get_checkpoint` and `put_checkpoint`.
   Result<void> access_checkpoint(const Call& call, Request& request);
 
   bool has(RequestId id) const { return held_.contains(id); }
-  // The hold must exist. Null if it is no leadership.
+  // Returns hold `id`, which must exist, as a Leadership, or nullptr if it is another kind of hold.
   const Leadership* term(RequestId id) const {
     return std::get_if<Leadership>(held_.at(id).handle.get());
   }
-  // `outcome` is that of the request, or empty. Only a run and a task look at it.
+  // Releases hold `id`. `outcome` comes from the request, and matters only for runs and tasks.
   void release(const Call& call, RequestId id, const std::string& outcome, std::string reason);
-  // Errors: not_held; refused: a downgrade is under way.
+  // Returns a transaction guarded by hold `id`. Errors: not_held; refused during a downgrade.
   Result<GuardedTxn> txn(RequestId id) const;
-  // A key with a lease directly below the name of a lock or an election counts as its holder. So
-  // the first refuses to attach such a key, and the second has later waits for that name refused.
+  // A leased key directly under the name of a lock or an election would count as its holder.
+  // check_attachment() refuses to create such a key. note_write() records a leased key, so that
+  // later attempts to acquire that name are refused.
   Result<void> check_attachment(const std::string& key) const;
   void note_write(const std::string& key, bool is_attached);
-  // Gives the lease of the session, which it opens if need be. Errors: unavailable, and refusals.
+  // Passes the session's lease to `done`, opening the session if needed. Opening it can fail.
   void await_lease(const Call& call, const Handler<LeaseId>& done);
-  Session& session() const { return *session_; }  // only while `done` runs with a lease
-  // Reports the holds that are lost, and returns until when all others are valid.
+  Session& session() const { return *session_; }  // valid only inside await_lease()'s `done`
+  // Sends the event `lost` for each lost hold, and returns until when the other holds are valid.
   std::int64_t valid_until_ns();
-  // Why the cluster refuses to renew the session, if it does.
+  // If the cluster is refusing to renew the session, returns the cluster's error.
   std::optional<Error> refusal() const;
-  // Ends all holds at once, after the subprocesses that they guard.
+  // Terminates the guarded subprocesses, and then releases all holds at once.
   void close(std::function<void()> done);
-  // From the main thread, after close().
+  // Closes the task workers. Call this on the main thread, after close().
   void close_workers() { workers_.close(); }
 
  private:
   using Handle = std::variant<ReadWriteLock, Leadership, Permit, HeldTask>;
-  // One attempt to get a hold. A deadline that has passed asks for a single try.
+  // One attempt to acquire a hold. After the deadline, it tries once without waiting.
   using Attempt = std::function<void(Session&, AsyncOptions, Handler<Handle>)>;
   struct Wait;
   using WaitPointer = std::shared_ptr<Wait>;
   struct Hold {
     std::shared_ptr<Handle> handle;
-    std::string what;  // "the lock deploy"
+    std::string what;  // describes the hold in messages, such as "the lock deploy"
     std::optional<Duration> heartbeat{};
-    std::vector<std::string> run_keys{};  // of its run and its checkpoint; empty if it has no run
-    std::shared_future<void> last_use{};  // see use_hold()
-    std::uint64_t mark = 0;               // see mark_subprocesses(); 0: none
+    std::vector<std::string> run_keys{};  // the keys of the hold's run and checkpoint, if any
+    std::shared_future<void> last_use{};  // ready when the latest use_hold() has finished
+    std::uint64_t mark = 0;               // the result of mark_subprocesses(), or 0
   };
 
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
@@ -95,21 +96,21 @@ class Holds {
   static void expect_heartbeat(const Hold& hold);
   void lose(RequestId id);
   void give_back(RequestId id, Handler<void> done);
-  // Answers `call` with the result of `work`, which may block. The calls of one hold take effect in
-  // the order of their requests, so that no checkpoint overtakes a later one.
+  // Runs `work`, which may block, and answers `call` with its result. Calls on the same hold run in
+  // request order, so an older checkpoint cannot overwrite a newer one.
   template <class Kind>
   void use_hold(const Call& call, Hold& hold, std::function<Result<Json>(Kind&)> work);
 
   Calls& calls_;
   std::shared_ptr<Session> session_;
   LeaseId former_lease_ = 0;
-  pid_t guarded_ = 0;  // the program whose subprocesses end with its holds
-  // Recent names, each with the key that is attached below it, or "" for a lock or an election.
+  pid_t guarded_ = 0;  // the program whose subprocesses are terminated if it dies, or 0
+  // Maps each recently used name to the leased key under it, or to "" for a lock or an election.
   std::map<std::string, std::string> names_;
   bool is_opening_ = false;
-  std::uint64_t openings_ = 0;  // that have ended
+  std::uint64_t openings_ = 0;  // counts the finished attempts to open a session
   Error open_error_;
-  std::shared_ptr<machine::WaitList> waits_;  // for a session, or for the end of a pause
+  std::shared_ptr<machine::WaitList> waits_;  // requests waiting for a session or for a retry
   Workers workers_;
   std::map<RequestId, Hold> held_;
 };

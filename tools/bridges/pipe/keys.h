@@ -5,9 +5,9 @@
 
 namespace conclave::pipe_bridge {
 
-// The operations `get`, `put` and `delete`. After an error the call has yet to be answered.
+// Handles `get`, `put` and `delete`. On an error, the caller must send the reply.
 Result<void> access_key(Calls& calls, Holds& holds, const Call& call, Request& request);
-// The operations `read`, `commit` and `await_change`, in the same way.
+// These handle `read`, `commit` and `await_change`. On an error, the caller must send the reply.
 Result<void> read_keys(Calls& calls, const Holds& holds, const Call& call, Request& request);
 Result<void> commit_keys(Calls& calls, Holds& holds, const Call& call, Request& request);
 Result<void> await_key_change(Calls& calls, const Call& call, Request& request);

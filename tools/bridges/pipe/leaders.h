@@ -11,25 +11,24 @@
 
 namespace conclave::pipe_bridge {
 
-// Answers `leader_view` from memory. An election is followed from the first request for it on.
+// Answers `leader_view` from memory. It follows each election from the first request for it.
 class LeaderViews {
  public:
   explicit LeaderViews(Calls& calls) : calls_(calls) {}
 
-  // The operations `leader_view`, `copy_leader` and `close_leader`. After an error the call has yet
-  // to be answered.
+  // These handle `leader_view`, `copy_leader` and `close_leader`. The caller replies on an error.
   Result<void> view(const Call& call, Request& request);
   Result<void> copy(const Call& call, Request& request);
   Result<void> close(const Call& call, Request& request);
-  // Call it regularly. It sends the event `copy` for each view that has changed.
+  // Sends the event `copy` for each view that has changed. Call this regularly.
   void send_copies();
 
  private:
-  using Key = std::pair<std::string, bool>;  // the election's name, and whether the state is wanted
+  using Key = std::pair<std::string, bool>;  // the election's name, and whether to read its state
   struct Followed {
     std::optional<LeaderCache> cache;
     bool is_loaded = false;
-    LeaderView inherited;  // from an earlier process
+    LeaderView inherited;  // the view that the program passed on from an earlier pipe process
     std::string copy_name;
     Json copied;
   };
@@ -43,7 +42,7 @@ class LeaderViews {
   std::map<Key, Followed> followed_;
 };
 
-// The operations `leader` and `publish`. After an error the call has yet to be answered.
+// These handle `leader` and `publish`. On an error, the caller must send the reply.
 Result<void> read_leader(Calls& calls, Call& call, Request& request);
 Result<void> publish_state(Calls& calls, const Holds& holds, const Call& call, Request& request);
 

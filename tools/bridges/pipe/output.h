@@ -10,10 +10,9 @@
 
 namespace conclave::pipe_bridge {
 
-// Writes lines without ever blocking: the thread that sends them also renews the session. What the
-// reader does not take yet waits in memory. If the reader has closed its end, lines are dropped.
-//
-// Threads: any.
+// Writes lines to the program without blocking, because the sending thread also renews the session.
+// Lines that the program has not read yet are buffered in memory. If the program has closed the
+// pipe, lines are dropped. The class is thread-safe.
 class Output {
  public:
   explicit Output(int fd);
@@ -27,9 +26,9 @@ class Output {
   void warn(const std::string& text);
 
   std::size_t backlog_bytes() const;
-  // Hold back `copy` events while this is true, or they would pile up and delay the ticks.
+  // While this is true, do not send `copy` events, because they would pile up and delay the ticks.
   bool is_behind() const { return backlog_bytes() > 0; }
-  // Becomes readable when a backlog begins. Call flush() then, and whenever the output is writable.
+  // This becomes readable when a backlog starts. Then call flush() whenever the output is writable.
   int backlog_fd() const { return backlog_began_.get(); }
   void flush();
 
@@ -40,8 +39,8 @@ class Output {
   int former_flags_;
   UniqueFd backlog_began_;
   mutable std::mutex mutex_;
-  std::deque<std::string> backlog_;  // under mutex_, as are the next two
-  std::size_t written_bytes_ = 0;    // of the first line
+  std::deque<std::string> backlog_;  // mutex_ guards this and the next two members
+  std::size_t written_bytes_ = 0;    // how much of the first line has been written
   std::size_t backlog_bytes_ = 0;
 };
 

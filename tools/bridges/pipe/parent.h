@@ -2,8 +2,7 @@
 
 namespace conclave::pipe_bridge {
 
-// Whether a signal, a debugger or a cgroup's freezer keeps the parent process from running. False
-// if /proc does not tell.
+// Returns true if the parent is known to be stopped by a signal, a debugger or a cgroup freezer.
 bool is_parent_stopped();
 
 }  // namespace conclave::pipe_bridge

@@ -8,13 +8,13 @@
 
 namespace conclave::pipe_bridge {
 
-// The instances that the sender has announced, each under the id of its request.
+// Manages the program's registered instances, each under the id of its `register` request.
 class Registrations {
  public:
   explicit Registrations(Calls& calls) : calls_(calls) {}
 
-  // The operations `register`, `set_status`, `step_aside` and `announced`. After an error the call
-  // has yet to be answered.
+  // These handle the operations `register`, `set_status`, `step_aside` and `announced`. If they
+  // return an error, the caller must send the reply.
   Result<void> announce(Call& call, Request& request);
   Result<void> set_status(Call& call, Request& request);
   Result<void> step_aside(Call& call, Request& request);
@@ -24,13 +24,13 @@ class Registrations {
   void withdraw(const Call& call, RequestId id);
   // Sends an event for each registration whose state has changed.
   void report_states();
-  // Withdraws all instances, and blocks. For the main thread, once no request is left.
+  // Blocks until all instances are withdrawn. Call it on the main thread, once no request is open.
   void close();
 
  private:
   struct Announced {
     Registration registration;
-    std::optional<RegistrationState> reported{};  // nullopt: `register` has no answer yet
+    std::optional<RegistrationState> reported{};  // nullopt until `register` has been answered
   };
 
   void answer_when_stored(const Call& call, RequestId id);

@@ -17,32 +17,32 @@ namespace conclave::pipe_bridge {
 using Json = nlohmann::json;
 using RequestId = std::int64_t;
 
-// One line of input. Each field can be read once, and null counts as absent. A field that is wrong
-// reads as absent, and check() then reports it.
+// One parsed line of input. Each field can be read only once, and null counts as absent. An invalid
+// field also reads as absent, and check() then reports the error.
 class Request {
  public:
-  // Errors: invalid_argument: the line is no object, or has no id.
+  // Fails with invalid_argument if the line is not a JSON object or has no id.
   static Result<Request> parse(std::string_view line);
 
   RequestId id() const { return id_; }
-  // Looks at the field `op`, which can still be read afterwards.
+  // Returns true if the field `op` equals `op`. The field can still be read afterwards.
   bool has_op(const char* op) const;
 
   std::optional<std::string> text(const char* field);
-  std::optional<std::int64_t> number(const char* field);  // never negative
-  std::optional<Duration> duration(const char* field);    // from milliseconds
+  std::optional<std::int64_t> number(const char* field);  // accepts no negative numbers
+  std::optional<Duration> duration(const char* field);    // the field is in milliseconds
   bool flag(const char* field);
   std::vector<std::string> texts(const char* field);
   std::map<std::string, std::string> named_texts(const char* field);
-  // A list of objects, each of which is read and checked like a request.
+  // Returns a list of objects. Read and check() each of them like a request.
   std::vector<Request> objects(const char* field);
 
-  std::string needed_text(const char* field);  // not empty
+  std::string needed_text(const char* field);  // the text must not be empty
   std::int64_t needed_number(const char* field);
-  std::string needed_bytes(const char* field);  // from base64
+  std::string needed_bytes(const char* field);  // decodes the field from base64
 
-  // Call it after the last field has been read. Errors: invalid_argument: a field is wrong, missing
-  // or unknown. A mistyped time-out or guard must not be passed over.
+  // Call this after reading the last field. Returns invalid_argument if a field is invalid, missing
+  // or unknown, so that a mistyped timeout or guard is not silently ignored.
   Result<void> check() const;
 
  private:
@@ -52,7 +52,7 @@ class Request {
 
   Json fields_;
   RequestId id_ = 0;
-  std::string flaw_;  // the first one
+  std::string flaw_;  // the first error that was found
 };
 
 }  // namespace conclave::pipe_bridge

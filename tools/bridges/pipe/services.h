@@ -14,33 +14,33 @@
 
 namespace conclave::pipe_bridge {
 
-// Finds instances. A service is followed from the first request for it on, so that later requests
-// are answered from memory, also while the cluster is unreachable.
+// Looks up service instances. The first request for a service starts following it, so later
+// requests are answered from memory, even while the cluster is unreachable.
 class Services {
  public:
   explicit Services(Calls& calls) : calls_(calls) {}
 
-  // The operations `instances`, `pick`, `copy_service` and `close_service`. After an error the call
-  // has yet to be answered.
+  // These handle the operations `instances`, `pick`, `copy_service` and `close_service`. If they
+  // return an error, the caller must send the reply.
   Result<void> instances(Call& call, Request& request);
   Result<void> pick(Call& call, Request& request);
   Result<void> copy(Call& call, Request& request);
   Result<void> close(Call& call, Request& request);
-  // Call it regularly. It sends the copies that have changed, and looks for the end of an outage.
+  // Sends `copy` events for changed services, and retries during an outage. Call this regularly.
   void tick();
-  // Ends the attempts to read a service, so that they do not delay the exit.
+  // Cancels all attempts to read a service, so that they do not delay the exit.
   void stop();
 
  private:
   struct Followed {
     DirectoryOptions options;
     std::optional<Directory> directory;
-    std::shared_ptr<const ServiceView> inherited;  // from an earlier process
+    std::shared_ptr<const ServiceView> inherited;  // passed on from an earlier pipe process
     bool is_opening = false;
     std::stop_source closed;
-    std::vector<std::function<void(const Result<void>&)>> waiting;  // while it opens
-    std::shared_ptr<const DirectoryView> view;                      // the last one that was sent
-    std::string version = "inherited";                              // of that view
+    std::vector<std::function<void(const Result<void>&)>> waiting;  // run once `directory` opens
+    std::shared_ptr<const DirectoryView> view;                      // the view that was sent last
+    std::string version = "inherited";                              // the version of `view`
     std::string copy_name;
     std::shared_ptr<const ServiceView> copied;
     Instant next_copy_at;
@@ -51,8 +51,8 @@ class Services {
   using Use = std::function<void(const std::shared_ptr<const ServiceView>&)>;
 
   Pointer find_or_add(const DirectoryOptions& options);
-  // Gives `use` the newest instances, or in an outage the inherited ones. With `seen`, an
-  // unreachable cluster does not end the call.
+  // Calls `use` with the latest instances, or with the inherited instances during an outage. If
+  // `seen` is set, the call keeps waiting while the cluster is unreachable, instead of failing.
   void with_service(const Call& call, const Pointer& followed,
                     const std::optional<std::string>& seen, const Use& use);
   void await_first_view(const Call& call, const Pointer& followed,
@@ -63,9 +63,9 @@ class Services {
   void send_copy(Followed& followed);
 
   Calls& calls_;
-  std::map<std::string, Pointer> followed_;  // by service and options
-  // A service that could not be read. Until an attempt succeeds, no request waits for a time-out
-  // if it can be answered with inherited instances.
+  std::map<std::string, Pointer> followed_;  // keyed by service name and options
+  // A service that could not be read, or null. While this is set, requests that can use inherited
+  // instances are answered at once, instead of waiting for a timeout.
   Pointer unreachable_;
 };
 

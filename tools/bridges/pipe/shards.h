@@ -8,13 +8,13 @@
 
 namespace conclave::pipe_bridge {
 
-// Members of groups of shards, on the session of the holds. A member lasts for as long as the
-// request that has asked for it is open.
+// Manages the program's memberships in shard groups, which share the session of Holds. A membership
+// lasts as long as its `join` request is open.
 class Shards {
  public:
   Shards(Calls& calls, Holds& holds) : calls_(calls), holds_(holds) {}
 
-  // The operations of the same names. After an error the call has yet to be answered.
+  // These handle `join` and `give_back`. On an error, the caller must send the reply.
   Result<void> join(const Call& call, Request& request);
   Result<void> give_back(const Call& call, Request& request);
 

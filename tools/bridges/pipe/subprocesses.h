@@ -8,13 +8,13 @@
 
 namespace conclave::pipe_bridge {
 
-// Gives `program` a mark, which the processes that it starts from now on inherit, and returns it.
-// Later marks are higher. Unlike a parent, a group or a variable, a resource limit outlasts the
-// program's death, setsid() and a new environment. So we use RLIMIT_LOCKS, which Linux ignores.
+// Sets and returns a mark that `program`'s future subprocesses inherit. Later marks are higher. The
+// mark is stored in RLIMIT_LOCKS, which Linux ignores, because a resource limit survives the
+// program's death, setsid() and a cleared environment.
 std::uint64_t mark_subprocesses(pid_t program);
 
-// If the parent `program` has died, sends SIGTERM to all that it has started since the mark
-// `first`, and SIGKILL after a fifth of `ttl`. Blocks until they have ended, for `ttl` at most.
+// If the parent `program` has died, sends SIGTERM to every process that it started since the mark
+// `first`, and SIGKILL after a fifth of `ttl`. Waits up to `ttl` for those processes to exit.
 void end_subprocesses(pid_t program, std::uint64_t first, Duration ttl);
 
 }  // namespace conclave::pipe_bridge

@@ -11,31 +11,30 @@
 
 namespace conclave::pipe_bridge {
 
-// The operations `add_tasks`, `queue_status` and `retry_tasks`. After an error the call has yet to
-// be answered.
+// These handle `add_tasks`, `queue_status` and `retry_tasks`. The caller replies on an error.
 Result<void> add_tasks(Calls& calls, Call& call, Request& request);
 Result<void> read_queue_status(Calls& calls, Call& call, Request& request);
 Result<void> retry_tasks(Calls& calls, Call& call, Request& request);
 
-// A task as a hold.
+// Adapts a Task so that Holds can manage it like a lock or a permit.
 struct HeldTask : Task {
   Json description() const;
-  // Puts the task back. The caller must keep this object until `done` is called, as for commit().
+  // Puts the task back in the queue. Here and in commit(), the object must live until `done` runs.
   void async_release(Handler<void> done) { async_put_back({}, std::move(done)); }
-  // Finishes the task. If the cluster refuses `writes`, the attempt fails with that reason.
+  // Finishes the task and applies `writes`. If the cluster refuses them, the attempt fails.
   void commit(Txn writes, Handler<TxnResult> done);
 
   std::shared_ptr<TaskWorker> worker;
 };
 
-// The protocol has no workers, so requests with the same session, queue and options share one.
+// A pool of TaskWorkers. Requests with the same session, queue and options share a worker.
 class Workers {
  public:
   void take(Session& session, const std::string& name, const TaskWorkerOptions& options,
             TakeOptions wait, Handler<HeldTask> done);
-  // Call it regularly. A program that has stopped taking tasks must not count as a worker for ever.
+  // Closes idle workers, so that they do not stay listed forever. Call this regularly.
   void close_idle(Instant now, Duration idle_max);
-  // From the main thread, once no call is open. It waits for attempts that are being given back.
+  // Blocks while tasks are being put back. Call it on the main thread, once no request is open.
   void close() { workers_.clear(); }
 
  private:

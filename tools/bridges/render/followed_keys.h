@@ -11,14 +11,14 @@
 
 namespace conclave::render {
 
-// The keys below a prefix, as a follower reports them. Changes are collected until apply(), so that
-// `values` stays the same while a template is filled in. Pure.
+// The keys under a prefix, as reported by a prefix follower. Changes are buffered until apply(), so
+// that `values` stays constant while a template is rendered. This code is pure.
 struct FollowedKeys {
   std::string prefix{};
-  Values values{};                 // by their names without the prefix
-  std::optional<Error> problem{};  // stays until the store answers again
+  Values values{};                 // keyed by the key without the prefix
+  std::optional<Error> problem{};  // set while the store cannot be read
   bool replaces_all = false;
-  std::map<std::string, std::optional<std::string>> changes{};  // nullopt: deleted
+  std::map<std::string, std::optional<std::string>> changes{};  // nullopt means deleted
 
   bool has_changes() const { return replaces_all || !changes.empty(); }
 

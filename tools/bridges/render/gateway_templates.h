@@ -6,16 +6,16 @@
 
 namespace conclave::render {
 
-// A template whose name has a "-" has only the services, for a configuration that includes it. The
-// others are whole configurations, in which the path /<label>/… leads to the service.
+// A built-in template with "-" in its name renders only the services, for the user to include. The
+// others render a complete configuration, which routes the path /<label>/… to each service.
 struct BuiltInTemplate {
   std::string_view name;
   std::string_view text;
-  std::string_view check;  // for --help: the flag by which the gateway checks the file
+  std::string_view check;  // the flag that validates the file with this gateway; shown in --help
 };
 
 std::span<const BuiltInTemplate> built_in_templates();
-// The text; nullopt: there is no such template.
+// Returns the text of the built-in template, or nullopt if there is none with this name.
 std::optional<std::string_view> built_in_template(std::string_view name);
 
 }  // namespace conclave::render

@@ -12,66 +12,65 @@ namespace conclave::render {
 
 // The names that a template can use:
 //
-//   services   those of --service, or all that have an instance, sorted by name. Each has
+//   services   the --service names, or else all services with an instance, sorted. Each has
 //     name
-//     label: the name, in which each character other than letters, digits, "-", "_" and a single
-//              "." becomes ".." and two hexadecimal digits; so no two services have the same
-//     small_label: the same, but capital letters are replaced, too; for case-insensitive uses
-//     caseless_label: the label, unless another service's differs only in capital letters; then
-//              the small_label
-//     weighted: whether those that get requests have different weights
-//     shares: those that get requests, each repeated in proportion to its weight
-//     instances: all; available: only those that get requests. Each instance has
-//       id label address host port status weight zone version missing metadata.<name>
-//       tags tagged.<tag>, where ":" stays as it is in the label
-//       sampled: true for at most 500 of the list, which are spread evenly over it
+//     label: the name, with each character other than letters, digits, "-", "_" and a single "."
+//              replaced by ".." and two hexadecimal digits. No two services have the same label.
+//     small_label: like label, but capital letters are replaced too, for case-insensitive uses
+//     caseless_label: small_label if another service's name differs only in case, or else label
+//     weighted: true if the available instances have different weights
+//     shares: the available instances, each repeated in proportion to its weight
+//     instances: all instances; available: only those that get requests. Each instance has
+//       id address host port status weight zone version missing metadata.<name> tags tagged.<tag>
+//       label: the id, escaped like a service's label, except that ":" is kept
+//       sampled: true for at most 500 instances, which are spread evenly over the list
 //   service    service.<name> is one service
-//   keys       those that begin with --prefix, in order. Each has key, value, and name: the key
-//              without the prefix
-//   value      value.<name> is the value of that key
-//   set        set.<name> is the value of --set
+//   keys       the keys under --prefix, in order. Each has key, value and name (without the prefix)
+//   value      value.<name> is the value of the key with that name
+//   set        set.<name> is the value given with --set
 //
-// Each item of a list has the flags first and last. A section on zone or version is left out if
-// that is empty; one on metadata.<name>, value.<name> or set.<name> asks whether the name exists.
+// Each list item has the flags first and last. A section on zone or version is skipped if that
+// value is empty. A section on metadata.<name>, value.<name> or set.<name> tests whether the name
+// exists.
 //
-// Values are not escaped unless "json " stands before the name; addresses and labels contain no
-// character that ends a word.
+// Values are escaped only if the name is preceded by "json ". Addresses and labels contain no
+// delimiter characters.
 
 enum class Type : std::uint8_t {
   absent,
   text,
-  flag,    // true
+  flag,    // a flag that is true
   no,      // a flag that is false
-  object,  // its names come from the data; Mustache reads "db.host" as "host" in the object "db"
+  object,  // a map from the data; Mustache reads "db.host" as "host" in the object "db"
   root,
   services,
   service,
   instances,
-  shares,  // instances, each of them repeated by its weight
+  shares,  // a list of instances, each repeated according to its weight
   instance,
   keys,
   key,
-  service_by_name,  // these two need a name after a dot
+  service_by_name,  // this type and tag_by_name must be followed by ".<name>"
   tag_by_name,
   tags,
   tag,
 };
 
-// What a name stands for. It points into the RenderInput, so nothing is built that is not written.
+// The value of a name in a template. It points into the RenderInput, to avoid copying data.
 struct Value {
   Type type = Type::absent;
-  // Of a text, itself; of a service or a key, its name; of an object, what its names begin with.
+  // This holds the text, the name of a service or key, or the prefix of an object's member names.
   std::string text{};
-  const Values* values = nullptr;  // of an object, and of a text that is from one
+  const Values* values = nullptr;  // the map that an object or a text comes from
   std::span<const InstancePointer> instances{};
   const KnownInstance* known = nullptr;
-  const std::string* value = nullptr;  // of a key
-  bool is_unset = false;               // an empty zone or version, which a section takes for absent
-  // Of an item of a list.
+  const std::string* value = nullptr;  // the value, if this is a key
+  bool is_unset = false;  // true for an empty zone or version, whose section is skipped
+  // The remaining fields apply only to list items.
   bool is_first = true;
   bool is_last = true;
   bool is_sampled = true;
-  bool has_case_collision = false;  // another service's name differs only in capital letters
+  bool has_case_collision = false;  // true if another service's name differs only in case
 };
 
 struct Field {
@@ -82,11 +81,11 @@ struct Field {
 };
 std::span<const Field> fields();
 
-// For gateways that know no weights. The proportions are exact, unless that would take more than
-// about a thousand items; each instance is there at least once.
+// Repeats each instance in proportion to its weight, but at least once, for gateways that do not
+// support weights. The proportions are rounded to keep the list to about a thousand items.
 std::vector<InstancePointer> repeated_by_weight(std::span<const InstancePointer> instances);
 
-// `object` may also be a service_by_name or a tag_by_name. `name` may have dots.
+// Looks up `name`, which may contain dots, in an object, a service_by_name or a tag_by_name.
 Value member_of(const Value& object, std::string_view name);
 
 }  // namespace conclave::render

@@ -8,8 +8,8 @@
 
 namespace conclave::render {
 
-// Decides whether `render` is stuck: its rounds have failed for 15 s, or one has run for 30 s.
-// A failure that the first two retries cure does not count. Pure.
+// Decides whether `render` is stuck: its rounds have been failing for 15 s, or one round has run
+// for 30 s. So a failure does not count if one of the first two retries works. The class is pure.
 class Progress {
  public:
   void begin_round(Instant now) {
@@ -20,7 +20,7 @@ class Progress {
     if (!outcome && failure_.empty() && now < stuck_at_) stuck_at_ = now + std::chrono::seconds(15);
     failure_ = outcome ? "" : outcome.error().message;
   }
-  // Empty if it is not stuck.
+  // Returns the reason why `render` is stuck, or an empty string if it is not stuck.
   std::string why_stuck(Instant now) const {
     if (now < stuck_at_) return {};
     return failure_.empty() ? "a check, --exec or the write does not end" : failure_;
@@ -28,7 +28,7 @@ class Progress {
 
  private:
   Instant stuck_at_ = Instant::max();
-  std::string failure_;  // of the last round
+  std::string failure_;  // the last round's error, or empty
 };
 
 }  // namespace conclave::render

@@ -14,40 +14,40 @@
 
 namespace conclave::render {
 
-// The file, and the programs that read it. The command implements this port with real ones, the
-// simulation in memory. The process may die between any two calls. Errors: io; refused: a shell
-// line has failed; cancelled.
+// The Renderer's interface to the output file and to the commands that check and load it. The
+// simulation has an in-memory implementation. The process may die between any two calls. Errors:
+// io; cancelled; refused if a shell command fails.
 class OutputFile {
  public:
   virtual ~OutputFile() = default;
 
-  // nullopt: there is no file.
+  // Returns the file's content, or nullopt if the file does not exist.
   virtual Result<std::optional<std::string>> read() = 0;
-  // Empty: there is none.
+  // Returns the encoded Record (rules.h), or an empty string if there is none.
   virtual std::string read_record() = 0;
   virtual Result<void> write_record(const std::string& text) = 0;
-  // Keeps a copy of `text` that nothing overwrites, and returns its path.
+  // Saves `text` as a backup that is never overwritten, and returns the backup's path.
   virtual Result<std::string> save(const std::string& text) = 0;
 
-  // The text to go back to, for as long as --check-installed has not accepted its successor.
-  // Without that flag, none needs to be kept.
+  // The fallback is the previous content. It is kept until --check-installed accepts the new
+  // content, so that the file can be rolled back. Without that flag, no fallback needs to be kept.
   virtual std::optional<std::string> read_fallback() = 0;
   virtual Result<void> write_fallback(const std::string& text) = 0;
   virtual void remove_fallback() = 0;
 
-  // Makes a new file, without touching the present one; with `checks`, --check has to accept it.
+  // Writes `text` to a temporary file. If `checks` is true, --check must accept that file.
   virtual Result<void> prepare(const std::string& text, bool checks) = 0;
-  // One of these two follows each prepare() that succeeds.
+  // After each successful prepare(), call either install() or discard().
   virtual Result<void> install() = 0;
   virtual void discard() = 0;
   virtual Result<void> remove() = 0;
 
   virtual Result<void> check_installed() = 0;
-  // Also timed_out: the line was ended, and may have asked for a reload that is still to come.
-  // would_block: the line says that the running gateway has refused the reload.
+  // Runs --exec. The error timed_out means that the command was terminated, but its reload may
+  // still happen. The error would_block means that the running gateway refused the reload.
   virtual Result<void> exec() = 0;
-  // Tells the next process that a reload may still come: while --exec runs, and for as long as
-  // Reload::may_be_late. If the mark cannot be made, --exec runs all the same.
+  // Sets or clears a mark that tells the next process that a reload may be pending. It is set while
+  // --exec runs or Reload::may_be_late is true. If it cannot be written, --exec runs anyway.
   virtual void mark_reload(bool is_open) = 0;
   virtual bool has_reload_mark() = 0;
 };
@@ -56,31 +56,31 @@ class Resolver {
  public:
   virtual ~Resolver() = default;
 
-  // Returns those of `hosts` that have no address. `afresh`: without using earlier answers.
+  // Returns the names in `hosts` that do not resolve. If `afresh` is true, the cache is bypassed.
   virtual std::set<std::string> without_address(const std::set<std::string>& hosts,
                                                 bool afresh) = 0;
 };
 
 struct RendererOptions {
-  std::string path{};  // in messages
+  std::string path{};  // the file's path, used only in messages
   std::int64_t min = 0;
-  Values values{};  // of --set
+  Values values{};  // the values given with --set
   bool once = false;
   bool quiet = false;
   bool allows_missing = false;  // skips check_values() and check_lists()
 };
 
 struct Round {
-  Result<void> outcome{};            // an error: the file is not up to date, or not loaded
-  std::vector<std::string> lines{};  // for the operator; with `once`, without the outcome
-  Duration next_within{};            // the next round is due then, even if nothing changes
-  bool repeats_reload = false;       // the next round is needed, even with `once`
+  Result<void> outcome{};            // an error if the file is out of date or not loaded
+  std::vector<std::string> lines{};  // messages to log; with `once`, they omit the outcome
+  Duration next_within{};            // when to run the next round, even if nothing changes
+  bool repeats_reload = false;       // true if another round must run, even with `once`
 };
 
-// Keeps a file up to date, by the rules of rules.h. It touches the world only through its ports.
+// Keeps a file up to date according to rules.h. All I/O goes through OutputFile and Resolver.
 class Renderer {
  public:
-  // The ports must outlive it.
+  // `file` and `resolver` must outlive the Renderer.
   Renderer(Template text, OutputFile& file, Resolver& resolver, RendererOptions options);
 
   void set_template(Template text) {
@@ -88,7 +88,7 @@ class Renderer {
     fragments_ = {};
   }
   void end_back_off() { back_off_ = {}; }
-  // Call this at the start, and whenever the data or the template may have changed.
+  // Renders and reloads the file if needed. Call this at startup and after every possible change.
   Round round(RenderInput input, Instant now);
 
  private:
@@ -110,16 +110,16 @@ class Renderer {
   Resolver& resolver_;
   const RendererOptions options_;
   LastInstances last_instances_;
-  // Not done at first: an earlier process may have ended after it changed the file and before it
-  // ran --exec.
+  // The reload starts as not done, because an earlier process may have died between writing the
+  // file and running --exec.
   Reload reload_;
   BackOff back_off_;
-  int failures_ = 0;                  // rounds in a row
+  int failures_ = 0;                  // the number of consecutive failed rounds
   std::set<std::string> reported_{};  // the last round's warnings
 
-  // Of the present round.
+  // The remaining members describe the current round.
   std::set<std::string> warnings_{};
-  std::shared_ptr<const DirectoryView> found_{};  // without what --min has added
+  std::shared_ptr<const DirectoryView> found_{};  // the instances before --min added earlier ones
   bool is_new_ = false;
 };
 

@@ -15,94 +15,95 @@
 
 namespace conclave::render {
 
-// When `conclave render` keeps its file, and when it replaces it.
+// The rules for when `conclave render` keeps its file, and when it replaces it.
 
-// What render notes beside the file, so that the next process knows it, too.
+// What `render` knows about the file that it wrote. The record is stored next to that file.
 struct Record {
-  // Of the last text and the one before: the record is stored before the file is replaced.
+  // The digests of the last two contents, because the record is written before the file.
   std::set<Digest> digests{};
-  std::set<std::string> present_keys{};  // as in Filled
+  std::set<std::string> present_keys{};  // see Filled::present_keys
   std::set<std::string> missing_keys{};
   std::map<std::string, bool> lists{};
 
   std::string encode() const;
-  // A malformed text gives an empty record.
+  // Parses the result of encode(). Returns an empty record if the text is malformed.
   static Record decode(std::string_view text);
 };
 
-//   the data                                              the file
-//   keys alone, fewer than `min`                          stays
-//   a service of --service with fewer instances           stays
-//   without --service, fewer instances in all             stays
-//
-// Errors: refused, with the reason.
+// Enforces --min. Returns refused, so that the old file is kept, in these cases:
+// - The template uses only keys, and there are fewer than `min` keys.
+// - A service given with --service has fewer than `min` available instances.
+// - Without --service, there are fewer than `min` available instances in total.
 Result<void> check_enough(const RenderInput& input, std::int64_t min);
 
-// For each value that the new text lacks, the first line that applies:
+// Returns refused, so that the old file is kept, if a value is missing from the new text and its
+// key may be mistyped or lost. For each missing value, the first matching row decides:
 //
-//   the old file                                          the file
-//   is absent or empty                                    is written
-//   lacked it too, says the record                        is written
-//   had it, says the record                               stays
-//   has the line without the value                        is written
-//   has a line that begins like it                        stays
-//   had values, says the record, and the text has none    stays *
-//   is any other                                          is written: the value may be optional
+//   the old file                                                  the file
+//   is absent or empty                                            is written
+//   also lacked the value, according to the record                is written
+//   had the value, according to the record                        is kept
+//   has the same line without the value                           is written
+//   has a line with the same beginning                            is kept
+//   had recorded values, and the new text has none (*)            is kept
+//   matches none of these                                         is written, because the value
+//                                                                 may be optional
 //
-// The last four are for a file that has no record, or was made from another template.
-// If no word stands before the value, a line counts by the words that end it, and one lost value is
-// enough for *. Errors: refused, with the reason.
+// The last four rows apply to a file that has no record, or was made from another template. If no
+// word precedes the value, lines are matched by their endings instead, and row (*) applies as soon
+// as one value is lost.
 Result<void> check_values(const Filled& filled, const std::optional<std::string>& old,
                           const Record& record);
 
-// If one of Filled::lists is empty, its name may be a typo. The first line that applies:
+// Returns refused, so that the old file is kept, if one of Filled::lists is empty and its name may
+// be mistyped. The first matching row decides:
 //
 //   the old file                                          the file
 //   is absent or empty                                    is written
-//   has no record, as a package's own configuration       is written, and a copy is saved
-//   had this list, says the record                        is written: its items have gone
-//   had items in a list that is no longer asked for       stays
-//   had no named list, and all of them are empty          stays
-//   is any other                                          is written: a service is yet to come
-//
-// Errors: refused, with the reason.
+//   has no record, like a package's default file          is written, and a backup is saved
+//   had this list, according to the record                is written, because the items are gone
+//   had items in a list that is no longer used            is kept
+//   had no named list, and all new lists are empty        is kept
+//   matches none of these                                 is written, as the service may come later
 Result<void> check_lists(const Filled& filled, const std::optional<std::string>& old,
                          const Record& record);
 
-// If a template uses no service and no key, and gives only the beginning of the old file or
-// nothing, it was probably cut off: by a full disk, a crash, or an editor that is still saving it.
-// `values` are those of --set. Errors: invalid_argument, with the reason.
+// Returns invalid_argument if the template seems truncated, as by a full disk, a crash or an editor
+// that is still saving. That is the case if it uses no service and no key, and renders nothing or
+// only the beginning of the old file. `values` are the values given with --set.
 Result<void> check_template(const Template& text, const std::optional<std::string>& old,
                             const Values& values = {});
 
-// Whether a copy of the old file is saved before `text` replaces it. That is so unless the file is
-// absent or empty, has the new text already, or has a text that the record names.
+// Returns true if the old file must be backed up before `text` replaces it. No backup is needed if
+// the file is absent or empty, equals `text`, or was written by `render` according to the record.
 bool needs_backup(const std::string& text, const std::optional<std::string>& old,
                   const Record& record);
 
-// A gateway that hangs keeps the request of an --exec that was ended. When it goes on, it may load
-// that one's older file last, as Caddy does. So the next success is not trusted.
+// Tracks whether the gateway has loaded the file. If --exec is terminated while the gateway hangs,
+// the gateway may handle that request later and so load the older file last, as Caddy does. So the
+// next successful --exec is repeated.
 struct Reload {
-  bool is_done = false;      // the gateway has the file
-  bool may_be_late = false;  // a request of an earlier --exec may be waiting
+  bool is_done = false;      // true if the gateway has loaded the current file
+  bool may_be_late = false;  // true if the request of an earlier --exec may still be pending
 
   bool operator==(const Reload&) const = default;
 };
 
-//   --exec                              is_done                may_be_late
-//   has succeeded                       unless may_be_late     false
-//   was ended: timed_out, cancelled     false                  true
-//   has failed by itself                false                  as before
+// Returns the state after a run of --exec. If `render` died during the run, the run counts as
+// terminated.
 //
-// An --exec whose process has died counts as ended: see OutputFile::mark_reload().
+//   --exec                                  is_done                     may_be_late
+//   succeeded                               true, unless may_be_late    false
+//   was terminated (timed_out, cancelled)   false                       true
+//   failed by itself                        false                       unchanged
 Reload after_exec(Reload before, const Result<void>& outcome);
 
-// The status of --exec for a reload that the running gateway has refused. No common tool uses it.
+// With this exit status, --exec reports that the running gateway refused the reload.
 inline constexpr int kReloadRefusedStatus = 118;
 
-// HAProxy turns clients away while it tries a reload that it then refuses. So the next attempt
-// waits for a pause that doubles from 1 to 5 minutes. A new file waits for only 30 s, because it
-// may carry a drain, and the cause may have been mended.
+// Delays the next reload after the gateway refused one, because HAProxy turns clients away during
+// each failed reload. The pause doubles from 1 up to 5 minutes. A new file waits only 30 s, because
+// it may drain an instance, and the problem may have been fixed.
 struct BackOff {
   Instant refused_at = Instant::min();
   Duration pause{};

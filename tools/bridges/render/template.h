@@ -16,10 +16,10 @@
 
 namespace conclave::render {
 
-// The first place at which a value is missing from a text.
+// The first place in the rendered text where a key's value is missing.
 struct MissingValue {
   int template_line = 0;
-  // Positions in the text: where the value would be, and where that line begins and ends.
+  // Offsets in the rendered text: where the value would be, and where that line begins and ends.
   std::size_t at = 0;
   std::size_t line_begin = 0;
   std::size_t line_end = 0;
@@ -27,45 +27,45 @@ struct MissingValue {
 
 struct Filled {
   std::string text{};
-  // The keys that the template has asked for as value.<name>, other than by a section.
+  // The keys that the template inserted with value.<name>, but not those that it only tested.
   std::set<std::string> present_keys{};
   std::map<std::string, MissingValue> missing_keys{};
-  // The lists that the template has used and that the user has named, so that a typo empties them,
-  // and whether each has an item. They are called as in "there is no instance of web".
+  // The lists that the template used and that a typo in a service name or prefix would leave empty.
+  // Each maps to true if it has items. A list's name completes the message "there is no …", as
+  // "instance of web" does.
   std::map<std::string, bool> lists{};
 };
 
-// A template in the language of Mustache, with the names of names.h. Pure.
+// A Mustache template that can use the names in names.h. The class is pure.
 class Template {
  public:
   enum class Data : std::uint8_t { services, keys, both };
 
-  // Errors: invalid_argument, with the line: the syntax is wrong, or the data can never have a
-  // name.
+  // Fails with invalid_argument and the line number for a syntax error or an impossible name.
   static Result<Template> parse(std::string_view text, Data data);
 
-  // Errors: invalid_argument, with the line: a name that only these data show to be wrong, such as
-  // a service that is not among those of --service.
+  // fill() renders the template. It returns invalid_argument, with the line number, for a name that
+  // is invalid with this input, such as a service that is not given with --service.
   //
-  // With `fragments`, the text of a service that has not changed is taken from the last call. They
-  // are for one template and one set of --set.
+  // `fragments` caches the text of unchanged services between calls. Use it only with the same
+  // template and --set values.
   struct Fragments;
   Result<Filled> fill(const RenderInput& input, Fragments* fragments = nullptr) const;
 
-  // One line for each set.NAME that is written although `values` lacks it.
+  // Returns a warning for each set.NAME that the template inserts but `values` lacks.
   std::vector<std::string> warnings(const Values& values) const;
-  // Whether it has a tag for anything other than the values of --set.
+  // Returns true if the template uses any name other than the values of --set.
   bool uses_store() const;
-  // Whether only blanks and line ends follow its last section.
+  // Returns true if the template ends with a section, ignoring trailing white space.
   bool ends_with_section() const;
 
   struct Part;
-  // What a section has written for a service.
+  // The cached output of one section for one service.
   struct Fragment {
     std::shared_ptr<const ServiceView> service{};
-    unsigned context_bits = 0;  // all else on which the text depends, as bits
+    unsigned context_bits = 0;  // the other flags that the text depends on, one bit each
     std::string text{};
-    std::optional<std::size_t> last_line{};  // where in `text` it begins; nullopt: before
+    std::optional<std::size_t> last_line{};  // the offset of the last line, if it starts in `text`
   };
   struct Fragments {
     std::map<std::pair<const Part*, std::string>, Fragment> of_service{};

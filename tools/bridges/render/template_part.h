@@ -10,21 +10,21 @@
 
 namespace conclave::render {
 
-// A parsed template is a tree of these: template.cc makes it, filler.cc fills it in.
+// A node in the tree of a parsed template. template.cc builds the tree, and filler.cc renders it.
 struct Template::Part {
   enum class Kind : std::uint8_t { text, line_end, variable, section, inverted };
   Kind kind = Kind::text;
-  std::string text{};  // of a tag, its name
+  std::string text{};  // the literal text, or the name in a tag
   int line = 0;
-  std::vector<const Field*> fields{};  // that the name may stand for, up to its first dot
+  std::vector<const Field*> fields{};  // the fields that the name's first part may refer to
   std::string member{};                // the name after its first dot
   std::vector<Part> parts{};
   bool is_json = false;
-  // A name within it may stand for something outside the section's item, other than --set.
+  // True if a name in this section may refer to anything but the section's item or a --set value.
   bool uses_outer_scope = false;
 };
 
-// `what` may quote the template, whose line ends must not get into the message.
+// Control characters in `what` are replaced, because `what` may quote the template.
 inline Error error_at(int line, std::string what) {
   std::ranges::replace_if(
       what, [](unsigned char c) { return c < 0x20; }, ' ');

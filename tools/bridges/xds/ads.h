@@ -30,86 +30,86 @@ using StreamId = std::uint64_t;
 
 struct AdsLimits {
   std::size_t streams = 20'000;
-  std::size_t names = 50'000;  // in one request
+  std::size_t names = 50'000;  // the limit on resource names in one request
   std::size_t name_bytes = 1024;
-  // For the subscriptions of all streams. Beyond it, the stream with the largest is ended.
+  // If all subscriptions together use more memory than this, the stream that uses most is closed.
   std::size_t subscription_bytes = std::size_t{512} << 20;
-  // For the responses that are under way. Beyond it, large responses wait for their turn.
+  // The limit on the total size of responses in flight. Above it, large responses are queued.
   std::size_t unread_bytes = std::size_t{256} << 20;
-  // For a stream's first request, and for the client to take a response. While others wait for
-  // their turn, a client has only a third of it to take a large response.
+  // How long a client may take to send its first request, or to read a response. While other
+  // streams are queued, a client gets only a third of this time to read a large response.
   Duration timeout = std::chrono::seconds(30);
 };
 
 struct AdsCounts {
   std::size_t streams = 0;
-  std::array<std::uint64_t, kTypes.size()> responses{};  // by Type
+  std::array<std::uint64_t, kTypes.size()> responses{};  // indexed by Type
   std::array<std::uint64_t, kTypes.size()> rejections{};
-  std::uint64_t ended = 0;  // for a fault of the client, or a limit
+  std::uint64_t ended = 0;  // streams closed because of a client's error or a limit
 };
 
-// The aggregated discovery service, state of the world: what each stream is sent, and when.
+// Implements the aggregated discovery service (ADS) of xDS, in its state-of-the-world variant. It
+// decides what to send on each stream, and when:
 //
-//   the request                                  the response
-//   is the first of its type                     comes, whatever its version and nonce
-//   has new names                                has them, also if no such service exists
-//   acknowledges or rejects                      none, until something changes
-//   has an outdated nonce                        none; its names count from the next response on
-//   asks for all clusters                        all services that have an instance
-//   asks for all listeners                       has none: ours are for gRPC's clients
+//   the request                        the response
+//   is the first of its type           is sent, whatever the request's version and nonce
+//   has new names                      includes those names, even if no such service exists
+//   is an ACK or a NACK                is not sent until something changes
+//   has an outdated nonce              is not sent, but later responses use the request's names
+//   asks for all clusters              lists all services that have an instance
+//   asks for all listeners             is empty, because our listeners are only for gRPC clients
 //
-// Nothing is queued for a stream. It has one response under way, and the next is made from the view
-// of that moment; so a slow client skips states, and costs no more than a quick one.
+// A stream has at most one response in flight, and no backlog. The next response is built from the
+// view that is current then. So a slow client skips states, and costs no more than a fast one.
 //
-// If a cluster has health checks, Envoy keeps using an endpoint that is merely left out, for as
-// long as the endpoint passes them. Envoy also keeps one that is marked as draining, and uses it in
-// panic mode. But Envoy drops an endpoint that was marked as unhealthy before it was left out. So
-// Envoy gets two responses in a row when an endpoint leaves. gRPC's clients get only the second.
-// They get no metadata either, which could exceed their limit for the size of a message.
+// When an endpoint leaves, Envoy gets two responses: the first marks the endpoint as unhealthy, and
+// the second omits it. If the endpoint were only omitted, Envoy would keep using it while it passes
+// the cluster's health checks. If it were marked as draining, Envoy would use it in panic mode.
+// gRPC clients get only the second response. They also get no metadata, which could exceed their
+// message size limit.
 //
-// A bridge that starts beside a wiped store finds it empty until the instances have announced
-// themselves again. So for its first ten seconds it sends a client that comes with an earlier
-// version neither an empty assignment nor fewer clusters than it has.
+// If the store was wiped, it stays empty until the instances have registered again. So during the
+// bridge's first ten seconds, a client that already has a configuration is not sent an empty
+// assignment, or fewer clusters than it has.
 //
-// A bridge that is cut off from the store does not know whether the others are, too. It ends the
-// streams of proxies every few seconds, so that they try their next bridge. A proxy that comes with
-// a configuration keeps it, because it may be newer than the bridge's. One that has none gets the
-// bridge's. gRPC's clients stay, because they turn to another bridge only if they lack something.
+// A bridge that cannot reach the store does not know whether other bridges can. So it closes the
+// streams of proxies every few seconds, which makes them try their next bridge. A proxy that
+// already has a configuration keeps it, because it may be newer than this bridge's. A proxy without
+// one gets the bridge's. gRPC clients stay connected, because they switch bridges only when they
+// lack a resource.
 //
-// Pure. Not thread-safe.
+// The class is pure and not thread-safe.
 class Ads {
  public:
   Ads(Instant now, std::shared_ptr<const DirectoryView> view, AdsLimits limits = {});
 
-  // Costs nothing for services that have not changed, and little for those that nobody follows.
+  // Switches to `view`. Unchanged services cost nothing, and unsubscribed services cost little.
   void show(std::shared_ptr<const DirectoryView> view);
   void set_cut_off(bool is_cut_off);
-  // To be called about once a second.
+  // Call this about once a second.
   void on_timer(Instant now);
-  // See Assignments.
+  // These forward to the methods of Assignments that resolve host names.
   std::vector<Lookup> take_lookups(Instant now) { return assignments_.take_lookups(now); }
   void on_lookup(Instant now, const std::string& host, const Result<std::string>& ip);
 
-  // `peer` names the client in warnings. The functions below ignore a stream that is closed or
-  // ended.
+  // `peer` identifies the client in warnings. The methods below ignore streams that are closed.
   void open(Instant now, StreamId id, std::string peer);
   void on_request(StreamId id, std::string_view bytes);
-  // The response to send now, if there is one; none follows before on_written().
+  // Returns the response to send now, if any. The next response must wait for on_written().
   std::optional<std::string> take_response(Instant now, StreamId id);
   void on_written(StreamId id);
-  // Whether the stream has a response that waits for its turn.
+  // Returns true if the stream's next response is queued because of AdsLimits::unread_bytes.
   bool is_waiting(StreamId id) const;
   void close(StreamId id);
-  // For a fault that only the caller can see.
+  // Closes the stream because the caller found an error. The stream then appears in take_ended().
   void end(StreamId id, Error why);
 
-  // The streams for which take_response() may have something new. Call take_response() for each,
-  // and then this again, until it returns none.
+  // Returns the streams on which to call take_response(). Repeat this until the set is empty.
   std::set<StreamId> take_due();
-  // The streams that have to be ended. Errors: invalid_argument, resource_exhausted, timed_out;
-  // unavailable: the bridge is cut off.
+  // Returns the streams that the caller must terminate, each with its error: invalid_argument,
+  // resource_exhausted, timed_out, or unavailable if the bridge cannot reach the store.
   std::vector<std::pair<StreamId, Error>> take_ended() { return std::exchange(ended_, {}); }
-  // For the operator: one line each, and at most a hundred between two calls.
+  // Returns the warnings to log, one line each. At most 100 are kept between two calls.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
   AdsCounts counts() const;
 
@@ -117,16 +117,16 @@ class Ads {
   using Names = std::set<std::string>;
   struct Subscription {
     bool is_begun = false;
-    bool has_named = false;  // from then on, no names mean none instead of all
+    bool has_named = false;  // once true, an empty list of names means "none" instead of "all"
     bool wants_all = false;
     Names names{};
-    Digest names_digest = 0;  // tells an acknowledgement from a change without sorting its names
-    std::optional<std::vector<std::string>> deferred{};  // those of a request with an old nonce
+    Digest names_digest = 0;  // lets an ACK be recognized without sorting its names
+    std::optional<std::vector<std::string>> deferred{};  // from a request with an outdated nonce
     bool is_due = false;
-    Names unsent{};  // of assignments and routes, whose responses have only what has changed
+    Names unsent{};  // the changed assignments or routes that have yet to be sent
     std::string nonce{};
-    std::string kept_version{};  // of what the client keeps while the bridge is cut off
-    std::string rejection{};     // the last one that was logged
+    std::string kept_version{};  // the version that the client keeps while the store is unreachable
+    std::string rejection{};     // the last rejection that was logged
   };
   struct Stream {
     std::string peer{};
@@ -134,18 +134,18 @@ class Ads {
     std::string zone{};
     std::array<Subscription, kTypes.size()> subscriptions{};
     std::uint64_t responses = 0;
-    bool is_grpc = false;  // the client is a gRPC library, not a proxy
+    bool is_grpc = false;  // true if the client is a gRPC library, not a proxy
     bool is_waiting = false;
     bool has_turn = false;
     bool has_asked = false;
     bool has_asked_unknown = false;
     Instant opened_at{};
-    Instant waits_since{};         // for the first request, or for the end of a write
-    std::size_t unread_bytes = 0;  // of the response under way
-    std::size_t memory_bytes = 0;  // of the subscriptions
-    // The endpoints that a proxy has, by service. Null: it has them from an earlier stream.
+    Instant waits_since{};         // when the wait for the first request or a write began
+    std::size_t unread_bytes = 0;  // the size of the response in flight
+    std::size_t memory_bytes = 0;  // the memory used by the subscriptions
+    // The endpoints that a proxy has for each service, or null if it got them on an earlier stream.
     std::map<std::string, Assignments::Endpoints> held{};
-    // What the client had before this bridge started; empty once the first seconds are over.
+    // What the client had before this bridge started. Both fields are cleared after ten seconds.
     Names earlier_assignments{};
     std::size_t earlier_clusters = 0;
 
@@ -181,11 +181,11 @@ class Ads {
   bool is_cut_off_ = false;
   Assignments assignments_;
   std::unordered_map<StreamId, Stream> streams_;
-  std::unordered_map<std::string, std::set<StreamId>> subscribers_;  // of each assignment
+  std::unordered_map<std::string, std::set<StreamId>> subscribers_;  // keyed by service
   Clusters clusters_;
-  std::size_t memory_bytes_ = 0;  // of all subscriptions
+  std::size_t memory_bytes_ = 0;  // the memory used by all subscriptions
   std::size_t unread_bytes_ = 0;
-  std::deque<StreamId> waiting_;  // for their turn; some may be closed
+  std::deque<StreamId> waiting_;  // streams queued for a large response; some may be closed
   AdsCounts counts_;
 
   std::set<StreamId> due_;

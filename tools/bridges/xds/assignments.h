@@ -16,50 +16,51 @@
 
 namespace conclave::xds {
 
-// A host name whose address is to be looked up.
+// A request to resolve a host name.
 struct Lookup {
   std::string host;
-  bool is_first = false;  // clients may be waiting for it
+  bool is_first = false;  // true for a name's first lookup, which clients may be waiting for
 };
 
-// The endpoints of the services that clients follow. A client rejects a whole assignment for one
-// fault, so only what every client takes gets into it:
+// Builds the endpoint assignments of the services that clients subscribe to. A client rejects a
+// whole assignment if one endpoint is invalid, so an assignment contains only what every client
+// accepts:
 //
 //   the instance                              in the assignment
 //   gets no requests                          is left out
-//   has a host name                           has its address; is left out while there is none
+//   has a host name                           is included once the name resolves
 //   has an IPv6 address with a scope          is left out
-//   has the address of another one            counts once, with the higher weight
+//   has the same address as another           appears once, with the higher weight
 //
-// Pure.
+// The class is pure.
 class Assignments {
  public:
   using Endpoints = std::shared_ptr<const std::vector<Endpoint>>;
 
-  // Follows the service from now on, if it did not. Returns whether its endpoints have changed.
+  // Adds the service or updates its instances. Returns true if its endpoints changed.
   bool show(const std::string& service, std::shared_ptr<const ServiceView> instances);
   void forget(const std::string& service);
 
-  // These four take a service that is followed.
+  // The next four methods require a service that was passed to show().
   const Endpoints& endpoints(const std::string& service) const {
     return services_.at(service).endpoints;
   }
-  // It has no endpoints, but the first lookup of a host name has not ended.
+  // Returns true if the service has no endpoints, but awaits the first lookup of a host name.
   bool is_pending(const std::string& service) const { return services_.at(service).is_pending; }
-  // For a client in `zone`. Encoded once for all that get the same.
+  // Returns the assignment for a client in `zone`. The result is cached and shared between clients.
   const Encoded& encoded(const std::string& service, const std::string& zone, bool has_metadata,
                          bool stays_near);
-  // The same with metadata, and with those of `held` that have left marked as unhealthy. If `held`
-  // is null, the client may hold any instance of the service. Returns null if none has left.
+  // Like encoded() with metadata, but also lists the endpoints in `held` that have left, marked as
+  // unhealthy. A null `held` means that the client may have any instance of the service. Returns
+  // nullptr if no endpoint has left.
   const Encoded* with_leaving(const std::string& service, const std::string& zone,
                               const Endpoints& held, bool stays_near);
 
-  // Each is to be answered by on_lookup(), once or more often.
+  // Returns the host names to resolve now. Call on_lookup() at least once for each.
   std::vector<Lookup> take_lookups(Instant now);
-  // Only not_found takes an address away. Returns the services that have to be sent again.
+  // Returns the services to resend. After an error other than not_found, the old address is kept.
   std::vector<std::string> on_lookup(Instant now, const std::string& host,
                                      const Result<std::string>& ip);
-  // For the operator.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
  private:
@@ -69,12 +70,12 @@ class Assignments {
     std::set<std::string> zones{};
     std::set<std::string> hosts{};
     bool is_pending = false;
-    // Both by the zone that is preferred, and by the last arguments of their function.
+    // These cache the results of encoded() and with_leaving(), keyed by their arguments.
     std::map<std::tuple<std::string, bool, bool>, Encoded> encoded{};
     std::map<std::tuple<std::string, Endpoints, bool>, Encoded> with_leaving{};
   };
   struct Host {
-    std::optional<std::string> ip{};  // nullopt: not known yet; empty: it has none
+    std::optional<std::string> ip{};  // nullopt until the first lookup ends; empty if it failed
     std::set<std::string> services{};
     Instant due{};
   };
@@ -83,7 +84,7 @@ class Assignments {
   std::vector<Endpoint> addresses_of(const ServiceView& view) const;
 
   std::map<std::string, Service> services_;
-  std::map<std::string, Host> hosts_;  // each is in new_hosts_, in due_, or being looked up
+  std::map<std::string, Host> hosts_;  // each host is in new_hosts_, in due_, or being resolved
   std::vector<std::string> new_hosts_;
   std::set<std::pair<Instant, std::string>> due_;
   std::vector<std::string> warnings_;

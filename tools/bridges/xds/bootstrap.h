@@ -8,21 +8,21 @@
 namespace conclave::xds {
 
 struct BootstrapOptions {
-  std::vector<HostPort> bridges{};         // where the client reaches them; at least one
-  HostPort listener{"127.0.0.1", 10'000};  // of Envoy; its host is an IP address
+  std::vector<HostPort> bridges{};         // the bridges' addresses for the client; at least one
+  HostPort listener{"127.0.0.1", 10'000};  // where Envoy listens; the host must be an IP
   std::string node{};
-  std::string zone{};  // empty: none
+  std::string zone{};  // the client's zone, or empty
   bool has_tls = false;
-  // Paths on the client's host. Without `ca_file` it trusts the system's authorities.
+  // These are paths on the client's host. Without `ca_file`, the client trusts the system's CAs.
   std::string ca_file{};
   std::string certificate_file{};
   std::string key_file{};
 };
 
-// The file that GRPC_XDS_BOOTSTRAP names. Pure.
+// Returns the content of the file that GRPC_XDS_BOOTSTRAP points to. The function is pure.
 std::string grpc_bootstrap(const BootstrapOptions& options);
-// A file for `envoy -c`, with one listener that passes each request to the service that its Host
-// header names. Its clusters and routes come from the bridge. Pure.
+// Returns a configuration for `envoy -c`, which gets its clusters and routes from the bridge. Its
+// listener routes each request to the service named in the Host header. The function is pure.
 std::string envoy_bootstrap(const BootstrapOptions& options);
 
 }  // namespace conclave::xds

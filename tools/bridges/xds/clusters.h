@@ -12,24 +12,21 @@
 
 namespace conclave::xds {
 
-// What Envoy gets for the services that have an instance: a cluster for each, and the routes by
-// which the Host header chooses among them.
+// Builds an Envoy cluster for each service that has an instance, and the routes that select a
+// cluster by Host header.
 //
-// Envoy speaks one protocol to a whole cluster. That is HTTP/2 if most of the instances that get
-// requests have the metadata protocol=grpc or protocol=http2, so that one mislabelled instance does
-// not break the others.
-//
-// Pure.
+// Envoy uses one protocol for a whole cluster. HTTP/2 is chosen if most available instances have
+// the metadata protocol=grpc or protocol=http2, so that one mislabelled instance does not break the
+// others. The class is pure.
 class Clusters {
  public:
-  // Returns whether the service's cluster has come, gone or changed.
+  // Updates the service's cluster. Returns true if the cluster was added, removed or changed.
   bool show(const std::string& service, const ServiceView& view);
 
   bool has(const std::string& service) const { return clusters_.contains(service); }
   std::size_t size() const { return clusters_.size(); }
   const Encoded& all();
   const Encoded& host_routes();
-  // For the operator.
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
 
  private:

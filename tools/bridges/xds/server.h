@@ -9,16 +9,15 @@
 namespace conclave::xds {
 
 struct ServeOptions {
-  http::ServerOptions listener{};  // its limits do not apply
+  http::ServerOptions listener{};  // listener.limits is ignored
   std::optional<Url> metrics_url{};
   DirectoryOptions directory{};
   http::OperatorLog log{};
 };
 
-// Serves Ads (ads.h) with gRPC's library until a stop is requested. Connections are refused until
-// the registry has been read, so that clients keep what they have or go to another bridge.
-//
-// Errors: io, naming the address or the TLS file; those of http::DirectorySource.
+// Serves ADS (ads.h) over gRPC until a stop is requested. Connections are refused until the
+// registry has been read, so that clients keep their configuration or use another bridge. Returns
+// any error of http::DirectorySource, or an io error that names the failing address or TLS file.
 Result<void> serve(Store& store, const ServeOptions& options, const std::stop_token& stop);
 
 }  // namespace conclave::xds

@@ -13,9 +13,9 @@
 
 namespace conclave::console {
 
-// What an operator asks of the console. All functions here are pure.
+// An action that an operator requests in the console. All functions in this header are pure.
 struct Action {
-  // The functions below compare kinds, so keep those of a recipe together.
+  // The code compares kinds by their order, so keep each recipe's kinds together.
   enum class Kind : std::uint8_t {
     break_lock,
     hand_over,
@@ -44,47 +44,47 @@ struct Action {
     unsilence,
   };
   Kind kind = Kind::pause;
-  std::string name{};  // of the lock, election, semaphore, queue, rollout, service or host
-  // The successor's value, or the id of a permit, a run, a task, a host or an instance.
+  std::string name{};  // the lock, election, semaphore, queue, rollout, service or host to act on
+  // The successor's value in a hand-over, or else the id of a permit, run, task, host or instance.
   std::string target{};
-  std::string key{};    // of the holder or leader that the page showed, or of a silence
-  std::string value{};  // the limit, the weight or a silence's duration
+  std::string key{};    // the key of the holder or leader that the page showed, or of the silence
+  std::string value{};  // the new limit or weight, or the silence's duration
   std::string reason{};
-  std::vector<std::int64_t> seen{};  // what seen_in() gave when the page was made
+  std::vector<std::int64_t> seen{};  // the result of seen_in() when the page was rendered
 
   bool is_about_host() const { return kind == Kind::drain_host || kind == Kind::clear_host; }
   bool is_about_silence() const { return kind >= Kind::silence; }
 };
 
-// From the enumerator's name.
+// Parses the name of an enumerator, such as "break_lock". Returns nullopt for an unknown name.
 std::optional<Action::Kind> action_kind(std::string_view name);
 
-// The keys that the user must be allowed to read and write.
+// Returns the key prefixes that the user must be allowed to read and write to perform the action.
 std::vector<std::string> prefixes_of(const Action& action);
 
-// The revisions of the keys on which the decision for this action rests. `value`, `reason` and
-// `seen` do not matter. The cache has no tasks; see TaskQueueRecord::failed_at for those.
+// Returns the revisions of the keys that the action depends on, so that it can be refused if they
+// change. It ignores the action's `value`, `reason` and `seen`. Tasks are not cached, so use
+// TaskQueueRecord::failed_at for them.
 std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action);
-// The compares that hold while these instances and their overrides are as the cache has them.
+// Returns compares that succeed only if these instances and their overrides still match the cache.
 std::vector<Compare> guard_of_host(const KeyCache& cached,
                                    const std::vector<InstancePointer>& instances);
-// As seen_in() for an action on a host, whose revisions are too many to send: one digest of them.
+// Like seen_in(), but for an action on a host. The many revisions are combined into one digest.
 std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances);
-// As seen_in() for an action on the silence of this problem: one digest of its subjects.
+// Like seen_in(), but for silencing a problem. It returns one digest of the problem's subjects.
 std::vector<std::int64_t> seen_of_problem(const Finding& finding);
 std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
 
-// The compares that hold while those keys are as `seen` has them. None for an action on a host or a
-// silence. Errors: invalid_argument: the action is incomplete, or its value is wrong.
+// Returns compares that succeed only if the action's keys still have the revisions in `seen`. An
+// action on a host or a silence gets none. An incomplete or invalid action is invalid_argument.
 Result<std::vector<Compare>> guard_of(const Action& action);
 
-// What the operator should know before confirming: that a service would be left without an instance
-// that gets requests. Empty: nothing.
+// Returns a warning if the action would leave a service without an available instance, or else "".
 std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action);
 
-// The words after `conclave` that do the same; further flags go before a "--" among them. The
-// action must have passed guard_of().
+// Returns the arguments of the equivalent `conclave` command. If they contain "--", put any further
+// flags before it. guard_of() must have accepted the action.
 std::vector<std::string> command_of(const Action& action);
 
 }  // namespace conclave::console

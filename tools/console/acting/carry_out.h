@@ -9,13 +9,12 @@
 
 namespace conclave::console {
 
-// Does it by the recipe's own call, and adds the action's guard to each transaction of that call.
-//
-// Blocks; for a hand-over 20 s at most. Errors: mismatch: what the page showed has changed; those
-// of guard_of() and of the recipe.
+// Performs the action by calling the recipe, and adds the compares of guard_of() to each
+// transaction that writes. It blocks, for up to 20 s in a hand-over. Returns mismatch if the state
+// that the page showed has changed, or any error of guard_of() or the recipe.
 Result<void> carry_out(Store& store, const Action& action, const std::stop_token& stop = {});
-// The same for an action on a host, with the compares of guard_of_host(). Up to 64 instances change
-// in one transaction. More take several, each guarded; an error says if some were carried out.
+// Performs an action on a host, guarded by guard_of_host(). Each transaction changes up to 64
+// instances. If several are needed and one fails, the error says whether some were applied.
 Result<void> carry_out_on_host(Store& store, const Action& action,
                                const std::vector<Compare>& guard);
 

@@ -16,25 +16,25 @@ namespace conclave::console {
 struct InformerOptions {
   Names expected{};
   Scope scope{};
-  // Reads nothing while authentication is on, whatever the client's certificate may do.
+  // If true, nothing is read while authentication is on, even if the client has a certificate.
   bool is_anonymous = false;
-  // Called on the informer's threads when the model may have changed.
+  // This callback runs on the informer's threads whenever the model may have changed.
   std::function<void()> on_change{};
 };
 
-// Keeps a Model up to date. It reads the recipes' keys once, and then runs a follower
-// (machine/prefix_follower.h) for each range that the user may read, because a lock may appear
-// anywhere. It asks the members, and counts the tasks of queues, every two seconds. After an
-// outage, a gap in the events or a change of rights, it reads the keys again.
+// Keeps a Model up to date. It reads the recipes' keys once, and then follows
+// (machine/prefix_follower.h) every range that the user may read, because a lock can appear
+// anywhere. Every two seconds, it polls the members' status and counts the tasks in queues. It
+// rereads all keys after an outage, a gap in the events or a change of permissions.
 //
-// Threads: any; it has two of its own. Lifetime: the client must outlive it. The destructor may
-// wait for a request, 5 s at most.
+// The class is thread-safe, and runs two threads of its own. The client must outlive it. The
+// destructor may wait up to 5 s for a request.
 class Informer {
  public:
   Informer(Client& client, InformerOptions options);
   ~Informer();
 
-  // Calls `use` with the model, which does not change meanwhile.
+  // Calls `use` with the model, which is locked against changes during the call.
   template <class Use>
   auto with_model(const Use& use) const {
     const std::lock_guard lock(mutex_);
@@ -42,18 +42,18 @@ class Informer {
   }
   // Blocks until the first attempt to read the store has ended.
   void wait_for_first_read(const std::stop_token& stop) const;
-  // Makes the informer read Model::names, and keep them for the next few minutes. Does not block.
+  // Asks the informer to keep Model::names loaded for a few minutes. The call does not block.
   void want_names();
 
  private:
   void run(const std::stop_token& stop);
   Result<void> load(const std::stop_token& stop);
-  // Returns when the keys have to be read again.
+  // Applies watch events to the model, and returns when all keys must be read again.
   void follow(const std::stop_token& stop);
   void poll(const std::stop_token& stop);
   void check_rights(const std::stop_token& stop, bool is_thorough);
   void record_error(const Error& error);
-  // Lets `edit` change the model. It returns whether it has changed anything outside the cache.
+  // Runs `edit` on the locked model. `edit` must return true if it changed more than Model::cache.
   void change(const std::function<bool(Model&, std::int64_t now_ms)>& edit);
 
   Client& client_;

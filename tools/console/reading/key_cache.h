@@ -13,33 +13,33 @@
 
 namespace conclave::console {
 
-// The lock, rollout or the like that a key is part of. Locks and elections are both `locks` here:
-// only their whole queue tells them apart. All silences belong to the section `cluster`.
+// The item that a key belongs to, such as a lock. Elections also get the section `locks`, because a
+// single key does not distinguish them from locks. Silences belong to the section `cluster`.
 struct Owner {
   Section section = Section::locks;
   std::string name{};
 };
-// By the key's name alone, which does not tell a contender from data. Users' data, such as a
-// checkpoint, has none, and neither have the keys of a recipe that is polled.
+// Finds a key's owner from its prefix alone, so it misses the contenders of locks and elections.
+// Returns nullopt for user data, such as a checkpoint, and for the keys of polled recipes.
 std::optional<Owner> owner_by_root(std::string_view key);
-// Also of contenders. nullopt: it is data, whose value the console does not keep.
+// Like owner_by_root(), but also recognizes contenders. User data has no owner and is not cached.
 std::optional<Owner> owner_of(const KeyValue& kv);
 
-// What the console keeps of a store: the keys of the recipes, with their values.
+// The console's cache of the recipes' keys and their values.
 struct KeyCache {
   std::int64_t revision = 0;
   std::map<std::string, KeyValue, std::less<>> values{};
-  std::uint64_t cluster_id = 0;  // from which they were read
+  std::uint64_t cluster_id = 0;  // the cluster that the keys were read from
   Visibility visibility{};
-  std::vector<std::string> namespaces{};  // that had keys of recipes when these keys were read
+  std::vector<std::string> namespaces{};  // the namespaces that had recipe keys at load time
 
-  // A key of the recipes. If it is absent, it has no value and its revisions are 0.
+  // Returns the cached key. An absent key has an empty value and revisions of 0.
   const KeyValue& entry(std::string_view key) const;
 };
 
-// Answers reads from a KeyCache, so that the recipes' own functions decode it. Their blocking calls
-// return at once. Like the store, it refuses to read keys that are not visible. It has no history.
-// leases() lists those of the keys below `leased_prefix`.
+// A Store that serves reads from a KeyCache, so that the recipes' own functions can decode the
+// cache without blocking. Like the real store, it refuses to read keys that the user may not see.
+// It has no history. leases() returns the leases of the keys under `leased_prefix`.
 class CachedStore final : public PartialStore {
  public:
   explicit CachedStore(const KeyCache& cached, std::string leased_prefix = {});

@@ -7,8 +7,8 @@
 
 namespace conclave::console {
 
-// Finds the instances and the candidates that a rollout has drained, although no upgrade is at work
-// on their machine any more. Pure.
+// Finds the instances and candidates that a rollout left drained, although their machine is no
+// longer being upgraded. The function is pure.
 std::vector<Finding> find_left_drains(const KeyCache& keys, const StoreState& state);
 
 }  // namespace conclave::console

@@ -15,32 +15,32 @@
 
 namespace conclave::console {
 
-// A point of the overview's charts.
+// One data point in the charts of the overview page.
 struct Sample {
   std::int64_t time_ms = 0;
   std::int64_t revision = 0;
   std::int64_t size_bytes = 0;
-  std::int64_t holders = 0;    // of locks and permits
-  std::int64_t instances = 0;  // that get requests
+  std::int64_t holders = 0;    // the number of held locks and permits
+  std::int64_t instances = 0;  // the number of instances that get requests
 };
 
-// The names of all keys that the user may browse. They are read only while somebody does so.
+// The names of all keys that the user may browse. They are loaded only while someone is browsing.
 struct KeyNames {
   std::map<std::string, std::int64_t, std::less<>> mod_revisions{};
-  // The indexes of the ranges that have not been read yet. nullopt: nobody has asked for the names.
+  // The indexes of the ranges that are still unread, or nullopt if nobody has asked for the names.
   std::optional<std::set<std::size_t>> missing_ranges{};
-  std::string error{};  // why the last read has failed
+  std::string error{};  // the error of the last read, or empty
 
   bool is_loaded() const { return missing_ranges && missing_ranges->empty(); }
 };
 
-// Everything that `conclave status` and the console's pages are made from.
+// All the data that `conclave status` and the console's pages display.
 struct Model {
   explicit Model(Names expected) : cache(std::move(expected)) {}
 
-  // Why the cache may be out of date.
+  // Returns the error that keeps the cache from being up to date, if there is one.
   const std::optional<Error>& error() const { return cache.state().error; }
-  // Whether the user's rights and --prefixes leave the problem's item visible.
+  // Returns true if the user's permissions and --prefixes allow showing this problem's item.
   bool shows_item(const ProblemId& id) const {
     return cache.keys().visibility.shows(recipe_of(id.section).prefixes_of(id.name).front());
   }
@@ -48,12 +48,12 @@ struct Model {
   StateCache cache;
   Rights rights{};
   bool is_loaded = false;
-  // Authentication is on and the client has no user, or its password has become wrong. The cache
-  // is empty then.
+  // True if authentication is on and the client has no user, or its password is no longer valid.
+  // The cache is then empty.
   bool needs_login = false;
-  std::deque<Sample> samples{};  // of the last hour
+  std::deque<Sample> samples{};  // covers the last hour
   KeyNames names{};
-  std::uint64_t names_generation = 0;  // rises when names have come or gone
+  std::uint64_t names_generation = 0;  // increases when names are added or removed
 };
 
 }  // namespace conclave::console

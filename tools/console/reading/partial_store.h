@@ -9,8 +9,8 @@
 
 namespace conclave::console {
 
-// A store that refuses every call. The console puts stores of its own between the recipes and the
-// real one; each overrides the calls that it knows how to treat, so no other gets past it.
+// A base class for the stores that the console puts between the recipes and the real store. It
+// refuses every call, so only the calls that a subclass explicitly overrides can get through.
 class PartialStore : public Store {
  public:
   explicit PartialStore(Executor& executor) : executor_(executor) {}

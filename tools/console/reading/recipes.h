@@ -17,9 +17,9 @@
 
 namespace conclave::console {
 
-// The parts of `conclave status` and of the console. Each but the first and the last is a recipe.
-// An enumerator and a row in kRecipes are all that `status`, the console's overview and metrics,
-// and shell completion need of a new recipe.
+// The sections of `conclave status` and the console. All except `cluster` and `keys` are recipes.
+// To add a recipe to `status`, the console's overview and metrics, and shell completion, add an
+// enumerator here and a row to kRecipes.
 enum class Section : std::uint8_t {
   cluster,
   locks,
@@ -37,7 +37,7 @@ struct RecipeSection {
   Section section;
   const summary::Recipe& recipe;
 };
-// In the order of Section.
+// The rows must be in the order of Section.
 inline constexpr std::array kRecipes{RecipeSection{Section::locks, kLockRecipe},
                                      RecipeSection{Section::elections, kElectionRecipe},
                                      RecipeSection{Section::semaphores, kSemaphoreRecipe},
@@ -47,7 +47,7 @@ inline constexpr std::array kRecipes{RecipeSection{Section::locks, kLockRecipe},
                                      RecipeSection{Section::services, kServiceRecipe}};
 static_assert(kRecipes.size() == kSections - 2);
 
-// `section` must be a recipe's.
+// `section` must be a recipe, so neither `cluster` nor `keys`.
 inline const summary::Recipe& recipe_of(Section section) {
   return kRecipes.at(static_cast<std::size_t>(section) - 1).recipe;
 }

@@ -16,46 +16,45 @@ using inspect::KeyRange;
 using inspect::KeyRanges;
 using inspect::merged;
 
-// The keys of all silences.
 KeyRanges silence_keys();
-// The roots of the silences and of the recipes that have a summary, which `status` reads in full.
+// Returns the ranges that `status` reads in full: the silences, and the recipes with a summary.
 KeyRanges recipe_roots();
 
-// What the operator lets `conclave status` or the console read, whatever the user may do.
+// The operator's limits on what `status` or the console reads, on top of the user's permissions.
 struct Scope {
-  std::vector<std::string> prefixes{};  // of the keys to read; empty: all keys
-  // Set if the client has a credential that the console's visitors lack. They may then browse only
-  // the recipes' keys and those with these prefixes, unless they have logged in.
+  std::vector<std::string> prefixes{};  // the key prefixes to read; if empty, all keys are read
+  // This is set if the console's client has a credential that its visitors lack. Visitors who have
+  // not logged in may then browse only the recipes' keys and the keys with these prefixes.
   std::optional<std::vector<std::string>> browsable_prefixes{};
 
-  // With the keys that elections of these prefixes keep below "+elect/".
+  // Returns the ranges of `prefixes`, plus the keys that their elections keep under "+elect/".
   KeyRanges ranges() const;
   KeyRanges browsable_without_login() const;
 };
 
-// Which keys a reader sees. Of all others it knows nothing, not even that they are absent.
+// The keys that a reader can see. For any other key, the reader cannot even tell whether it exists.
 struct Visibility {
   KeyRanges reads = all_keys();
-  KeyRanges scope = all_keys();  // the keys that --prefixes leaves; `reads` lies within them
+  KeyRanges scope = all_keys();  // the keys that --prefixes allows; this includes `reads`
 
   bool shows(const std::string& prefix) const { return covers(reads, KeyRange::of_prefix(prefix)); }
-  // For a prefix that it does not show: "this user may not read '+svc/web/'".
+  // Explains why a prefix is hidden, such as "this user may not read '+svc/web/'".
   std::string why_hidden(const std::string& prefix) const;
-  // Why there may be further items below a recipe's root, which is empty if they may be anywhere.
-  // Empty: the user may read all that --prefixes asks for.
+  // Explains why some items under a recipe's `root` may be hidden, or returns "" if the user may
+  // read everything that --prefixes asks for. Pass an empty root for items that can be anywhere.
   std::string why_incomplete(const std::string& root) const;
 };
 
-// What a user may do within the scope. It says what to read and what to offer; the store decides.
+// A user's permissions within the Scope. They guide the console, but the store enforces access.
 struct Rights {
   KeyRanges reads{};
   KeyRanges writes{};
-  // The keys whose names and values the console may show if the store lets it read them.
+  // The keys whose names and values the console may show, if the store lets it read them.
   KeyRanges browsable{};
   KeyRanges scope = all_keys();
 
   bool reads_everything() const { return reads == all_keys(); }
-  // Whether the user may read and write all keys with this prefix.
+  // Returns true if the user may read and write all keys with this prefix.
   bool may_change(const std::string& prefix) const;
 
   friend bool operator==(const Rights&, const Rights&) = default;

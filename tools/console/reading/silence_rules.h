@@ -7,30 +7,28 @@
 
 #include "conclave/console/reading/store_state.h"
 
-// Which problems a silence covers. Pure.
+// The rules for which problems a silence covers. All functions are pure.
 //
-// Silences change only what people and monitoring are told. Code that decides whether a host or a
-// candidate may go on must read the recipes' own state, and never the findings after these rules.
+// Silences affect only what people and monitoring see. Code that decides whether a host or a
+// candidate may proceed must read the recipes' own state, never the silenced findings.
 namespace conclave::console {
 
-// Whether the finding is a problem that an operator may accept, or has accepted. The cluster's own
-// problems are not among them, and neither is an item that cannot be read, because that hides its
-// other problems.
+// Returns true if the finding is a problem that can be or already is silenced. The cluster's own
+// problems cannot be silenced. Nor can an unreadable item, as that would hide its other problems.
 bool can_be_silenced(const Finding& finding);
 
-// The sorted subjects of all problems that can be silenced. A problem without subjects has one that
-// is empty.
+// Maps each problem that can be silenced to its sorted subjects, or to {""} if it has none.
 using Problems = std::map<ProblemId, std::vector<std::string>>;
 Problems problems_in(const std::vector<Finding>& findings);
 
-// What a new silence of the finding covers. It is never empty.
+// Returns what a new silence for this finding would cover. The result is never empty.
 summary::Extent extent_of(const Finding& finding);
 
-// Turns a problem into a note if a silence has its item, its kind, and its origins at their levels.
+// Downgrades a problem to a note if the silence for its item and kind covers its whole Extent.
 void apply_silences(const Silences& silences, std::vector<Finding>& findings);
 
-// The silences whose item has no problem of their kind that counts, each with the number of
-// subjects that it covers now. `findings` have been through apply_silences().
+// Returns the silences that cover all problems of their item and kind, each with the number of
+// subjects that it covers. `findings` must have been passed through apply_silences().
 std::map<ProblemId, std::int64_t> muting_silences(const Silences& silences,
                                                   const std::vector<Finding>& findings);
 

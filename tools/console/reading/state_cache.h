@@ -18,21 +18,21 @@ class DirectoryState;
 
 namespace conclave::console {
 
-// Decodes the store's state from a KeyCache, and keeps it in step with the events. Only the items
-// that a change has touched are decoded again, by the recipes' own functions. It makes no request,
-// but the recipes decide by the wall clock what is overdue. Not thread-safe.
+// Decodes the store's state from a KeyCache, using the recipes' own functions. After a watch event,
+// only the affected items are decoded again. It sends no requests, but the recipes read the wall
+// clock to decide what is overdue. The class is not thread-safe.
 class StateCache {
  public:
-  // An election or a service that has vanished is shown as vacant for this long.
+  // After an election or a service disappears, it is still shown as vacant for this long.
   static constexpr std::int64_t kVacancyMs = 3'600'000;
 
-  // The `expected` items count as vacant for as long as the store lacks them.
+  // The `expected` items are shown as vacant for as long as they are missing from the store.
   explicit StateCache(Names expected = {});
   ~StateCache();
 
-  // Replaces the keys, and clears the error. Terms and vacancies are remembered.
+  // Replaces the cached keys and clears the error. Earlier election terms and vacancies are kept.
   void load(KeyCache keys);
-  // Drops all that is known, for a user who may not see it any more.
+  // Discards everything that is cached. Call this when the user has lost permission to see it.
   void forget();
   void apply(const std::vector<Event>& events, std::int64_t now_ms);
   void set_error(const Error& error, std::int64_t now_ms);
@@ -40,23 +40,23 @@ class StateCache {
   void set_vanished(Names names);
   void set_polled(PolledItems items);
   void set_bridges(registry::BridgeReport bridges);
-  // The services that block a rollout, and how many lost instances would explain that.
+  // Maps each service that blocks a rollout to the number of lost instances that would explain it.
   std::map<std::string, std::int64_t> shortages() const;
   void set_lost_instances(LostInstances lost);
-  // The leases of detached locks whose expiry is not known to be later than `after_ms`.
+  // Returns the leases of detached locks that expire by `after_ms`, or whose expiry is unknown.
   std::vector<LeaseId> detached_leases(std::int64_t after_ms) const;
   void set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms);
-  // Brings state() and findings() up to date with the calls above, and with the time. Returns
-  // whether anything may have changed since the last call.
+  // Updates state() and findings() to reflect the calls above and the current time. Returns true if
+  // anything may have changed since the last call.
   bool refresh(std::int64_t now_ms);
 
   const StoreState& state() const { return state_; }
   const std::vector<Finding>& findings() const { return findings_; }
   std::int64_t problems() const;
-  // Why a recipe's section may have more items than it shows. Empty: it has not.
+  // Explains why a recipe's section may be missing items, or returns "" if it is complete.
   std::string why_incomplete(Section section) const;
   const KeyCache& keys() const { return keys_; }
-  // Rises whenever the section may have changed.
+  // Returns a counter that increases whenever the section may have changed.
   std::uint64_t generation(Section section) const {
     return generations_.at(static_cast<std::size_t>(section));
   }
@@ -72,22 +72,22 @@ class StateCache {
   void note_departure(const KeyValue& last);
   void decode_service(const std::string& name, std::int64_t now_ms);
   void complete_rollout(summary::Summary& item, std::int64_t now_ms);
-  // Replaces an item whose keys below `prefix` are not visible by a finding that says so.
+  // Replaces an item with a finding which says that its keys under `prefix` are not visible.
   void hide(Section section, const std::string& name, const std::string& prefix);
   bool is_expected(Section section, const std::string& name) const;
-  // Whether an item that has no keys is still shown.
+  // Returns true if an item that has no keys left should still be shown.
   bool is_retained(Section section, const std::string& name, std::int64_t vacant_since_ms,
                    std::int64_t now_ms);
 
   Names expected_;
   KeyCache keys_;
-  std::int64_t loaded_revision_ = 0;  // later changes were seen as they happened
+  std::int64_t loaded_revision_ = 0;  // changes after this revision were observed live
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
   LostInstances lost_instances_;
-  std::set<std::string> withdrawn_;  // services whose latest instance to go had announced that
+  std::set<std::string> withdrawn_;  // services whose last instance drained before it left
   std::vector<Finding> findings_;
-  // The items that have to be decoded again, and when; 0: at once.
+  // Maps each item that must be decoded again to the time when that is due. 0 means immediately.
   std::map<std::pair<Section, std::string>, std::int64_t> due_ms_;
   std::array<std::uint64_t, kSections> generations_{};
   bool is_touched_ = false;

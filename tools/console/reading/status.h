@@ -11,27 +11,27 @@
 
 namespace conclave::console {
 
-// What the command reads from the store for `conclave status` and for shell completion. All block.
+// The blocking reads behind `conclave status` and shell completion.
 
-// Reads everything once. If the store does not answer, the model has that error and what the
-// members have said. Errors: permission_denied.
+// Reads the whole model once. If the store is unreachable, the model contains that error and
+// whatever the members reported. The call itself fails only with permission_denied.
 Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions& options);
 
-// Calls `format` with the current model five times a second, and `show` with each text that is not
-// empty, until a stop is requested or `show` returns false. Errors: permission_denied.
+// Passes each non-empty result of `format` to `show`, five times a second, until a stop is
+// requested or `show` returns false. Fails with permission_denied if a login is needed.
 Result<void> watch_status(Client& client, const InformerOptions& options,
                           const std::stop_token& stop,
                           const std::function<std::string(const Model&)>& format,
                           const std::function<bool(const std::string&)>& show);
 
-// The names of those of a recipe's items that the user may read. Errors: those of a read.
+// Returns the names of the recipe's items that the user may read, or the error of a failed read.
 Result<std::vector<std::string>> read_visible_names(Client& client, const summary::Recipe& recipe);
 
-// The same within a time. After timed_out, the reads go on in a thread that cannot be
-// stopped, so the process must end with std::_Exit(). Errors: also those of a read.
+// Like read_visible_names(), but fails with timed_out after `timeout`. The reads then continue in a
+// thread that cannot be stopped, so the process must exit with std::_Exit().
 Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
                                                  Duration timeout);
-// In the same way, the problems that can be silenced, or with `of_silences` those that are.
+// Like read_item_names(), but lists the problems to silence or, with `of_silences`, the silences.
 Result<std::vector<ProblemId>> read_problem_ids(Client client, bool of_silences, Duration timeout);
 
 }  // namespace conclave::console

@@ -19,38 +19,38 @@
 
 namespace conclave::console {
 
-// What is going on in a store, as plain values. Times are milliseconds since 1970; 0: none.
+// The decoded state of a store. Times are in milliseconds since 1970, and 0 means not set.
 
 using inspect::ClusterState;
 using inspect::MemberState;
 
-// Elections and services, which leave no key behind when their last process has ended.
+// A list of elections and services. These items leave no key behind when their last process exits.
 struct Names {
   std::vector<std::string> elections{};
   std::vector<std::string> services{};
 };
 
-// The ids of the instances that services have lost, by service.
+// Maps a service to the ids of the instances that it has lost.
 using LostInstances = std::map<std::string, std::vector<std::string>>;
 
 // The items of one recipe, by name.
 using Items = std::map<std::string, summary::Summary>;
 
-// The items of the recipes that are polled, or why each cannot be read.
+// The items of the polled recipes. An item that could not be read holds the error instead.
 using PolledItems = std::map<std::pair<Section, std::string>, Result<summary::Summary>>;
 
-// A finding with the item that it is about.
+// A finding, together with the item that it is about.
 struct Finding : summary::Finding {
-  // The kinds that the console gives to any recipe's items.
-  static constexpr char kUnknown[] = "unknown";        // the user may not read enough to tell
+  // These kinds of findings can apply to the items of any recipe.
+  static constexpr char kUnknown[] = "unknown";        // the user may not read the item's state
   static constexpr char kUnreadable[] = "unreadable";  // the item's keys cannot be decoded
 
   Section section = Section::cluster;
-  std::string name{};  // of the member, the rollout and so on; empty: the whole section
-  // These are set by apply_silences().
-  std::optional<Silence> silence{};  // which has made a note of this problem
+  std::string name{};  // the member, rollout or other item; empty for the whole section
+  // apply_silences() sets the next three fields.
+  std::optional<Silence> silence{};  // the silence that downgraded this problem to a note
   std::string not_silenced{};        // the first subject that the problem's silence does not cover
-  std::size_t subjects_digest = 0;   // changes with what a new silence would cover
+  std::size_t subjects_digest = 0;   // a digest of what a new silence would cover
 
   ProblemId id() const { return {section, name, kind}; }
 };
@@ -62,13 +62,13 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, std::string> unreadable{};
   // The items that exist or are expected, but whose keys are not all visible.
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
-  // What only several recipes together reveal, such as a drain under which no upgrade is at work.
+  // Findings that involve several recipes, such as an instance that a rollout left drained.
   std::vector<Finding> left_drains{};
-  Names vanished{};  // that only the store's history has
+  Names vanished{};  // the items that exist only in the store's history
   registry::BridgeReport bridges{};
   Silences silences{};
-  std::vector<std::string> namespaces{};  // that other clients use; their items are not read
-  // Why the store cannot be read. Everything else is then the last known state.
+  std::vector<std::string> namespaces{};  // other clients' namespaces, whose items are not read
+  // The error, if the store cannot be read. The other fields then hold the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;
 
@@ -76,7 +76,7 @@ struct StoreState {
   const Items& operator[](Section section) const {
     return sections.at(static_cast<std::size_t>(section));
   }
-  // The recipe's own record of an item; null if there is no such item.
+  // Returns the recipe's own record of an item, or nullptr if there is no such item.
   template <class Record>
   const Record* find(Section section, const std::string& name) const {
     const auto found = (*this)[section].find(name);
@@ -84,7 +84,7 @@ struct StoreState {
   }
 };
 
-// Problems first, then by section and name. A silenced problem is a note. Pure.
+// Returns all findings, problems first, then by section and name. Silenced problems are notes.
 std::vector<Finding> findings_of(const StoreState& state);
 
 }  // namespace conclave::console

@@ -7,8 +7,8 @@
 
 namespace conclave::console {
 
-// Adds a notice for each rollout that has admitted the machine of a member or of a candidate
-// without a look at that group. Pure.
+// Adds a notice for each rollout that admitted a host without checking the quorum of the cluster or
+// election that the host takes part in. The function is pure.
 void find_unprotected_hosts(const KeyCache& keys, const StoreState& state,
                             std::vector<Finding>& found);
 

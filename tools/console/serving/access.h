@@ -10,29 +10,29 @@
 
 namespace conclave::console {
 
-// Who may look, and who may act. Pure.
+// The rules for who may view the console, and who may perform actions. This code is pure.
 struct AccessRules {
-  // The names of this machine. "localhost" and IP addresses always pass.
+  // The names that the Host header may use. "localhost" and IP addresses are always accepted.
   std::vector<std::string> hosts{};
-  // Where browsers find the console behind a proxy, from normal_origin().
+  // The origins of the proxies in front of the console, in the form that normal_origin() returns.
   std::vector<std::string> origins{};
   bool listens_on_loopback = true;
-  bool admits_network = false;  // other machines may look without a login
+  bool admits_network = false;  // if true, other machines may view the console without a login
   bool read_only = false;
-  bool allows_anonymous = false;  // to act without a login on another address than loopback
+  bool allows_anonymous = false;  // allows actions without a login, even on a non-loopback address
 };
 
-// "https://ops.example" from any URL there. Errors: invalid_argument.
+// Returns the origin of a URL, such as "https://ops.example". Errors: invalid_argument.
 Result<std::string> normal_origin(std::string_view url);
 
-// Why the request is refused: another site's page has sent it, or it is for a name that another
-// site may have pointed at this address.
+// Returns an error response if another site's page sent the request (CSRF), or if the request's
+// Host header is unknown, as it would be after DNS rebinding. Otherwise returns nullopt.
 std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
                                                  const http::Request& request);
-// Why the visitor may not act at all, for people. Empty: the user's rights decide.
+// Returns why the visitor may not perform any action, or "" if the user's permissions decide.
 std::string action_refusal(const AccessRules& rules, bool is_logged_in);
 
-// The headers of every answer: the page loads nothing from elsewhere, and no other can embed it.
+// Adds headers that keep the page from loading content from other sites or being embedded in them.
 http::Response with_protections(http::Response response);
 
 }  // namespace conclave::console

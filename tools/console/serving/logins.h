@@ -13,7 +13,7 @@
 
 namespace conclave::console {
 
-// One user's connection to the store, which all of that user's pages share.
+// One user's connection to the store. All of that user's open pages share it.
 struct Viewer {
   Viewer(Client connected, InformerOptions options)
       : client(std::move(connected)), informer(client, std::move(options)) {}
@@ -27,25 +27,25 @@ struct Viewer {
   Informer informer;
 };
 
-// Who is logged in. It has no clock or thread of its own, and is not thread-safe.
+// Tracks the logged-in users and their sessions. It has no clock or thread, and is not thread-safe.
 class Logins {
  public:
   static constexpr std::chrono::hours kIdleMax{12};
   static constexpr std::size_t kSessionsMax = 1'000;
   static constexpr std::size_t kViewersMax = 32;
 
-  // Null: there is none, or the store does not take its password any more.
+  // Returns null if the session is unknown or expired, or if the store rejects its password.
   std::shared_ptr<Viewer> by_token(std::string_view token, Instant now);
   std::shared_ptr<Viewer> by_password(const std::string& user, const std::string& password) const;
 
-  // Returns the viewer to use: this one, or one with the same password that was quicker. A
-  // scraper has no session, so its viewer is kept until it has been idle for kIdleMax. Any other
-  // viewer is kept while it has a session.
+  // Adds `viewer` and returns the viewer to use, which is an existing one if it has the same user
+  // and password. A metrics scraper has no session, so its viewer is kept until it has been idle
+  // for kIdleMax. Any other viewer is kept for as long as it has a session.
   std::shared_ptr<Viewer> add(std::shared_ptr<Viewer> viewer, bool is_scrape, Instant now);
-  // Returns its token. Errors: io: there are no random numbers.
+  // Opens a session and returns its token. Fails with io if no random numbers are available.
   Result<std::string> open_session(const std::shared_ptr<Viewer>& viewer, Instant now);
   void close_session(std::string_view token);
-  // Ends the viewers that are unused, refused or beyond the limit. Destroying a viewer may block.
+  // Removes and returns the unused, rejected and excess viewers. Destroying a viewer may block.
   std::vector<std::shared_ptr<Viewer>> take_ended(Instant now);
 
  private:
@@ -55,7 +55,7 @@ class Logins {
     Instant scraped_at = Instant::min();
   };
 
-  std::map<std::string, Use, std::less<>> sessions_;  // by the hash of the token
+  std::map<std::string, Use, std::less<>> sessions_;  // keyed by the hash of the token
   std::vector<Use> viewers_;
 };
 

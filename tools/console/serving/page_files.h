@@ -10,7 +10,7 @@ struct PageFile {
   std::string_view bytes;
 };
 
-// The files of tools/console/page, which embed_page.cmake has put into the program.
+// Returns the files of tools/console/page, which embed_page.cmake compiles into the program.
 std::span<const PageFile> page_files();
 
 }  // namespace conclave::console

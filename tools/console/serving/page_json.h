@@ -1,6 +1,6 @@
 #pragma once
 
-// For the sources that make the pages; the library is slow to compile.
+// Include this header only where pages are built, because the JSON library is slow to compile.
 
 #include <algorithm>
 #include <cctype>
@@ -20,22 +20,22 @@ namespace conclave::console {
 
 using Json = nlohmann::ordered_json;
 
-// The beginning of a text that is only shown.
+// Returns at most the first 400 bytes of a text, for display only.
 inline std::string label_text(std::string_view bytes) {
   constexpr std::size_t kBytesMax = 400;
   if (bytes.size() <= kBytesMax) return page_text(bytes);
   std::size_t size = kBytesMax;
-  while (size > kBytesMax - 3 && (bytes[size] & 0xc0) == 0x80) --size;  // within a character
+  while (size > kBytesMax - 3 && (bytes[size] & 0xc0) == 0x80) --size;  // do not split a character
   return page_text(bytes.substr(0, size)) + "…";
 }
 
-// Whether the text has the filter in it, apart from capital letters of ASCII.
+// Returns true if `text` contains `filter`, ignoring the case of ASCII letters.
 inline bool matches(std::string_view text, std::string_view filter) {
   const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
   return filter.empty() || !std::ranges::search(text, filter, {}, lower, lower).empty();
 }
 
-// The first `limit` items.
+// Converts the first `limit` items to a JSON array.
 template <class Items, class ToJson>
 Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
   Json list = Json::array();
@@ -46,8 +46,8 @@ Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
   return list;
 }
 
-// The revisions as one text, which the page sends back with its action: they may have more digits
-// than JavaScript's numbers.
+// Encodes the revisions as one string, which the page sends back with an action. JavaScript's
+// numbers would lose digits.
 Json seen_json(const std::vector<std::int64_t>& seen);
 bool may_do(const Model& model, const Action& action);
 Json findings_json(const Model& model, Section section, const std::string& name);
@@ -55,7 +55,7 @@ Json findings_json(const Model& model, Section section, const std::string& name)
 Json rollout_summary(const RolloutRecord& rollout);
 Json rollout_page(const Model& model, const PageQuery& query);
 Json service_summary(const ServiceRecord& service);
-// The overrides whose instances are not registered, for a page of the section `services`.
+// Returns the overrides whose instances are not registered, for a page in the section `services`.
 Json absent_instances(const Model& model, const PageQuery& query);
 Json service_page(const Model& model, const PageQuery& query);
 Json host_page(const Model& model, const PageQuery& query);

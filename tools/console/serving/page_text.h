@@ -5,9 +5,9 @@
 
 namespace conclave::console {
 
-// Keys and names are any bytes, and JSON has only characters. So a byte B that is no UTF-8 travels
-// as the private character U+10FE00 + B, as do the bytes of such a character itself. The page shows
-// it as \xNN, and sends it back unchanged.
+// Encodes arbitrary bytes as valid UTF-8, which JSON requires. An invalid byte B becomes the
+// private-use character U+10FE00 + B. If the input already contains such a character, its bytes are
+// escaped in the same way. The page displays the character as \xNN, and sends it back unchanged.
 std::string page_text(std::string_view bytes);
 std::string bytes_of_page_text(std::string_view text);
 

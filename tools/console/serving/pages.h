@@ -12,38 +12,37 @@
 
 namespace conclave::console {
 
-// The JSON from which the scripts draw the pages. It has times and no ages, so it stays the same
-// while nothing happens. Pure, but for key_versions().
+// Builds the JSON from which the browser renders the pages. It contains timestamps rather than
+// ages, so it changes only when the state changes. All functions except key_versions() are pure.
 
 struct PageQuery {
   enum class Page : std::uint8_t { of_section, rollout, service, host };
-  Section section = Section::cluster;  // whose changes the page shows
+  Section section = Section::cluster;  // the section whose changes update the page
   Page page = Page::of_section;
-  std::string name{};    // of the one item to show; of keys, the folder
-  std::string filter{};  // a part of the names to show
-  std::string chosen{};  // a rollout's host, or a key
+  std::string name{};    // the item to show, or the folder on the page of keys
+  std::string filter{};  // only names that contain this text are shown
+  std::string chosen{};  // the selected host of a rollout, or the selected key
   std::size_t limit = 0;
 
-  // nullopt: there is no such view.
+  // Parses the request's parameters. Returns nullopt if they name no valid page.
   static std::optional<PageQuery> of(const http::Request& request);
   friend auto operator<=>(const PageQuery&, const PageQuery&) = default;
 };
 
-// What stands around every page.
+// The data for the frame around every page.
 struct Frame {
   std::string title{};
   std::string color{};
   std::string user{};
-  std::string refusal{};  // why the visitor may not act
+  std::string refusal{};  // why the visitor may not perform actions, or empty
   std::string key_namespace{};
 };
 
-// Cheap. While it is the same, so is the page.
+// Returns a version that changes whenever the page may have. It is much cheaper than page_json().
 std::string page_version(const Model& model, const PageQuery& query);
 std::string page_json(const Model& model, const PageQuery& query, const Frame& frame);
 
-// Up to ten versions of a key from the store, the newest first, beginning at `revision`. Blocks.
-// Errors: those of a read.
+// Reads up to ten versions of a key, going back from `revision`. It blocks, and passes on errors.
 Result<std::string> key_versions(Client& client, const std::string& key, std::int64_t revision,
                                  const std::stop_token& stop);
 

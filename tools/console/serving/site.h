@@ -12,21 +12,21 @@
 namespace conclave::console {
 
 struct SiteOptions {
-  ClientOptions store{};  // its user is ignored: visitors bring their own
+  ClientOptions store{};  // store.user is ignored, because visitors log in themselves
   AccessRules access{};
   InformerOptions source{};  // the site sets is_anonymous and on_change for each viewer
   std::string title{};
   std::string color{};
-  // Makes a line for the user's shell from the words after `conclave`.
+  // Formats the arguments of `conclave` as a command line that the user can paste into a shell.
   std::function<std::string(const std::vector<std::string>& words, const std::string& user)>
       command_line{};
-  std::function<void(const std::string& line)> log{};  // of each action; on any thread
-  // Until this is true, a visitor's certificate may be revoked, so visitors see only an outage.
+  std::function<void(const std::string& line)> log{};  // logs each action; runs on any thread
+  // While this is false, visitors see only an outage page, as their certificates may be revoked.
   std::function<bool()> knows_revocations = [] { return true; };
 };
 
-// Serves the console until a stop is requested. `on_start` gets its address, and returns whether to
-// go on. Errors: those of http::Server and Client::connect().
+// Serves the console until a stop is requested. `on_start` receives the console's URL, and returns
+// false to stop at once. Returns any error of http::Server or Client::connect().
 Result<void> serve(const http::ServerOptions& listener, SiteOptions options,
                    const std::stop_token& stop, const std::function<bool(const Url&)>& on_start);
 

@@ -19,21 +19,21 @@
 
 namespace conclave::catalog {
 
-// One definition of a check. A check that is registered again in another form gets a new number.
+// Identifies a check's definition. Registering the check with new settings changes the number.
 struct ProbeId {
   std::string check_id{};
   std::uint64_t number = 0;
 };
 
-// What an Agent does to the world, apart from its disk. No call blocks, or calls the agent back.
+// The Agent's access to the registry, probes and log. Calls must not block or reenter the Agent.
 class AgentPorts {
  public:
-  // Adds the instance to the registry, or changes it.
+  // Adds the instance to the registry, or updates it if it is already there.
   virtual void announce(const Instance& instance) = 0;
   virtual void withdraw(const std::string& service, const std::string& id) = 0;
   // Runs the probe once, and passes the result to Agent::on_probed().
   virtual void probe(const ProbeId& id, const ProbeTarget& target, Duration timeout) = 0;
-  // That probe will not be asked for again.
+  // Releases the probe's resources. The Agent will not run this probe again.
   virtual void forget_probe(const ProbeId& id) = 0;
   virtual void warn(const std::string& line) = 0;
 
@@ -42,10 +42,11 @@ class AgentPorts {
 };
 
 struct AgentConfig {
-  std::string host{};  // for services that name no address; empty: they are refused
+  // The host for services that register without an address. If empty, they are refused.
+  std::string host{};
   std::string boot_id{};
-  std::string machine{};              // differs on a clone
-  std::set<std::string> own_hosts{};  // the machine's addresses and names, in their canonical form
+  std::string machine{};              // identifies this machine; a clone has another value
+  std::set<std::string> own_hosts{};  // this machine's addresses and names, in canonical form
   // How long a deregistered instance stays listed as draining.
   Duration draining_time = std::chrono::seconds(3);
   std::size_t services_max = 2000;
@@ -53,8 +54,9 @@ struct AgentConfig {
   std::size_t checks_of_service_max = 16;
 };
 
-// The services that applications have registered on this machine, with their checks. The agent
-// keeps a file for each service, and an instance in the registry for each that has a port:
+// Manages the services that applications have registered on this machine, and their health checks.
+// The agent keeps a file for each service. If the service has a port, the agent also announces an
+// instance in the registry:
 //
 //   the service                      its instance
 //   is in maintenance                draining
@@ -62,87 +64,88 @@ struct AgentConfig {
 //   has a check with a warning       up, with the weight for warnings
 //   otherwise                        up
 //
-// A restarted agent may have been away for long, so it announces a service only when the service's
-// probes have run. But if the key of the former process still stands, the agent takes that key over
-// at once, because a slow probe could outlast the key's lease. A TTL check gets a whole TTL again,
-// because the application could not report meanwhile; after a reboot it is critical.
+// A restarted agent may have been down for a long time, so it announces a service only after the
+// service's probes have run. But if the registry still has the previous process's key, the agent
+// takes that key over at once, because the key's lease could expire during a slow probe. A TTL
+// check gets a full TTL again, because the application could not send heartbeats while the agent
+// was down. After a reboot, a TTL check is critical.
 //
-// An application that crashes does not deregister, and its checks would pass again when another one
-// listens on its port. So a service that comes to an address casts doubt on those there whose
-// checks have lately found nobody listening, or whose machine has just rebooted. They stay down
-// until they register again, unless they have a check that only they can pass. One that the
-// newcomer merely repeats under another id is deregistered.
+// An application that crashes does not deregister, and its checks would pass again if another
+// application reused its port. So when a new service registers, the agent suspects the older
+// services at the same address if their probes recently could not connect, or if the machine has
+// just rebooted. A suspected service stays down until it registers again, unless one of its checks
+// asks for it by name. If it has the new service's name and tags, it is deregistered.
 //
-// The directory may have been copied from another machine, and the machine may have lost an
-// address. A restored service whose address may be another machine's is dormant: it is not
-// announced until it registers again, or this machine has the address.
+// The agent's directory may have been copied from another machine, or this machine may have lost an
+// address. If a restored service's address may belong to another machine, the service is dormant:
+// it is not announced until it registers again or this machine gets that address.
 //
-// Pure. Not thread-safe. The disk and the ports must outlive it.
+// The class is pure and not thread-safe. The disk and the ports must outlive it.
 class Agent {
  public:
   struct Check {
-    CheckDefinition definition;  // with the present status
+    CheckDefinition definition;  // its `status` is kept up to date
     std::string output{};
     ProbeId probe{};
     HealthCount count{1, 1};
-    std::uint64_t failures = 0;  // of its latest probes, in a row
-    bool is_known = true;        // false: its first probe after a restart has not ended
+    std::uint64_t failures = 0;  // the number of consecutive failed probes
+    bool is_known = true;        // false after a restart, until the first probe has ended
     Instant critical_since{};
-    Instant explained_at = Instant::min();  // when its output was last published
-    // These two count from the service's last registration, which proves that it was alive.
+    Instant explained_at = Instant::min();  // when a failure's output was last published
+    // Registering the service again proves that it is alive, and so resets the next two fields.
     bool has_connected = false;
-    std::optional<Instant> vanished_at{};  // its latest probe that could no longer connect
-    Instant due = Instant::max();          // the next probe, or the end of the TTL
+    std::optional<Instant> vanished_at{};  // when a probe last found that the listener was gone
+    Instant due = Instant::max();          // when the next probe starts, or the TTL expires
   };
   struct Service {
     ServiceDefinition definition{};
     std::vector<Check> checks{};
-    std::optional<std::string> maintenance{};  // the reason
+    std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
     std::string file{};
-    std::string host{};  // stands for an empty address
+    std::string host{};  // used if the definition has no address
     bool was_up = false;
-    bool is_of_former_boot = false;  // it has not registered since the machine has started
+    bool is_of_former_boot = false;  // true if the service has not registered since the last reboot
     Origin origin{};
     bool is_dormant = false;
-    std::string successor{};  // the service that may be answering in its place
+    std::string successor{};  // the id of a service that may have taken over this service's port
     std::optional<Instance> announced{};
   };
-  // The instance as it now is, if the call has changed it.
+  // Holds the updated instance if a call changed it, and nullopt otherwise.
   using Change = std::optional<Instance>;
 
   Agent(AgentConfig config, runner::Disk& disk, AgentPorts& ports)
       : config_(std::move(config)), disk_(disk), ports_(ports) {}
 
-  // Reads the files. One that is damaged or unreadable is reported and left alone. Errors: io.
+  // Restores the services from their files, and reports and skips bad files. Errors: io.
   Result<void> start(Instant now);
 
-  // Errors of these two, after which nothing has changed: invalid_argument, with the name of the
-  // field; io.
+  // Both calls change nothing if they fail. Errors: invalid_argument, which names the field; io.
   Result<Change> register_service(Instant now, ServiceRegistration registration,
                                   bool replaces_checks);
   Result<Change> register_check(Instant now, CheckRegistration registration);
-  // Errors of these three: not_found; io: the change is in force, but not saved yet.
+  // The next three calls fail with not_found for an unknown id. After an io error, the change
+  // applies but is not saved.
   Result<Change> deregister_service(Instant now, const std::string& id);
   Result<Change> deregister_check(Instant now, const std::string& id);
   Result<Change> set_maintenance(Instant now, const std::string& id,
                                  std::optional<std::string> reason);
-  // Errors: not_found; invalid_argument: the check has no TTL.
+  // Records a TTL check's heartbeat. Errors: not_found; invalid_argument if the check has no TTL.
   Result<Change> update_check(Instant now, const std::string& id, const CheckUpdate& update);
 
-  // Replaces these two fields of the configuration.
+  // Updates the machine's addresses, and announces the dormant services that use one of them.
   void on_addresses(Instant now, std::string host, std::set<std::string> own_hosts);
-  // The instances of restored services that are not announced before their probes have run.
+  // Returns the restored instances that cannot be announced until their first probes have run.
   std::vector<Instance> unprobed_instances() const;
-  // The registry still has this instance from the agent's former process.
+  // Tells the agent that its previous process left `listed` in the registry, to be taken over.
   void on_still_listed(Instant now, const Instance& listed);
   void on_probed(Instant now, const ProbeId& id, const Result<void>& result);
   void on_timer(Instant now);
   Instant timer() const;
 
-  const std::map<std::string, Service>& services() const { return services_; }  // by id
+  const std::map<std::string, Service>& services() const { return services_; }
 
  private:
-  using InstanceName = std::pair<std::string, std::string>;  // the service and the id
+  using InstanceName = std::pair<std::string, std::string>;  // (service name, instance id)
 
   void restore(Instant now, const std::string& file, ServiceRecord record);
   Check new_check(Instant now, CheckDefinition definition);
@@ -150,9 +153,9 @@ class Agent {
   Result<void> validate(const Service& service) const;
   // Validates and saves the service, and then installs it.
   Result<Change> accept(Instant now, Service service);
-  // Puts the service in place of the one with its id.
+  // Stores the service in memory, replacing any with the same id, and publishes its instance.
   Change install(Instant now, Service service);
-  // Removes the timers of the service's checks, and the probes that `successor` lacks.
+  // Cancels the service's check timers, and releases the probes that `successor` does not use.
   void unlist_checks(const Service& service, const Service& successor);
   std::pair<Service*, Check*> find_check(const std::string& id);
   void schedule(Check& check, Instant due);
@@ -171,19 +174,18 @@ class Agent {
   Change retire(Instant now, Instance instance);
 
   std::string record_of(const Service& service) const;
-  // Writes the file of the service with this id, or removes the file if it no longer has that
-  // service. Tries again later if the disk fails.
+  // Writes service `id` to `file`, or removes `file` if it is obsolete. Failures are retried.
   Result<void> save(Instant now, const std::string& file, const std::string& id);
 
   AgentConfig config_;
   runner::Disk& disk_;
   AgentPorts& ports_;
   std::map<std::string, Service> services_;
-  std::map<std::string, std::string> owners_;      // the service's id for each check's id
-  std::set<std::pair<Instant, std::string>> due_;  // Check::due, with the check's id
-  std::map<InstanceName, Instant> draining_;       // deregistered instances, until that time
-  std::map<std::string, std::string> unsaved_;     // files, each with its service's id
-  Instant withdraws_at_ = Instant::max();          // no time in draining_ is earlier
+  std::map<std::string, std::string> owners_;      // maps a check's id to its service's id
+  std::set<std::pair<Instant, std::string>> due_;  // each check's due time and id
+  std::map<InstanceName, Instant> draining_;       // when to withdraw each deregistered instance
+  std::map<std::string, std::string> unsaved_;  // maps a file that awaits saving to its service id
+  Instant withdraws_at_ = Instant::max();       // no later than the earliest time in draining_
   Instant saves_at_ = Instant::max();
   std::uint64_t last_file_ = 0;
   std::uint64_t last_probe_ = 0;

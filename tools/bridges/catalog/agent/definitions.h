@@ -11,12 +11,13 @@
 #include "conclave/base/result.h"
 #include "conclave/runner/health/probe.h"
 
-// What applications tell Consul's agent about themselves, and the JSON in which they do. Pure.
+// The services and checks that applications register with Consul's agent, and their JSON. This code
+// is pure.
 //
-// As in Consul, the names of fields may have any letter case, and underscores. A field that is not
-// supported is refused unless it is empty, because clients send many empty ones. Those
-// that only describe the service, or concern features of Consul that we lack, are passed over. All
-// errors are invalid_argument, and begin with the name of the field.
+// As in Consul, field names ignore letter case and underscores. An unsupported field is refused,
+// unless it is empty, because clients send many empty fields. A few harmless fields, such as
+// Locality and Token, are ignored. All errors are invalid_argument, and their message begins with
+// the field's name.
 namespace conclave::catalog {
 
 enum class CheckStatus : std::uint8_t { passing, warning, critical };
@@ -28,33 +29,34 @@ struct CheckDefinition {
   std::string name{};
   std::string notes{};
   CheckType type = CheckType::none;
-  std::optional<ProbeTarget> target{};  // nullopt: the application reports within each `period`
-  Duration period{};                    // the interval, or the TTL
+  std::optional<ProbeTarget> target{};  // nullopt for a TTL check, which has no probe
+  Duration period{};                    // the interval between probes, or the TTL
   Duration timeout{};
   int rise = 1;
   int fall = 1;
-  std::uint64_t failures_before_warning = 0;    // 0: it stays passing until it is critical
-  std::optional<Duration> deregisters_after{};  // of being critical
-  CheckStatus status = CheckStatus::critical;   // at the beginning
-  std::string json{};                           // as it was sent
+  std::uint64_t failures_before_warning = 0;  // if 0, the check goes straight to critical
+  // A service is deregistered once this check has been critical for this long.
+  std::optional<Duration> deregisters_after{};
+  CheckStatus status = CheckStatus::critical;  // the check's initial status
+  std::string json{};                          // the definition as the application sent it
 };
 
 struct Weights {
   std::int64_t passing = 1;
   std::int64_t warning = 1;
-  bool is_capped = false;  // a higher one was sent
+  bool is_capped = false;  // true if the application sent a weight above the limit of 256
 };
 
 struct ServiceDefinition {
   std::string id{};  // unique within the agent
   std::string name{};
-  std::string address{};  // empty: that of this machine
+  std::string address{};  // if empty, this machine's address is used
   std::uint16_t port = 0;
   std::vector<std::string> tags{};
   std::map<std::string, std::string> meta{};
   std::optional<Weights> weights{};
   bool enables_tag_override = false;
-  std::string tagged_addresses{};  // a JSON object; empty: none
+  std::string tagged_addresses{};  // a JSON object, or empty if there are none
 };
 
 struct ServiceRegistration {
@@ -70,28 +72,28 @@ struct CheckUpdate {
   std::string output{};
 };
 
-// The bodies of PUT agent/service/register, agent/check/register and agent/check/update/ID.
+// These parse the bodies of agent/service/register, agent/check/register and agent/check/update.
 Result<ServiceRegistration> read_service_registration(std::string_view body);
 Result<CheckRegistration> read_check_registration(std::string_view body);
 Result<CheckUpdate> read_check_update(std::string_view body);
 
-// The answer to GET agent/service/ID.
+// Returns the body of the response to GET agent/service/ID.
 std::string service_json(const ServiceDefinition& service);
 
-// Where a service was registered. Release 0.4 has not recorded it.
+// The machine on which a service was registered. Release 0.4 did not record this.
 struct Origin {
   std::string machine{};
-  bool had_own_address = false;  // the service's address was one of that machine
+  bool had_own_address = false;  // true if the service's address belonged to that machine
 };
 
-// What the agent keeps on disk for one service. The `status` of each check is its present one.
+// What the agent keeps on disk for one service. Each check's `status` is its last saved status.
 struct ServiceRecord {
   ServiceRegistration registration{};
-  std::optional<std::string> maintenance{};  // the reason
-  std::string boot_id{};                     // of the machine, when the record was written
-  std::string host{};                        // that stood for an empty address then
+  std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
+  std::string boot_id{};                     // the machine's boot id when the record was written
+  std::string host{};                        // the host that was used if the service has no address
   Origin origin{};
-  std::string successor{};  // the service that may have taken its port over
+  std::string successor{};  // the id of a service that may have taken over this service's port
   bool was_up = false;
 };
 std::string encode_record(const ServiceRecord& record);

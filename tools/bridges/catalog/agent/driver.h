@@ -17,24 +17,24 @@ namespace conclave::catalog {
 
 struct AgentOptions {
   std::filesystem::path directory{};
-  // For services that name no address. Empty: the machine's IPv4 address, if it has only one.
+  // The host for services that give no address. The default is the machine's only IPv4 address.
   std::string host{};
-  std::string token{};  // empty: none is needed
+  std::string token{};  // the token that clients must send, or empty if none is required
   std::chrono::milliseconds ttl{10'000};
-  // How long the answer to a deregistration or to maintenance waits after the store has it.
+  // An extra delay before the agent responds to a deregistration or a maintenance request.
   std::chrono::milliseconds drain{};
 };
 
 // Runs an Agent on a thread of its own, with real files, probes and registrations.
 //
-// The destructor withdraws nothing. The instances stay until their lease ends, so that a successor
-// can take them over without a gap.
+// The destructor leaves the instances in the registry until their lease expires, so that a
+// restarted agent can take them over without a gap.
 //
-// Thread-safe. The store and the log must outlive it.
+// The class is thread-safe. The store and the log must outlive it.
 class AgentDriver {
  public:
-  // Returns at once, also while the store is unreachable. Errors: io: the directory cannot be used,
-  // or another process uses it; invalid_argument.
+  // Starts the agent without waiting for the store. Errors: invalid_argument; io if the directory
+  // cannot be used or another process is using it.
   static Result<std::unique_ptr<AgentDriver>> start(Store& store, const AgentOptions& options,
                                                     const http::OperatorLog& log);
   virtual ~AgentDriver() = default;

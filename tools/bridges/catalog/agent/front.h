@@ -14,20 +14,21 @@
 
 namespace conclave::catalog {
 
-// Passes requests to the agent, and decides when their answers are sent.
+// Passes HTTP requests to the agent, and decides when to send the responses.
 //
-// The answer to a change waits until this catalog shows the change, so that a client reads what it
-// has written, and does not stop serving before gateways can know. It waits for 2 s at most, and
-// not at all while the store is unreachable.
+// The response to a change is delayed until this catalog shows the change. That way a client can
+// read its own writes, and does not shut down before gateways can learn of it. The delay is at most
+// 2 s, and is skipped during an outage.
 //
-// Threads: the server's. Lifetime: destroy the driver before the server, and stop the server first.
+// Use it only on the server's thread. To shut down, stop the server, destroy the driver, and then
+// destroy the server.
 class AgentFront {
  public:
   AgentFront(AgentDriver& driver, const http::Server& server, AgentOptions options,
              const http::OperatorLog& log)
       : driver_(driver), server_(server), options_(std::move(options)), log_(log) {}
 
-  // Returns false if the request is one for the catalog.
+  // Returns false if the request is not for the agent. The caller must then pass it to the catalog.
   bool handle(const http::Request& request, const http::Reply& reply);
   void show(std::shared_ptr<const DirectoryView> view, bool is_cut_off);
 
@@ -48,8 +49,8 @@ class AgentFront {
   AgentOptions options_;
   const http::OperatorLog& log_;
   http::RefusalLog refusals_{log_.warn};
-  std::set<std::string> own_services_;         // that have registered here, until the warning
-  std::shared_ptr<const DirectoryView> view_;  // nullptr: there is none yet
+  std::set<std::string> own_services_;         // local services with no weight warning so far
+  std::shared_ptr<const DirectoryView> view_;  // null until the registry has been read
   bool is_cut_off_ = true;
   std::map<std::uint64_t, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;

@@ -2,19 +2,18 @@
 
 #include <string_view>
 
-// What Consul knows of a service beyond the fields of an Instance. The agent puts it into the
-// instance's metadata under these names, and every catalog takes it from there. Consul allows no
-// dot in the names of its own metadata.
+// The metadata names under which the agent stores the Consul fields that an Instance lacks. The
+// names contain a dot, which Consul forbids in users' metadata, so they cannot clash.
 namespace conclave::catalog::marks {
 
 inline constexpr std::string_view kPrefix = "consul.";
-// Consul's ids are unique only on one machine, so the instance has a longer one.
+// Holds the service's id in Consul, which unlike the instance's id is unique only on one machine.
 inline constexpr char kId[] = "consul.id";
-inline constexpr char kTaggedAddresses[] = "consul.tagged_addresses";  // a JSON object
-inline constexpr char kMaintenance[] = "consul.maintenance";           // the reason
-inline constexpr char kWarning[] = "consul.warning";                   // a check has that status
+inline constexpr char kTaggedAddresses[] = "consul.tagged_addresses";  // holds a JSON object
+inline constexpr char kMaintenance[] = "consul.maintenance";  // holds the maintenance reason
+inline constexpr char kWarning[] = "consul.warning";  // set if a check has the status "warning"
 
-// Clients recognize maintenance by a check with this name, and this prefix before the service's id.
+// Consul's clients recognize maintenance by a check with this name and this id prefix.
 inline constexpr char kMaintenanceName[] = "Service Maintenance Mode";
 inline constexpr char kMaintenancePrefix[] = "_service_maintenance:";
 

@@ -7,7 +7,7 @@
 #include "conclave/catalog/agent/agent.h"
 #include "conclave/http/message.h"
 
-// The paths of Consul's API by which applications register themselves. Pure.
+// Handles the paths of Consul's API through which applications register. This code is pure.
 namespace conclave::catalog {
 
 struct AgentAnswer {
@@ -16,8 +16,7 @@ struct AgentAnswer {
 };
 
 bool is_agent_path(std::string_view path);
-// The refusal for a client that may not use these paths. An empty `token` admits every program, but
-// no web page.
+// Returns 403 if the request lacks `token`. If `token` is empty, only web pages are refused.
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view token);
 AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request);
 

@@ -14,14 +14,14 @@ namespace conclave::mirror {
 
 struct JobOptions {
   Options copy{};
-  std::string to{};                            // a directory, or the text of the endpoints
-  std::optional<ClientOptions> destination{};  // nullopt: `to` is a directory
-  FileAccess access{};                         // of the directory's new files
+  std::string to{};  // a directory's path, or the endpoints as the user wrote them
+  std::optional<ClientOptions> destination{};  // nullopt if `to` is a directory
+  FileAccess access{};                         // the owner and mode of new files in the directory
   bool quiet = false;
 };
 
-// Runs a Copier on real clients, until `stop` is requested or, with `once`, until the copy is made.
-// Errors: those of Copier::run(), and of Client::connect() for the destination.
+// Runs a Copier with real clients until `stop` is requested or, with Options::once, until one copy
+// is complete. Returns any error of Copier::run(), or of connecting to the destination.
 Result<void> run_job(const JobOptions& options, Client& source,
                      const std::function<void(const std::string&)>& tell,
                      const std::stop_token& stop);

@@ -17,12 +17,12 @@
 namespace conclave::render {
 
 struct SourceOptions {
-  std::vector<std::string> services{};  // empty: all
-  // Its publish_interval is also the time for which changes of the keys are collected.
+  std::vector<std::string> services{};  // if empty, all services are rendered
+  // directory.publish_interval also sets how long changes to the keys are batched.
   DirectoryOptions directory{};
-  std::string selection{};  // as in RenderInput
+  std::string selection{};  // see RenderInput::selection
   std::optional<std::string> prefix{};
-  bool once = false;  // the keys are read but not followed, and an unreachable store is an error
+  bool once = false;  // if true, read once without watching, and fail if the store is unreachable
 };
 
 struct JobOptions {
@@ -32,19 +32,18 @@ struct JobOptions {
   RendererOptions renderer{};
 };
 
-// The text of a template file, or of a built-in template. `output` is the path that is to be
-// written, if there is one. Errors: invalid_argument.
+// Returns the text of a template file or a built-in template. `output` is the path of the rendered
+// file, if any, and must not be the template itself. Errors: invalid_argument.
 Result<std::string> read_template(const std::string& name, const std::string& output = {});
 
-// `conclave render` from its start to its end: it gives the Renderer the services and the keys, and
-// reads the template again on SIGHUP. Blocks until `stop` is requested or, with `once`, until the
-// file is written and loaded. Errors: those of Directory::open() or of reading the keys; with
-// `once`, why the file is not up to date.
+// Runs `conclave render`, and rereads the template on SIGHUP. It blocks until `stop` is requested
+// or, with `once`, until the file is written and loaded. It fails if the services or keys cannot be
+// read. With `once`, it also fails if the file could not be brought up to date.
 using Job = std::function<Result<void>(Client& client, const std::stop_token& stop)>;
 
-// Checks template and file, without waiting for the store. Call this while the process has only one
-// thread, and before Signals is constructed: it forks, and takes SIGHUP over. Errors:
-// invalid_argument: the template is wrong; those of open_file().
+// Validates the template and the file without contacting the store. It forks and takes over SIGHUP,
+// so call it while the process has only one thread, and before constructing Signals. Returns
+// invalid_argument for a bad template, or any error of open_file().
 Result<Job> prepare_job(JobOptions options, std::span<char> command_line, WarningSink tell);
 
 }  // namespace conclave::render

@@ -16,26 +16,25 @@ namespace conclave::render {
 struct FileOptions {
   std::string path{};
   FileAccess access{};
-  // Shell lines. Those of one list run in their order, until one fails.
+  // Each list holds shell commands, which run in order until one fails.
   std::vector<std::string> checks{};
   std::vector<std::string> installed_checks{};
   std::vector<std::string> exec{};
-  std::chrono::milliseconds exec_timeout{};  // for each of them; 0: none
+  std::chrono::milliseconds exec_timeout{};  // the limit per command, or 0 for no limit
 };
 
-// The file that `conclave render` keeps up to date. A new text is written to a file beside it,
-// which is then renamed over the old one; who may read it stays the same. If the path is a symbolic
-// link, all this holds for the file that the link leads to. A mount point cannot be renamed over,
-// so it is overwritten. A FIFO or a device is written to directly.
+// Opens the file that `conclave render` keeps up to date. New content is written to a temporary
+// file, which is renamed over the old file and keeps its permissions. A symbolic link is followed.
+// A mount point cannot be replaced by a rename, so it is overwritten. A FIFO or a device is written
+// to directly.
 //
-// The record, the fallback, the mark and the copies are hidden files beside it, so that no
-// `include *` takes them. If a mount point lies in a folder that cannot be written to, they are in
-// one below $TMPDIR.
+// The record, the fallback, the reload mark and the backups are hidden files in the same directory,
+// so that `include *` does not match them. For a mount point in a read-only directory, they are
+// kept under $TMPDIR.
 //
-// Call this while the process has only one thread: it forks a process for each shell line. `stop`
-// ends the shell lines, and the wait for the reader of a FIFO. Errors: io: the path is a directory,
-// the file's folder cannot be written to, or the kernel refuses; invalid_argument: a check needs a
-// file that can be replaced.
+// Call this while the process has only one thread, because it forks for each shell command. `stop`
+// terminates the commands, and cancels the wait for a FIFO's reader. Errors: io if the path is a
+// directory or cannot be written; invalid_argument if a check is configured for a FIFO or a device.
 Result<std::unique_ptr<OutputFile>> open_file(const FileOptions& options,
                                               std::span<char> command_line, std::stop_token stop);
 
