@@ -100,6 +100,11 @@ class Examples(Project):
             at_work = [sum(1 if line.endswith("begins") else -1 for line in lines[:end + 1]) for end in range(len(lines))]
             self.assertEqual((len(lines), at_work[-1]), (8, 0))
             self.assertLessEqual(max(at_work), 2)
+        with self.subTest("checkpoint"):
+            for steps in [1, 2, 3], [4, 5], [1, 2, 3]:
+                self.assertEqual(self.lines_of([built / "checkpoint", self.endpoints]), [f"step {n}" for n in steps])
+        with self.subTest("leader_state"):
+            self.follower_finds_each_ready_leader(built / "leader_state")
         with self.subTest("tasks"):
             lines = self.lines_of(*[[built / "tasks", self.endpoints]] * 2)
             self.assertEqual((len(lines), len(set(lines))), (30, 30))
@@ -120,6 +125,13 @@ class Examples(Project):
                       self.barrier_stays_open_for_the_slow, self.barrier_survives_lost_answers]:
             with self.subTest(check.__name__):
                 check()
+
+    def follower_finds_each_ready_leader(self, program: pathlib.Path) -> None:
+        first = self.start(program, self.endpoints, "a")
+        self.assertEqual(self.lines_of([program, self.endpoints]), ["a"])
+        self.start(program, self.endpoints, "b")
+        first.kill()
+        self.until("the next leader", lambda: self.lines_of([program, self.endpoints]) == ["b"])
 
     def until_barrier_has(self, *states: str) -> None:
         self.until(f"the barrier has {states}",

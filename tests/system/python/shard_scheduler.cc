@@ -1,4 +1,4 @@
-// A sharded scheduler for shards_test.py, with the loop of docs/shards.md. Each step appends the
+// A sharded scheduler for shards_test.py, with the loop of docs/library.md. Each step appends the
 // shard, its fence and a time at which this process owned it to the file NAME.steps.
 
 #include <chrono>

@@ -1,4 +1,4 @@
-"""Reads with revisions, conditional commits, and the manual's counter and barrier."""
+"""Reads with revisions, conditional commits, the manual's counter, and the example of a barrier."""
 import asyncio
 import concurrent.futures
 import os
@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from python_rig import BIN, PYTHON, PythonRig, conclave
+from python_rig import BIN, PYTHON, SOURCE, PythonRig, conclave
 from rig import PEERS
 
 
@@ -180,7 +180,7 @@ class Restarts(PythonRig):
         self.assertGreater(sure, 3 * unknown)
 
     def test_the_barrier_lets_only_whole_groups_pass(self) -> None:
-        barrier = self.example("barrier.py")
+        barrier = SOURCE / "demos/examples/barrier.py"
         dead = self.start(PYTHON, barrier)
         self.until("a waiter", lambda: self.read("barrier/"))
         dead.kill()
