@@ -67,9 +67,14 @@ void add_permit_rows(std::vector<LockRow>& rows) {
                   .title = "16 clients with 4 threads each share 32 permits",
                   .round = "clients:16:4:32",
                   .has_curator = true});
-  rows.push_back({"zones", title + ", in 8 zones", "zones:64:32"});
-  rows.push_back({"ids", title + ", with ids", "ids:64:32"});
-  rows.push_back({"durable", title + ", which are durable", "durable:64:32"});
+  for (const auto& [name, what] : {std::pair("zones", ", in 8 zones"),
+                                   {"ids", ", with ids"},
+                                   {"durable", ", which are durable"}}) {
+    rows.push_back({.name = name,
+                    .title = title + what,
+                    .round = std::string(name) + ":64:32",
+                    .base_round = kPermitsRound});
+  }
 }
 
 void add_rows_beside_holders(std::vector<LockRow>& rows, std::int64_t many) {

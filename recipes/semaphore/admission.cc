@@ -80,8 +80,9 @@ Result<StoredLimit> limit_for(const Demand& demand, const std::optional<StoredLi
   return limit;
 }
 
-bool has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand) {
-  return usage.weight + demand.weight <= limit.limit.total_weight();
+bool admits(const StoredLimit& limit, const Usage& usage, const Demand& demand) {
+  return !limit.frozen && usage.weight + demand.weight <= limit.limit.total_weight() &&
+         zone_has_room(limit, usage, demand);
 }
 
 bool zone_has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand) {
@@ -100,8 +101,13 @@ Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderI
 }
 
 Compare none_admitted_since(const Keys& keys, std::int64_t revision) {
-  return {.key = keys.holders,
-          .range_end = prefix_end(keys.holders),
+  return none_created_since(keys.holders, prefix_end(keys.holders), revision);
+}
+
+Compare none_created_since(const std::string& first, const std::string& end,
+                           std::int64_t revision) {
+  return {.key = first,
+          .range_end = end,
           .target = Compare::Target::create_revision,
           .relation = Compare::Relation::less,
           .number = revision + 1};

@@ -59,8 +59,8 @@ struct Usage {
   std::vector<std::int64_t> free_slots{0};  // the lowest; a HolderTable finds kLargestBatch
 };
 
-// Whether the holders leave room for the demand.
-bool has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand);
+// The rule of admission: the semaphore is not frozen, and both it and the demand's zone have room.
+bool admits(const StoredLimit& limit, const Usage& usage, const Demand& demand);
 bool zone_has_room(const StoredLimit& limit, const Usage& usage, const Demand& demand);
 
 // The holder that has the demand's id; nullptr: none.
@@ -71,6 +71,8 @@ Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderI
 
 // Holds while no holder's key is newer than `revision`.
 Compare none_admitted_since(const Keys& keys, std::int64_t revision);
+// Holds while no key from `first` to before `end` is newer than `revision`.
+Compare none_created_since(const std::string& first, const std::string& end, std::int64_t revision);
 
 // Returns the failed runs that are not counted yet, kMostFailures at most, in the form in which
 // they are stored once they are counted. A run has failed if its holder died, reported a failure or

@@ -24,29 +24,40 @@ Result<StoredLimit> Admitter::limit_in_force(const std::optional<StoredLimit>& s
 
 Request Admitter::admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms) {
   const Demand& demand = config_.demand;
-  CONCLAVE_CHECK(!limit.frozen && has_room(limit, seen.usage, demand) &&
-                     zone_has_room(limit, seen.usage, demand),
-                 "an admission keeps the limits");
+  CONCLAVE_CHECK(admits(limit, seen.usage, demand), "an admission keeps the limits");
   CONCLAVE_CHECK(seen.first || !seen.ahead.empty(), "nobody passes waiters that it has not read");
   CONCLAVE_CHECK(holder_of_id(seen.holders, demand.id) == nullptr, "an id has one holder");
-  PermitTerms& terms = *config_.terms;
-  const Run* previous = requests_.own_run(seen);
   const bool carries_limit = demand.transient && limit.mod_revision == 0;
-  // `has_run` means that the job's state is stored in a Run key, which has no lease. A transient
-  // semaphore should leave no keys behind, so it creates that key only when a checkpoint is saved.
-  terms.has_run =
-      carries_limit ? previous != nullptr : !demand.id.empty() || limit.limit.failure_budget > 0;
-  terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
-  terms.taken_up = previous != nullptr;
-  terms.taken_over_from.reset();  // a failed call of take_over() may have set this field
-  terms.own = new_holder(seen, now_ms, now_ms);
-  if (carries_limit) terms.own.transient_limit = limit.encode();
-  std::vector<Op> others = batch_.admissions(seen, limit, now_ms);
+  PermitTerms& terms = begin_run(seen, carries_limit ? limit.encode() : "", now_ms);
+  if (!carries_limit && limit.limit.failure_budget > 0) terms.has_run = true;
+  std::vector<Batch::Member> others = batch_.choose(seen, limit);
   terms.own.batch = std::ssize(others) + 1;
   Request request = requests_.admit(seen, limit, terms);
-  request.admits_others = !others.empty();
-  std::ranges::move(others, std::back_inserter(request.txn.success));
+  batch_.add(request, std::move(others), seen, now_ms);
   return request;
+}
+
+// The reservation shows that the id had no run, so there is nothing to read.
+Request Admitter::confirm(const Holder& reserved, std::int64_t now_ms) {
+  PermitTerms& terms = begin_run({}, reserved.transient_limit, now_ms);
+  terms.own.create_revision = reserved.create_revision;
+  terms.own.slot = reserved.slot;
+  terms.own.batch = reserved.batch;
+  return requests_.confirm(terms);
+}
+
+PermitTerms& Admitter::begin_run(const Reading& seen, const std::string& carried_limit,
+                                 std::int64_t now_ms) {
+  PermitTerms& terms = *config_.terms;
+  const Run* previous = requests_.own_run(seen);
+  // `has_run` means that the job's state is stored in a Run key, which has no lease. A transient
+  // semaphore should leave no keys behind, so it creates that key only when a checkpoint is saved.
+  terms.has_run = carried_limit.empty() ? !config_.demand.id.empty() : previous != nullptr;
+  terms.replaced_run = previous == nullptr ? std::nullopt : std::optional(*previous);
+  terms.taken_up = previous != nullptr;
+  terms.own = new_holder(seen, now_ms, now_ms);
+  terms.own.transient_limit = carried_limit;
+  return terms;
 }
 
 Step Admitter::take_over(const Reading& seen, const Holder& previous, std::int64_t now_ms) {

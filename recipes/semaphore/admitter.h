@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "conclave/semaphore/batch.h"
 #include "conclave/semaphore/permit_requests.h"
@@ -17,11 +18,14 @@ class Admitter {
 
   Result<StoredLimit> limit_in_force(const std::optional<StoredLimit>& stored);
   Request admit(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms);
+  Request confirm(const Holder& reserved, std::int64_t now_ms);
   // Takes over a durable permit (one without a lease) from an earlier process with the same id.
   // Returns an error if the request does not match that permit.
   Step take_over(const Reading& seen, const Holder& previous, std::int64_t now_ms);
 
  private:
+  PermitTerms& begin_run(const Reading& seen, const std::string& carried_limit,
+                         std::int64_t now_ms);
   Holder new_holder(const Reading& seen, std::int64_t since_ms, std::int64_t now_ms) const;
 
   PermitConfig& config_;

@@ -1,17 +1,18 @@
 #include "conclave/semaphore/batch.h"
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <set>
 #include <string>
 #include <utility>
 
-#include "conclave/base/check.h"
-#include "conclave/session/fields.h"
+#include "conclave/base/bytes.h"
 #include "conclave/store/expected_refusal.h"
 
 namespace conclave::semaphore {
 
-std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
-                                  std::int64_t now_ms) {
+std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit& limit) {
   // A failure budget needs a Run key for each holder. Batches write no Run keys, so do not batch.
   if (seen.behind.empty() || was_refused_ || limit.limit.failure_budget > 0) return {};
   int& restricted = config_.cache->batches_of_own_waiters;
@@ -20,44 +21,88 @@ std::vector<Op> Batch::admissions(const Reading& seen, const StoredLimit& limit,
   // If the store has no limit key, waiters state the limit that they expect in the field
   // `transient_limit`. We admit only waiters that expect the same limit as we do.
   const std::string carried_limit = limit.mod_revision == 0 ? limit.encode() : "";
-  std::int64_t room = limit.limit.total_weight() - seen.usage.weight - config_.demand.weight;
-  for (const auto& [ticket, passed] : seen.ahead) room -= passed.weight;
-  std::vector<std::pair<const KeyValue*, session::Fields>> admitted;
-  for (const KeyValue& waiter : seen.behind) {
-    const std::int64_t weight = weight_of(waiter.value);
-    session::Fields fields = session::Fields::of(waiter.value);
-    const bool is_admissible = fields.has("admissible") && waiter.lease != 0 &&
+  const Keys& keys = requests_.keys();
+  const Demand& own = config_.demand;
+  std::map<std::string, const KeyValue*, std::greater<>> by_age;
+  for (const KeyValue& waiter : seen.behind) by_age.emplace(ticket_of(waiter.key), &waiter);
+  by_age.erase(ticket_of(requests_.gate_key()));
+  Usage usage{.weight = seen.usage.weight + own.weight};
+  for (const auto& [ticket, passed] : seen.ahead) usage.weight += passed.weight;
+  std::map<std::string, std::int64_t> zone_weights{{own.zone, seen.usage.zone_weight + own.weight}};
+  std::set<std::string> ids{own.id};
+  for (const Holder& holder : seen.holders) ids.insert(holder.id);
+  for (const Run& run : seen.runs) ids.insert(run.id);
+  std::set<std::string> blocked_queues;
+  std::vector<Member> members;
+  for (const auto& [ticket, waiter] : by_age) {
+    session::Fields fields = session::Fields::of(waiter->value);
+    const Demand demand{.weight = weight_of(waiter->value),
+                        .zone = fields.text("admit_zone"),
+                        .id = fields.text("admit_id")};
+    const auto [zone_weight, is_new] = zone_weights.try_emplace(demand.zone);
+    const std::string holders = keys.zone_holders(demand.zone);
+    if (is_new) zone_weight->second = seen.table->usage(holders, seen.released).zone_weight;
+    usage.zone_weight = zone_weight->second;
+    const bool is_admissible = (fields.has("admissible") || fields.has("admit_id")) &&
+                               waiter->lease != 0 &&
                                fields.text("transient_limit") == carried_limit &&
-                               (!only_own_waiters || waiter.lease == config_.lease);
-    if (!is_admissible || weight > room) break;
-    room -= weight;
-    admitted.emplace_back(&waiter, std::move(fields));
+                               (!only_own_waiters || waiter->lease == config_.lease);
+    // We know the ids in use only if we have one ourselves, and not the zones of those we pass.
+    const bool id_is_free = demand.id.empty() || (!own.id.empty() && ids.insert(demand.id).second);
+    const bool is_next_in_zone =
+        demand.zone.empty() || (seen.first && !blocked_queues.contains(keys.queue(demand.zone)));
+    if (is_admissible && id_is_free && is_next_in_zone && admits(limit, usage, demand)) {
+      usage.weight += demand.weight;
+      zone_weight->second += demand.weight;
+      members.push_back({waiter, std::move(fields)});
+    } else {
+      // A waiter at the gate keeps out everybody behind it, and any other only those of its zone.
+      if (waiter->key.starts_with(keys.gate)) break;
+      blocked_queues.insert(waiter->key.substr(0, waiter->key.size() - ticket.size()));
+    }
+    if (members.size() + 1 == kLargestBatch) break;
   }
+  return members;
+}
 
-  std::vector<Op> admissions;
-  std::int64_t held_weight = seen.usage.weight + config_.demand.weight;
-  std::int64_t highest_slot = config_.terms->own.slot;
-  for (auto& [waiter, fields] : admitted) {
-    const std::int64_t slot = seen.usage.free_slots.at(admissions.size() + 1);
-    held_weight += weight_of(waiter->value);
-    CONCLAVE_CHECK(held_weight <= limit.limit.total_weight(), "a batch keeps the limit");
-    CONCLAVE_CHECK(slot > highest_slot, "the slots of a batch differ");
-    highest_slot = slot;
-    fields.set("slot", slot);
+void Batch::add(Request& request, std::vector<Member> members, const Reading& seen,
+                std::int64_t now_ms) const {
+  const Keys& keys = requests_.keys();
+  std::int64_t zones_read_to = 0;  // the zones' queues were read in the order of creation
+  for (const KeyValue& waiter : seen.behind) {
+    if (waiter.key.starts_with(keys.zones)) zones_read_to = waiter.create_revision;
+  }
+  std::size_t slots_used = 1;
+  for (auto& [waiter, fields] : members) {
+    const std::string ticket = ticket_of(waiter->key);
+    const std::string zone = fields.text("admit_zone");
+    const std::string id = fields.text("admit_id");
+    const std::string holder_key = keys.holder(zone, id, ticket.substr(ticket.rfind('-') + 1));
+    fields.set("slot", seen.usage.free_slots.at(slots_used++));
     fields.set("since_ms", std::max(now_ms, fields.bounded_number("since_ms")));
-    fields.set("batch", std::ssize(admitted) + 1);
+    fields.set("batch", std::ssize(members) + 1);
     // Admit the waiter only if its queue key is unchanged. That also proves that its lease is still
     // alive, which the Put below requires.
     Txn admission;
     admission.compares.push_back(modified_at(waiter->key, waiter->mod_revision));
-    const std::string holder_key = requests_.keys().holder_of_waiter(waiter->key);
     admission.compares.push_back(absent(holder_key));
+    if (!id.empty()) admission.compares.push_back(absent(keys.run(id)));
     admission.success.emplace_back(
         Put{.key = holder_key, .value = fields.encode(), .lease = waiter->lease});
-    admission.success.emplace_back(Delete{.key = waiter->key});
-    admissions.emplace_back(std::move(admission));
+    admission.success.emplace_back(Delete{.key = keys.gate + ticket});
+    request.batch_end = keys.gate + ticket;
+    if (!zone.empty()) {
+      // A waiter that gives up deletes this key first. One that is not at the gate yet may be
+      // behind a waiter that we have not read.
+      const std::string queue = keys.queue(zone);
+      admission.compares.push_back(
+          waiter->key.starts_with(keys.gate)
+              ? exists(queue + ticket)
+              : none_created_since(waiter->key, prefix_end(queue), zones_read_to));
+      admission.success.emplace_back(Delete{.key = queue + ticket});
+    }
+    request.txn.success.emplace_back(std::move(admission));
   }
-  return admissions;
 }
 
 void Batch::note_refusal() {

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "conclave/semaphore/permit_requests.h"
+#include "conclave/session/fields.h"
 
 namespace conclave::semaphore {
 
@@ -13,9 +14,17 @@ class Batch {
   Batch(const PermitConfig& config, const PermitRequests& requests)
       : config_(config), requests_(requests) {}
 
-  // Returns one operation for each waiter that can be admitted together with us. The first free
-  // slot is reserved for us. An operation has no effect if its waiter has left the queue.
-  std::vector<Op> admissions(const Reading& seen, const StoredLimit& limit, std::int64_t now_ms);
+  struct Member {
+    const KeyValue* waiter;  // its key at the gate if it has one, or else in its zone's queue
+    session::Fields fields;
+  };
+
+  // Returns the waiters that can be admitted together with us, oldest first.
+  std::vector<Member> choose(const Reading& seen, const StoredLimit& limit);
+  // Adds an operation for each member to our own admission, which has the first free slot. An
+  // operation has no effect if its waiter has left the queue.
+  void add(Request& request, std::vector<Member> members, const Reading& seen,
+           std::int64_t now_ms) const;
   // Call this if the store has refused a transaction with a batch, for example because our user may
   // not put keys under another user's lease. This contender then admits only itself.
   void note_refusal();

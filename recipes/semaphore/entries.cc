@@ -41,14 +41,11 @@ Keys::Keys(std::string_view name)
       gate(root + "g/"),
       holders(root + "h/"),
       timers(root + "o/"),
-      runs(root + "r/") {}
+      runs(root + "r/"),
+      zones(root + "z/") {}
 
 std::string Keys::run(std::string_view id) const {
   return runs + (is_generated_id(id) ? std::string(id) : encode_part(id));
-}
-
-std::string Keys::holder_of_waiter(std::string_view waiter_key) const {
-  return zone_holders("").append("+").append(waiter_key.substr(waiter_key.rfind('-') + 1));
 }
 
 std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
@@ -105,7 +102,13 @@ std::string Holder::encode() const {
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
   if (!timer.empty()) fields.set("timer", timer);
   if (!transient_limit.empty()) fields.set("transient_limit", transient_limit);
-  if (admissible) fields.set("admissible", 1);
+  // Release 0.10 ignores the zone and the id of a waiter that has the field `admissible`.
+  if (admissible && zone.empty() && id.empty()) {
+    fields.set("admissible", 1);
+  } else if (admissible) {
+    fields.set("admit_zone", zone);
+    fields.set("admit_id", id);
+  }
   if (batch > 1) fields.set("batch", batch);
   if (!pin.machine.empty()) {
     fields.set("pin_machine", pin.machine);
@@ -137,6 +140,7 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.pinned_ms = fields.number("pinned_ms").value_or(0);
   holder.timer = fields.text("timer");
   holder.transient_limit = fields.text("transient_limit");
+  holder.reserved = !fields.text("admit_id").empty() && kv.mod_revision == kv.create_revision;
   holder.batch = std::max<std::int64_t>(1, fields.bounded_number("batch"));
   return holder;
 }

@@ -34,13 +34,15 @@ struct Keys {
   std::string holders{};  // "…/h/"
   std::string timers{};   // "…/o/"
   std::string runs{};     // "…/r/"
+  std::string zones{};    // "…/z/"
 
-  std::string queue(std::string_view zone) const { return root + "z/" + encode_part(zone) + "/"; }
+  std::string queue(std::string_view zone) const { return zones + encode_part(zone) + "/"; }
   std::string zone_holders(std::string_view zone) const {
     return holders + encode_part(zone) + "/";
   }
-  // The holder's key of a waiter that has neither a zone nor an id.
-  std::string holder_of_waiter(std::string_view waiter_key) const;
+  std::string holder(std::string_view zone, std::string_view id, std::string_view nonce) const {
+    return zone_holders(zone).append(encode_part(id)).append("+").append(nonce);
+  }
   std::string checkpoint(std::string_view id) const { return root + "c/" + encode_part(id); }
   std::string run(std::string_view id) const;
   std::string timer(std::string_view id) const { return timers + encode_part(id); }
@@ -57,6 +59,9 @@ inline bool is_generated_id(std::string_view id) {
 
 // Tickets of waiters that have read the store at `revision`.
 std::string ticket(std::int64_t revision, std::uint64_t nonce);
+inline std::string ticket_of(const std::string& waiter_key) {
+  return waiter_key.substr(waiter_key.rfind('/') + 1);
+}
 
 struct StoredLimit {
   SemaphoreLimit limit{};
@@ -90,6 +95,7 @@ struct Holder {
   // A transient semaphore has no key for its limit, so each holder carries that key's value.
   std::string transient_limit{};
   bool admissible = false;  // of a waiter: another waiter may admit it
+  bool reserved = false;    // another waiter has admitted this id, and its owner has yet to confirm
   std::int64_t batch = 1;   // how many waiters the transaction that admitted it has included
 
   bool is_overdue(std::int64_t wall_clock_ms) const {

@@ -5,8 +5,12 @@
 
 namespace conclave::semaphore {
 
-void OwnKeys::note_admitted(std::int64_t create_revision) {
-  holder_revision_ = create_revision;
+void OwnKeys::note_admitted(std::int64_t revision) {
+  // A reservation is older than the transaction that confirms it.
+  std::int64_t& created = config_.terms->own.create_revision;
+  if (created == 0) created = revision;
+  holder_revision_ = created;
+  remove_late_reservation();
   queued_ = false;  // the transaction that granted the permit also deleted our queue keys
 }
 
@@ -36,13 +40,21 @@ bool OwnKeys::may_be_admitted_after_late_entry() const {
   return requests_.is_admissible() && has_unanswered_entry();
 }
 
+// The session cannot watch for a durable permit. It can for a reservation, which has its lease.
+void OwnKeys::remove_late_reservation() {
+  if (!config_.demand.durable || !may_be_admitted_after_late_entry()) return;
+  actions_.emplace_back(session::RemoveKey{
+      .key = requests_.holder_key(), .uncertain = may_arrive_late_, .lease = config_.lease});
+}
+
 void OwnKeys::remove_all() {
+  remove_late_reservation();
   const bool may_hold = holder_revision_ != 0 || unanswered_.contains(Request::Kind::admission) ||
                         may_be_admitted_from_queue() || may_be_admitted_after_late_entry();
   // Keep a permit that was taken over from an earlier process, because its work is unfinished.
   if (may_hold && !config_.terms->taken_over_from) remove_holder(RunEnd::unused);
   // In this case remove_holder() also deletes our queue key, so do not delete that key twice.
-  if (may_be_admitted_from_queue()) queued_ = false;
+  if (may_be_admitted_from_queue() && requests_.zone_key().empty()) queued_ = false;
   remove_from_queues();
 }
 
@@ -60,13 +72,14 @@ void OwnKeys::remove_from_queues() {
 void OwnKeys::remove_holder(RunEnd run_end) {
   const bool late = unanswered_.contains(Request::Kind::admission);
   const bool durable = config_.demand.durable;
-  const bool removes_gate_key = (late && durable) || may_be_admitted_from_queue();
-  const bool may_appear = (late && !durable) || may_be_admitted_after_late_entry();
+  const bool leaves_queue = (late && durable) || may_be_admitted_from_queue();
+  const bool may_appear = !durable && (late || may_be_admitted_after_late_entry());
+  const std::string& queue_key = requests_.waiter_key(requests_.first_level());
   session::RemoveKey removal{.key = requests_.holder_key(),
                              .create_revision = holder_revision_,
                              .uncertain = may_appear && may_arrive_late_,
                              .outlives_session = durable,
-                             .prerequisite = removes_gate_key ? requests_.gate_key() : ""};
+                             .prerequisite = leaves_queue ? queue_key : ""};
   if (!requests_.receipt_key().empty()) {
     removal.with.emplace_back(Delete{.key = requests_.receipt_key()});
   }

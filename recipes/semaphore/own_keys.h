@@ -18,7 +18,7 @@ class OwnKeys {
       : config_(config), requests_(requests), actions_(actions) {}
 
   void note_queued() { queued_ = true; }
-  void note_admitted(std::int64_t create_revision);
+  void note_admitted(std::int64_t revision);
   void note_error(Request::Kind request, const Error& error);
   void note_response(Request::Kind request, const Result<TxnResult>& answer);
 
@@ -35,6 +35,7 @@ class OwnKeys {
  private:
   bool may_be_admitted_from_queue() const;
   bool may_be_admitted_after_late_entry() const;
+  void remove_late_reservation();
 
   const PermitConfig& config_;
   const PermitRequests& requests_;

@@ -1,6 +1,6 @@
 // The invariant: after each admission, the holders' weights fit the limit and the zone's limit, and
-// no two holders have the same slot. Admitter and Batch assert that of the state that the contender
-// has read. These compares ensure that the store has gained no holder since:
+// no two holders have the same slot. Admitter and Batch apply admits() to the state that the
+// contender has read. These compares ensure that the store has gained no holder since:
 //
 // - On arrival: no holder's key is newer than the read, the limit is unchanged, and the queues are
 //   empty.
@@ -9,7 +9,8 @@
 // - After a release, without another read: those of the queue. Also, each key that the events show
 //   as released is absent, and no older waiter is at the gate.
 // - In a batch: those of the first waiter, whose transaction contains the batch. Each other waiter
-//   is admitted only if its key at the gate is unchanged, and its holder's key is absent.
+//   is admitted only if its key in the queue is unchanged, and its holder's key is absent.
+// - By confirming a reservation, which adds no weight: the holder's key is unchanged.
 // - By a takeover, which adds no weight and keeps the slot: the earlier holder's key has the create
 //   revision that was read, and the same transaction deletes it.
 //
@@ -64,7 +65,7 @@ class PermitMachine final : public session::ClaimMachine {
 
   // Decides what to do after each response, from the semaphore's state in that response.
   Step next_step(Moment moment, const Reading& seen, bool store_went_back) {
-    if (seen.own_zone != 0 || seen.own_gate != 0) own_keys_.note_queued();
+    if (seen.is_queued()) own_keys_.note_queued();
     // A response to a shortcut may not show enough for the steps below.
     if (auto step = quick_entry_.on_response(seen, asked_)) {
       return *std::move(step);
@@ -76,7 +77,7 @@ class PermitMachine final : public session::ClaimMachine {
       std::optional<Step> shortcut = bypass_.on_arrival(seen, asked_.kind, moment.wall_clock_ms);
       if (shortcut) return *std::move(shortcut);
     }
-    if (seen.own_zone == 0 && seen.own_gate == 0) {
+    if (!seen.is_queued()) {
       if (own_keys_.is_queued()) return why_dequeued(moment, store_went_back);
       return quick_entry_.entry(seen);
     }
@@ -117,9 +118,8 @@ class PermitMachine final : public session::ClaimMachine {
     const Instant recheck_at = failures_.next_deadline(moment, seen, limit);
     if (limit.frozen) return Obstacle{.why = "is frozen", .recheck_at = recheck_at};
     if (!zone_has_room(limit, seen.usage, demand)) return requests_.leave_gate(seen);
-    if (has_room(limit, seen.usage, demand)) {
+    if (admits(limit, seen.usage, demand))
       return admitter_.admit(seen, limit, moment.wall_clock_ms);
-    }
     release_shortcut_.arm(seen, limit);
     return Obstacle{.why = "is full", .key = requests_.keys().holders, .recheck_at = recheck_at};
   }
@@ -141,22 +141,23 @@ class PermitMachine final : public session::ClaimMachine {
   }
 
   // 4. Hold the permit until the user releases it, or the holder's key is lost.
-  void hold(Moment moment, std::int64_t create_revision) {
+  void hold(Moment moment, std::int64_t revision) {
     CONCLAVE_CHECK(underway(), "a permit is granted once, and only during the wait");
     retry_at_ = recheck_at_ = Instant::max();
     forget_holders();
     watches_.note_batch(config_.terms->own.batch);
-    own_keys_.note_admitted(create_revision);
+    own_keys_.note_admitted(revision);
     if (!moment.session_valid()) return leave({Errc::session_lost, kExpiredWhileWaiting});
     phase_ = Phase::holding;
     watches_.begin_hold(moment.now);
-    actions_.emplace_back(session::Granted{{create_revision}});
+    actions_.emplace_back(session::Granted{{config_.terms->own.create_revision}});
   }
 
   // Holds a permit that another waiter has given us, or one whose response was lost.
   void hold_found(Moment moment, const Holder& own) {
-    config_.terms->own = own;
     read_revision_ = std::max(read_revision_, own.create_revision);
+    if (own.reserved) return ask(moment.now, admitter_.confirm(own, moment.wall_clock_ms));
+    config_.terms->own = own;
     hold(moment, own.create_revision);
   }
 
@@ -210,6 +211,7 @@ class PermitMachine final : public session::ClaimMachine {
     if (phase_ == Phase::holding) return check_held(moment, *answer);
     answered_ = true;
     backoff_.reset();
+    if (asked_.is_brief && !answer->succeeded) return read(moment.now);
     const bool went_back = answer->revision < std::exchange(read_revision_, answer->revision);
     if (asked_.kind == Request::Kind::admission && answer->succeeded) {
       return hold(moment, answer->revision);
@@ -230,7 +232,7 @@ class PermitMachine final : public session::ClaimMachine {
     failures_.note_outage();
     const bool is_transient = machine::is_transient(error.code);
     if (phase_ != Phase::holding && !is_transient && !machine::is_store_full(error)) {
-      if (asked_.admits_others) {
+      if (!asked_.batch_end.empty()) {
         batch_.note_refusal();
         return read(now);
       }

@@ -31,8 +31,7 @@ void add_holder_reads(std::vector<Op>& reads, const Request& request, const std:
 }
 
 Compare no_key_in(const std::string& first, const std::string& prefix) {
-  return {
-      .key = first, .range_end = prefix_end(prefix), .target = Compare::Target::create_revision};
+  return none_created_since(first, prefix_end(prefix), 0);
 }
 
 std::int64_t created(const GetResult& own) {
@@ -48,9 +47,8 @@ void note_older(const GetResult& older, Reading& reading) {
 }  // namespace
 
 PermitRequests::PermitRequests(const PermitConfig& config) : config_(config) {
-  const std::string own = "+" + hex(config.nonce);
-  run_id_ = demand_.id.empty() ? own : demand_.id;
-  holder_key_ = keys_.zone_holders(demand_.zone) + encode_part(demand_.id) + own;
+  run_id_ = demand_.id.empty() ? "+" + hex(config.nonce) : demand_.id;
+  holder_key_ = keys_.holder(demand_.zone, demand_.id, hex(config.nonce));
   if (!demand_.zone.empty()) zone_holders_ = keys_.zone_holders(demand_.zone);
   if (!demand_.pin.machine.empty()) receipt_key_ = keys_.receipt(demand_.id, demand_.pin);
   PermitTerms& terms = *config.terms;
@@ -65,15 +63,17 @@ void PermitRequests::draw_ticket(std::int64_t revision, const StoredLimit& limit
   gate_key_ = keys_.gate + own;
   if (!demand_.zone.empty()) zone_key_ = keys_.queue(demand_.zone) + own;
   config_.terms->ticket_revision = revision;
-  // Another waiter writes only a holder's key. It stores no limit and no run, and checks no zone.
+  // Another waiter stores no limit and counts no failures for us. A new pin needs its own read.
   const bool is_stored = limit.mod_revision != 0;
-  const bool is_plain = demand_.id.empty() && demand_.zone.empty() &&
-                        limit.limit.failure_budget == 0 && (is_stored || demand_.transient);
   const std::int64_t total = limit.limit.total_weight();
-  const bool is_admissible = config_.cache && is_plain && total > 1;
+  const bool is_admissible = config_.cache && total > 1 && limit.limit.failure_budget == 0 &&
+                             (is_stored || demand_.transient) && receipt_key_.empty();
   most_behind_ =
       is_admissible ? std::min<std::int64_t>(total - demand_.weight, kLargestBatch - 1) : -1;
   unstored_limit_ = is_admissible && !is_stored ? limit.encode() : "";
+  // The store sorts all zones' queues for that read. After a long wait, they are probably long.
+  const bool reads_zones = !demand_.zone.empty() && limit.limit.zone_weight() != 1;
+  reads_zones_until_ = reads_zones ? revision + 4 * kNearRevisions : 0;
 }
 
 void PermitRequests::add_nobody_waits(std::vector<Compare>& compares) const {
@@ -107,6 +107,8 @@ Request PermitRequests::look(Level level) const {
 Request PermitRequests::look_at_limit() const {
   Request request{.is_brief = true};
   request.txn.success.emplace_back(Get{.key = keys_.limit});
+  // Under a stored limit, an id that has no run has no holder to wait for or to take over from.
+  if (!demand_.id.empty()) request.txn.compares = {exists(keys_.limit), absent(keys_.run(run_id_))};
   return request;
 }
 
@@ -133,7 +135,16 @@ Txn PermitRequests::read_state(const Request& request) const {
                                                        : timers_and_runs);
   }
   if (is_pinned) txn.success.emplace_back(Get{.key = keys_.latest_pin(demand_.id)});
-  if (level == Level::gate && most_behind_ > 0) txn.success.emplace_back(read_behind());
+  if (level == Level::gate && most_behind_ > 0) {
+    txn.success.emplace_back(read_behind());
+    if (config_.cache->revision < reads_zones_until_) {
+      txn.success.emplace_back(Get{.key = keys_.zones,
+                                   .range_end = prefix_end(keys_.zones),
+                                   .limit = most_behind_ + 1,
+                                   .sort_order = SortOrder::ascending,
+                                   .sort_target = SortTarget::create_revision});
+    }
+  }
   if (!reads_holders_if_behind(request)) return txn;
   add_holder_reads(txn.failure, request, keys_.holders);
   if (config_.only_if_free || request.is_survey) {
@@ -219,8 +230,8 @@ Result<Reading> PermitRequests::read_brief(const Request& request,
   Reading reading;
   reading.level = request.level;
   reading.revision = response.revision;
-  if (request.kind == Request::Kind::entry && response.succeeded) {
-    reading.own_gate = response.revision;
+  if (request.kind == Request::Kind::entry) {
+    (request.level == Level::gate ? reading.own_gate : reading.own_zone) = response.revision;
     if (!read->kvs.empty()) note_older(*read, reading);
   } else if (Result<void> good = note_limit(*read, reading); !good) {
     return good.error();
@@ -288,12 +299,17 @@ void PermitRequests::note_key(const KeyValue& kv, Reading& reading) const {
   const bool at_gate = kv.key.starts_with(keys_.gate);
   const bool is_behind = reading.first || (reading.level == Level::gate && kv.key < gate_key_);
   if (at_gate && is_behind) return reading.behind.push_back(kv);
+  if (reading.first && kv.key.starts_with(keys_.zones)) {
+    // A waiter with a later ticket could overtake one at the gate that we have not read.
+    if (keys_.gate + ticket_of(kv.key) >= read_behind().key) reading.behind.push_back(kv);
+    return;
+  }
   if (!at_gate && kv.key == keys_.latest_pin(demand_.id)) {
     reading.latest_pin_ms = latest_pin_ms(kv.value);
   }
   if (!at_gate && !kv.key.starts_with(keys_.queue(demand_.zone))) return;
   if (reading.level != Level::outside && kv.key <= (at_gate ? gate_key_ : zone_key_)) return;
-  Holder& waiter = reading.ahead[kv.key.substr(kv.key.rfind('/') + 1)];
+  Holder& waiter = reading.ahead[ticket_of(kv.key)];
   waiter.weight = weight_of(kv.value);
   if (!at_gate) waiter.zone = demand_.zone;
 }
@@ -313,7 +329,9 @@ Request PermitRequests::or_look(Request::Kind kind, Level level, Txn txn) const 
 }
 
 Put PermitRequests::put_waiter(Level level) const {
-  const Holder waiter{.weight = demand_.weight,
+  const Holder waiter{.zone = demand_.zone,
+                      .id = demand_.id,
+                      .weight = demand_.weight,
                       .info = demand_.info,
                       .pin = demand_.pin,
                       .transient_limit = unstored_limit_,
@@ -321,27 +339,29 @@ Put PermitRequests::put_waiter(Level level) const {
   return {.key = waiter_key(level), .value = waiter.encode(), .lease = config_.lease};
 }
 
-Request PermitRequests::enter() const {
-  const Level level = demand_.zone.empty() ? Level::gate : Level::zone;
-  Txn txn{.compares = {absent(gate_key_)}, .success = {put_waiter(level)}};
+Txn PermitRequests::entry() const {
+  Txn txn{.compares = {absent(gate_key_)}, .success = {put_waiter(first_level())}};
   if (!zone_key_.empty()) txn.compares.push_back(absent(zone_key_));
   txn.compares.push_back(absent(holder_key_));
-  return or_look(Request::Kind::entry, level, std::move(txn));
+  return txn;
+}
+
+Request PermitRequests::enter() const {
+  return or_look(Request::Kind::entry, first_level(), entry());
 }
 
 // The range of the read is short, because etcd walks all deleted keys in a range.
 Request PermitRequests::enter_briefly() const {
   const std::int64_t oldest =
       std::max<std::int64_t>(0, config_.terms->ticket_revision - kNearRevisions);
-  Request request{.kind = Request::Kind::entry, .level = Level::gate, .is_brief = true};
-  Txn& txn = request.txn;
-  txn.compares.push_back(absent(gate_key_));
-  txn.compares.push_back(absent(holder_key_));
-  txn.success.emplace_back(put_waiter(Level::gate));
-  txn.success.emplace_back(
-      Get{.key = gate_key_ + '\0', .range_end = keys_.gate + ticket(oldest, 0), .limit = 1});
-  txn.failure.emplace_back(Get{.key = keys_.limit});
-  return request;
+  const std::string& own = waiter_key(first_level());
+  const std::string end = own.substr(0, own.rfind('/') + 1) + ticket(oldest, 0);
+  Txn txn = entry();
+  txn.success.emplace_back(Get{.key = own + '\0', .range_end = end, .limit = 1});
+  return {.kind = Request::Kind::entry,
+          .level = first_level(),
+          .txn = std::move(txn),
+          .is_brief = true};
 }
 
 Request PermitRequests::go_to_gate(const Reading& seen) const {
@@ -369,6 +389,21 @@ void PermitRequests::add_pin_and_timer(std::vector<Op>& writes, const Holder& ow
   }
 }
 
+void PermitRequests::add_holder(std::vector<Op>& writes, const PermitTerms& terms) const {
+  const LeaseId lease = demand_.durable ? 0 : config_.lease;
+  writes.emplace_back(Put{.key = holder_key_, .value = terms.own.encode(), .lease = lease});
+  add_pin_and_timer(writes, terms.own, /*starts_timer=*/true);
+  if (!terms.has_run) return;
+  writes.emplace_back(Put{.key = terms.run_key, .value = Run{.info = demand_.info}.encode()});
+}
+
+Request PermitRequests::confirm(const PermitTerms& terms) const {
+  Request request{.kind = Request::Kind::admission, .level = Level::gate, .is_brief = true};
+  request.txn.compares.push_back(modified_at(holder_key_, terms.own.create_revision));
+  add_holder(request.txn.success, terms);
+  return request;
+}
+
 Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
                               const PermitTerms& terms) const {
   // A delayed admission must not overwrite a run that another process has since left unfinished.
@@ -380,22 +415,16 @@ Request PermitRequests::admit(const Reading& seen, const StoredLimit& limit,
   }
   txn.compares.push_back(modified_at(keys_.limit, seen.limit ? seen.limit->mod_revision : 0));
   txn.compares.push_back(none_admitted_since(keys_, seen.usage.revision));
-  txn.success.emplace_back(Put{.key = holder_key_,
-                               .value = terms.own.encode(),
-                               .lease = demand_.durable ? 0 : config_.lease});
-  add_pin_and_timer(txn.success, terms.own, /*starts_timer=*/true);
+  add_holder(txn.success, terms);
   if (limit.mod_revision == 0 && !demand_.transient) {
     txn.success.emplace_back(Put{.key = keys_.limit, .value = limit.encode()});
-  }
-  if (terms.has_run) {
-    txn.success.emplace_back(
-        Put{.key = terms.run_key, .value = Run{.info = demand_.info}.encode()});
   }
   if (seen.level == Level::outside) {
     add_nobody_waits(txn.compares);
   } else {
     // Compare the create revision, because a delayed request may have created the key again.
     txn.compares.push_back(created_at(gate_key_, seen.own_gate));
+    if (!zone_key_.empty()) txn.compares.push_back(created_at(zone_key_, seen.own_zone));
     txn.success.emplace_back(Delete{.key = gate_key_});
     if (!zone_key_.empty()) txn.success.emplace_back(Delete{.key = zone_key_});
   }

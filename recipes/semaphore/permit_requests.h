@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,7 +33,8 @@ struct Reading : Picture {
   // Only a try or a survey reads all older waiters, newest first, to see if there is room for all.
   std::map<std::string, Holder> ahead{};
   std::int64_t latest_admission = 0;  // the newest holder's create revision; only in a survey
-  // The waiters that the first one at the gate might admit with itself, oldest first.
+  // The waiters that the first one at the gate might admit with itself: those at the gate, and then
+  // those in the zones' queues.
   std::vector<KeyValue> behind{};
 
   enum class Accuracy : std::uint8_t {
@@ -43,7 +45,10 @@ struct Reading : Picture {
   std::shared_ptr<HolderTable> table{};  // null if the holders were not read
   std::int64_t holder_count = 0;
   Usage usage{};
+  std::set<std::string> released{};  // holders in `table` that `usage` leaves out
   Accuracy accuracy = Accuracy::exact;
+
+  bool is_queued() const { return own_zone != 0 || own_gate != 0; }
 };
 
 // Builds the transactions of one contender, and parses their responses. Each transaction except a
@@ -69,7 +74,7 @@ class PermitRequests {
   Request look_at_limit() const;
   Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
   Request enter() const;
-  // Like enter(), for a contender without a zone that expects others ahead. If the entry succeeds,
+  // Like enter(), for a contender that expects others ahead. If the entry succeeds,
   // it reads only the next older waiter, and may miss one whose ticket is much older than ours.
   Request enter_briefly() const;
   Request go_to_gate(const Reading& seen) const;
@@ -77,6 +82,8 @@ class PermitRequests {
   // Stores the new holder, unless the limit has changed or somebody was admitted since `seen`.
   // So the holders' total weight never exceeds the limit in force at the latest admission.
   Request admit(const Reading& seen, const StoredLimit& limit, const PermitTerms& terms) const;
+  // Turns the contender's reservation into its permit.
+  Request confirm(const PermitTerms& terms) const;
   // Moves an earlier process's durable permit to this contender's key. Delayed requests that are
   // guarded by the old key then have no effect.
   Request take_over(const Holder& earlier, Run run, const Holder& own) const;
@@ -91,6 +98,7 @@ class PermitRequests {
   const std::string& holder_key() const { return holder_key_; }
   const std::string& zone_key() const { return zone_key_; }  // empty without a zone
   const std::string& gate_key() const { return gate_key_; }
+  Level first_level() const { return demand_.zone.empty() ? Level::gate : Level::zone; }
   const std::string& waiter_key(Level at) const {
     return at == Level::gate ? gate_key_ : zone_key_;
   }
@@ -110,7 +118,9 @@ class PermitRequests {
   bool needs_details(const Reading& reading) const;
   void add_nobody_waits(std::vector<Compare>& compares) const;
   void add_pin_and_timer(std::vector<Op>& writes, const Holder& own, bool starts_timer) const;
+  void add_holder(std::vector<Op>& writes, const PermitTerms& terms) const;
   Put put_waiter(Level level) const;
+  Txn entry() const;
   void note_key(const KeyValue& kv, Reading& reading) const;
   Request or_look(Request::Kind kind, Level level, Txn txn) const;
 
@@ -125,6 +135,7 @@ class PermitRequests {
   std::string zone_holders_{};
   std::string unstored_limit_{};   // the limit that draw_ticket() got, unless the store has it
   std::int64_t most_behind_ = -1;  // how many others the contender may admit; -1: not admissible
+  std::int64_t reads_zones_until_ = 0;  // the revision until which it reads the zones' queues
   bool runs_in_zone_ = false;
   bool is_surveying_ = false;
 };

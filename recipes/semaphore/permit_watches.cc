@@ -25,13 +25,14 @@ void PermitWatches::watch_ahead(const Reading& seen, const Obstacle& obstacle) {
   constexpr std::int64_t kShortQueueWaiters = 3;
   constexpr std::int64_t kMostBatchesAhead = 6;
   if (obstacle.key.empty()) return stop(kAhead);
-  Watch ahead{.key = obstacle.key, .no_put = true};
+  // The holder with our id may be a reservation that becomes a durable permit.
+  Watch ahead{.key = obstacle.key, .no_put = obstacle.kind != Obstacle::Kind::holder_of_same_id};
   if (obstacle.kind == Obstacle::Kind::limit) ahead.range_end = prefix_end(obstacle.key);
   bool shares_queue_watch = seen.older_lease == config_.lease;
   if (requests_.is_admissible() && obstacle.kind == Obstacle::Kind::older_waiter) {
     // Watch the range from our own queue key to the key ahead. Another waiter may take a permit on
     // our behalf. It then deletes our queue key, but may leave the key ahead of us in place.
-    ahead.range_end = std::exchange(ahead.key, requests_.gate_key()) + '\0';
+    ahead.range_end = std::exchange(ahead.key, requests_.waiter_key(seen.level)) + '\0';
     // The session's watch of the whole queue fires for every admission. Use it only if we are near
     // the front of the queue.
     const std::int64_t batch = config_.cache->batch_size;
@@ -77,7 +78,8 @@ const KeyValue* PermitWatches::own_admission_in(WatchId id, const WatchNotice& n
 }
 
 bool PermitWatches::announces_admission(WatchId id, const WatchNotice& notice) const {
-  return find_event(id, notice, Event::Type::erase, requests_.gate_key()) != nullptr;
+  return find_event(id, notice, Event::Type::erase, requests_.gate_key()) != nullptr ||
+         find_event(id, notice, Event::Type::erase, requests_.zone_key()) != nullptr;
 }
 
 const Event* PermitWatches::find_event(WatchId id, const WatchNotice& notice, Event::Type type,

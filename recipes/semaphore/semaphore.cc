@@ -14,6 +14,7 @@
 #include "conclave/session/turn/claim.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/turn.h"
+#include "conclave/store/reads.h"
 
 namespace conclave {
 namespace {
@@ -75,6 +76,15 @@ void add_id_lock(const std::shared_ptr<session::SessionCore>& core, const Permit
   config.terms->id_lock = session::make_turn(core, std::move(lock));
 }
 
+// The errors of an id's lock name its key, which means nothing to the user.
+Error id_lock_error(Error error, const semaphore::Demand& demand) {
+  const std::string permit = "the permit of " + demand.name + " with the id " + demand.id;
+  if (error.code == Errc::would_block) error.message = permit + " is held";
+  if (error.code == Errc::timed_out) error.message = "the wait timed out: " + permit + " is held";
+  if (error.code == Errc::cancelled) error.message = "the wait for " + permit + " was cancelled";
+  return error;
+}
+
 int position_of(const SemaphoreState& state, const std::string& ticket_end) {
   const auto own = std::ranges::find_if(
       state.queue, [&](const PermitWaiter& waiter) { return waiter.key.ends_with(ticket_end); });
@@ -99,7 +109,7 @@ Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
   constexpr std::int64_t kLongQueue = 64;
   const semaphore::Keys keys(terms.demand.name);
   std::int64_t waiting = 0;
-  for (const std::string& queues : {keys.gate, keys.root + "z/"}) {
+  for (const std::string& queues : {keys.gate, keys.zones}) {
     if (options.lists_long_queue) break;
     const Result<std::int64_t> count = count_keys(store, queues, queues);
     if (!count) return count.error();
@@ -112,6 +122,16 @@ Result<Place> read_place(Store& store, const semaphore::PermitTerms& terms,
   Place place{.wait = {.position = position_of(*state, terms.ticket_end), .state = {}}};
   place.keys = (whole ? std::ssize(state->queue) : waiting) + std::ssize(state->holders);
   place.wait.state = *std::move(state);
+  if (terms.id_lock && !terms.id_lock->valid()) {
+    // The first key of the id's lock is the holder's, so the next one has position 1.
+    Get queue = read_prefix(keys.user_lock(options.id) + "/");
+    queue.sort_order = SortOrder::ascending;
+    queue.sort_target = SortTarget::create_revision;
+    const Result<GetResult> read = session::read(store, queue);
+    if (!read) return read.error();
+    const auto own = std::ranges::find(read->kvs, terms.id_lock->key(), &KeyValue::key);
+    place.wait.position = std::max(1, static_cast<int>(own - read->kvs.begin()));
+  }
   const std::int64_t revision = terms.ticket_revision;
   if (whole || revision == 0) return place;
   // Older tickets sort later, but only within one queue.
@@ -219,6 +239,7 @@ Result<Permit> Semaphore::acquire_on(const std::shared_ptr<session::SessionCore>
     };
   }
   Result<void> granted = terms->id_lock ? session::wait_for(terms->id_lock, wait) : Result<void>();
+  if (!granted) granted = id_lock_error(granted.error(), terms->demand);
   wait.give_back_unused = [claim, terms] {
     static_cast<void>(Permit(claim, terms).release_unused());
   };
@@ -269,8 +290,9 @@ void Semaphore::async_acquire_on(const std::shared_ptr<session::SessionCore>& co
     self.async_acquire_on(core, options, std::make_shared<std::atomic<bool>>(), done);
   };
   if (!terms->id_lock) return session::async_wait_for(claim, wait, ended);
-  session::async_wait_for(terms->id_lock, wait, [claim, wait, ended](const Result<void>& locked) {
-    locked ? session::async_wait_for(claim, wait, ended) : ended(locked);
+  session::async_wait_for(terms->id_lock, wait, [=](const Result<void>& locked) {
+    if (locked) return session::async_wait_for(claim, wait, ended);
+    ended(id_lock_error(locked.error(), terms->demand));
   });
 }
 

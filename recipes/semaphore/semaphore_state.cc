@@ -52,7 +52,7 @@ void add_waiter(Waiters& waiters, const Keys& keys, const KeyValue& kv, std::int
   if (kv.key.starts_with(keys.gate)) {
     waiter.at_gate = true;
   } else {
-    const std::size_t zone = keys.root.size() + 2;  // after "z/"
+    const std::size_t zone = keys.zones.size();
     waiter.zone = semaphore::decode_part(std::string_view(kv.key).substr(zone, slash - zone));
   }
   waiter.key = kv.key;
@@ -97,7 +97,7 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
   }
   Waiters waiters;
   for (const KeyValue& kv : read->kvs) {
-    if (kv.key.starts_with(keys.gate) || kv.key.starts_with(keys.root + "z/")) {
+    if (kv.key.starts_with(keys.gate) || kv.key.starts_with(keys.zones)) {
       add_waiter(waiters, keys, kv, now_ms);
     }
   }

@@ -33,6 +33,7 @@ std::optional<Step> QueueBypass::on_arrival(const Reading& seen, Request::Kind l
     return Obstacle{Obstacle::Kind::holder_of_same_id, "lets " + demand.id + " in already",
                     same_id->key};
   }
+  config_.terms->taken_over_from.reset();  // a failed takeover may have set this field
   requests_.draw_ticket(seen.revision, *limit);
   // Recording failures and taking a durable permit write keys without a lease. Such a write must
   // fail if it arrives after we gave up, so it checks for our queue key. Join the queue first.
@@ -71,10 +72,7 @@ std::optional<Step> QueueBypass::behind_waiters(Instant now, const Reading& seen
 void QueueBypass::observe_oldest(Instant now, const Reading& seen, const StoredLimit& limit) {
   const auto& [ticket, waiter] = *seen.ahead.rbegin();
   const Demand oldest{.weight = waiter.weight, .zone = waiter.zone};
-  if (limit.frozen || !has_room(limit, seen.usage, oldest) ||
-      !zone_has_room(limit, seen.usage, oldest)) {
-    return stall_.reset();
-  }
+  if (!admits(limit, seen.usage, oldest)) return stall_.reset();
   if (!stall_ || stall_->ticket != ticket ||
       (!stall_->is_confirmed && seen.latest_admission > stall_->revision)) {
     stall_ = Stall{.ticket = ticket, .since = now, .revision = seen.revision};
@@ -100,23 +98,18 @@ Obstacle QueueBypass::wait_behind(Instant now, const Reading& seen) {
 }
 
 bool QueueBypass::has_room_after_waiters(const Reading& seen, const StoredLimit& limit) const {
-  if (limit.frozen) return false;
   Usage usage{.weight = seen.usage.weight, .zone_weight = seen.usage.zone_weight};
   for (const auto& [ticket, waiter] : seen.ahead) {
     usage.weight += waiter.weight;
     if (!waiter.zone.empty()) usage.zone_weight += waiter.weight;
   }
-  return has_room(limit, usage, config_.demand) && zone_has_room(limit, usage, config_.demand);
+  return admits(limit, usage, config_.demand);
 }
 
 Request QuickEntry::first_request() const {
-  const Demand& demand = config_.demand;
-  const SessionCache* cache = config_.cache.get();
-  const bool is_plain = demand.id.empty() && demand.zone.empty() && !config_.only_if_free;
-  if (cache == nullptr || cache->queue_is_busy_for == 0 || !is_plain) {
-    return requests_.look(Level::outside);
-  }
-  return requests_.look_at_limit();
+  const bool is_busy = config_.cache && config_.cache->queue_is_busy_for > 0;
+  return is_busy && !config_.only_if_free ? requests_.look_at_limit()
+                                          : requests_.look(Level::outside);
 }
 
 Request QuickEntry::entry(const Reading& seen) const {
@@ -129,8 +122,8 @@ Request QuickEntry::entry(const Reading& seen) const {
 std::optional<Step> QuickEntry::on_response(const Reading& seen, const Request& request) {
   if (!config_.cache) return std::nullopt;
   remember(seen, request);
-  const bool may_be_first = request.is_brief && seen.own_gate != 0 && seen.older.empty();
-  if (may_be_first) return requests_.look(Level::gate);
+  const bool may_be_first = request.is_brief && seen.is_queued() && seen.older.empty();
+  if (may_be_first) return requests_.look(seen.level);
   return std::nullopt;
 }
 
@@ -140,7 +133,7 @@ void QuickEntry::remember(const Reading& seen, const Request& request) {
   // The store's revision has decreased, as after a restore, so the whole cache is invalid.
   if (seen.revision < request.session_revision) cache = {};
   cache.revision = std::max(cache.revision, seen.revision);
-  if (request.kind != Request::Kind::entry || seen.own_gate == 0) return;
+  if (request.kind != Request::Kind::entry || !seen.is_queued()) return;
   const bool is_busy = !seen.older.empty() && requests_.is_admissible();
   cache.queue_is_busy_for = is_busy ? kBusyEntries : std::max(0, cache.queue_is_busy_for - 1);
 }
@@ -178,7 +171,7 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   constexpr std::size_t kMostReleases = 32;
   std::optional<Reading> seen = std::exchange(seen_, std::nullopt);
   if (!seen || !seen->limit || notice.events.size() > kMostReleases) return std::nullopt;
-  std::set<std::string> released;
+  std::set<std::string>& released = seen->released;
   for (const Event& event : notice.events) {
     const bool is_of_holder = event.kv.key.starts_with(requests_.keys().holders);
     if (event.type != Event::Type::erase || !is_of_holder) continue;
@@ -186,10 +179,7 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
     seen->table->note_deletion(event);
   }
   seen->usage = seen->table->usage(requests_.zone_holders(), released);
-  const Demand& demand = config_.demand;
-  // Check the zone's limit again: other contenders share the table, and may have added holders.
-  if (!zone_has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
-  if (!has_room(*seen->limit, seen->usage, demand)) return std::nullopt;
+  if (!admits(*seen->limit, seen->usage, config_.demand)) return std::nullopt;
   Request request = admitter_.admit(*seen, *seen->limit, now_ms);
   // Make the transaction check that the released keys are gone and that no waiter is ahead of us.
   // The events may be stale, and a delayed request may have added an older waiter.
@@ -197,13 +187,9 @@ std::optional<Request> ReleaseShortcut::admit(const WatchNotice& notice, std::in
   request.txn.compares.push_back(requests_.no_older_waiter(Level::gate));
   // This transaction also admits waiters behind us, which we chose from an old read. Make it fail
   // if a new key has appeared among theirs, because we would skip that new waiter.
-  if (request.admits_others) {
-    const auto others = static_cast<std::size_t>(config_.terms->own.batch - 1);
-    request.txn.compares.push_back({.key = seen->behind.at(others - 1).key,
-                                    .range_end = requests_.gate_key(),
-                                    .target = Compare::Target::create_revision,
-                                    .relation = Compare::Relation::less,
-                                    .number = seen->revision + 1});
+  if (!request.batch_end.empty() && request.batch_end < requests_.gate_key()) {
+    request.txn.compares.push_back(
+        none_created_since(request.batch_end, requests_.gate_key(), seen->revision));
   }
   return request;
 }

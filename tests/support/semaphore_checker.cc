@@ -27,6 +27,8 @@ SemaphoreChecker::SemaphoreChecker(std::string_view name, std::function<Instant(
 void SemaphoreChecker::changed(const std::vector<Event>& events) {
   const StoredLimit before = limit_;
   const std::map<std::string, semaphore::Run> runs_before = runs_;
+  const Gate gate_before = gate_;
+  const Gate zone_queues_before = zone_queues_;
   std::vector<Holder> admitted;
   std::map<std::string, std::int64_t> left;  // run -> weight
   for (const Event& event : events) {
@@ -43,6 +45,7 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
       }
       const Holder holder = Holder::decode(keys_, event.kv).value();
       if (event.kv.version == 1) admitted.push_back(holder);
+      if (event.kv.version == 2) ++tally.confirmations;
       holders_[key] = holder;
     } else if (key.starts_with(keys_.runs)) {
       runs_.erase(key);
@@ -69,6 +72,16 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
     admitted_at_[holder.key] = now_();
   }
   if (admitted.size() > 1) ++tally.batches;
+  // The first waiter's key comes first. A waiter at the gate has had its turn in its zone.
+  for (std::size_t i = 1; i < admitted.size(); ++i) {
+    const std::string end = "-" + admitted[i].key.substr(admitted[i].key.rfind('+') + 1);
+    for (const auto& [key, created] : zone_queues_before) {
+      if (!key.ends_with(end)) continue;
+      ++tally.zone_batches;
+      if (!gate_before.contains(keys_.gate + semaphore::ticket_of(key)))
+        check_zone_order(key, created);
+    }
+  }
   measure_stall();
   if (limit_.failures > before.failures) check_count(before, runs_before);
   std::erase_if(tries_with_room_, [this](const auto& terms) { return may_refuse(*terms); });
@@ -96,6 +109,22 @@ void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_a
   const std::string what = admitted.key + " has overtaken " + passed;
   if (total > limit_.limit.total_weight()) fail(what + ", and left no room");
   if (now_() - batch_asked_at < std::chrono::milliseconds(500)) fail(what + " at once");
+}
+
+void SemaphoreChecker::check_zone_order(const std::string& left_key, std::int64_t created) {
+  const std::string queue = left_key.substr(0, left_key.rfind('/') + 1);
+  for (const auto& [key, other_created] : zone_queues_) {
+    if (key.starts_with(queue) && key > left_key && other_created < created) {
+      fail(left_key + " has passed " + key + " in its zone");
+    }
+  }
+}
+
+void SemaphoreChecker::check_form(const session::Claim& permit, bool durable) {
+  const auto own = holders_.find(permit.key());
+  if (own == holders_.end() || own->second.create_revision != permit.fence().revision) return;
+  if (own->second.reserved || own->second.durable != durable)
+    fail(permit.key() + " is not confirmed");
 }
 
 void SemaphoreChecker::measure_stall() {
@@ -145,10 +174,12 @@ void SemaphoreChecker::waiter_changed(const Event& event) {
     waiters_.extract(nonce);
     waiter_weights_.erase(event.kv.key);
     gate_.erase(event.kv.key);
+    zone_queues_.erase(event.kv.key);
   } else if (event.kv.version == 1) {
     waiters_.insert(nonce);
     waiter_weights_[event.kv.key] = semaphore::weight_of(event.kv.value);
-    if (event.kv.key.starts_with(keys_.gate)) gate_[event.kv.key] = event.kv.create_revision;
+    Gate& queue = event.kv.key.starts_with(keys_.gate) ? gate_ : zone_queues_;
+    queue[event.kv.key] = event.kv.create_revision;
   }
 }
 

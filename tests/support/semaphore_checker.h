@@ -30,8 +30,10 @@ struct SemaphoreTally {
   int new_limits = 0;
   int taken_up = 0;
   int sessions_lost = 0;
-  int passes = 0;   // waiters that were let in before older ones
-  int batches = 0;  // revisions that have admitted several waiters
+  int passes = 0;         // waiters that were let in before older ones
+  int batches = 0;        // revisions that have admitted several waiters
+  int zone_batches = 0;   // waiters with a zone that another has admitted
+  int confirmations = 0;  // of reservations
   // The longest time for which there was room for the first waiter at the gate, and the longest
   // from an admission until its process knew. Only a run without faults can bound them.
   Duration longest_stall{};
@@ -46,6 +48,8 @@ struct SemaphoreTally {
 //   not queue as well.
 // - A waiter without a zone or an id is let in only after those who were at the gate when it asked,
 //   unless room is left for them all, and it or a waiter of its batch has waited half a second.
+// - A batch admits nobody before an older waiter of the same zone.
+// - A permit is granted only when it is no longer a reservation, and is durable if it should be.
 // - Each run that failed is counted once, and only such runs are. No run counts as overdue before
 //   its time has truly passed, whatever the wall clocks show.
 // - A permit that is valid() by its process's clock has its key in the store, unless an operator
@@ -62,6 +66,7 @@ class SemaphoreChecker {
   // `slot`: as the process was told. `executor`: that of the process.
   void granted(const std::shared_ptr<session::Claim>& permit, std::int64_t slot,
                const SimExecutor& executor);
+  void check_form(const session::Claim& permit, bool durable);
   void released(const session::Claim& permit, const Result<void>& result);
   // Call one of these right after the contender has started.
   void asks(const semaphore::PermitTerms& terms);
@@ -86,6 +91,7 @@ class SemaphoreChecker {
   bool may_refuse(const semaphore::PermitTerms& terms) const;
   void check_admission(const semaphore::Holder& admitted);
   void check_order(const semaphore::Holder& admitted, Instant batch_asked_at);
+  void check_zone_order(const std::string& left_key, std::int64_t created);
   void measure_stall();
   void check_count(const semaphore::StoredLimit& before,
                    const std::map<std::string, semaphore::Run>& runs_before);
@@ -107,6 +113,7 @@ class SemaphoreChecker {
   std::set<std::pair<std::string, std::int64_t>> taken_;  // keys and their create revisions
   using Gate = std::map<std::string, std::int64_t>;       // the waiters' create revisions, by key
   Gate gate_;
+  Gate zone_queues_;
   std::map<std::string, std::pair<Instant, Gate>> gate_at_request_;  // by the contender's nonce
   std::map<std::string, Instant> admitted_at_;                       // by the holder's key
   std::string could_enter_;  // the first key at the gate, if it has room

@@ -16,6 +16,16 @@ SemaphoreProcess::SemaphoreProcess(SemaphoreSetting& setting, Weather weather, s
   const SemaphoreHabits& habits = setting.habits;
   const std::uint64_t count = habits.workers > 0 ? habits.workers : 1 + world_.random().below(4);
   for (std::uint64_t i = 0; i < count; ++i) workers_.push_back(std::make_unique<Worker>());
+  if (habits.with_zones_and_ids) {
+    for (const auto& worker : workers_) {
+      const std::uint64_t job = world_.random().below(16);
+      if (job < 12) worker->id = "job" + std::string(job, 's');
+      // Without the lock of its id, a durable permit would be taken from a live holder.
+      worker->durable = job < 4 && worker == workers_.front();
+      if (worker->durable) worker->id = host_;
+    }
+    return;
+  }
   if (habits.only_plain || (habits.mostly_plain && world_.chance(3, 4))) return;
   workers_.front()->id = host_;
   workers_.front()->durable = host_.ends_with('1');
@@ -43,7 +53,8 @@ semaphore::Demand SemaphoreProcess::draw_demand(const Worker& worker) {
   demand.info.host = host_;
   if (setting_.habits.only_plain) return demand;
   if (world_.chance(1, 4)) demand.weight = 2;
-  if (setting_.habits.mostly_plain && worker.id.empty() && world_.chance(11, 12)) return demand;
+  const bool mostly_plain = setting_.habits.mostly_plain && !setting_.habits.with_zones_and_ids;
+  if (mostly_plain && worker.id.empty() && world_.chance(11, 12)) return demand;
   // A job seldom moves to another zone.
   const bool moves = worker.id.empty() || world_.chance(1, 20);
   const std::uint64_t zone = moves ? world_.random().below(3) : worker.id.size() % 3;
@@ -100,6 +111,7 @@ void SemaphoreProcess::on_result(Worker& worker, const Result<void>& result) {
   }
   if (result) {
     setting_.checker.granted(worker.permit, worker.config.terms->own.slot, executor_);
+    setting_.checker.check_form(*worker.permit, worker.durable);
     if (worker.config.terms->taken_up) ++tally.taken_up;
     return work(worker);
   }

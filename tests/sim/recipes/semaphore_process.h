@@ -20,7 +20,9 @@ struct SemaphoreHabits {
   // If set, few have a zone or an id, so most waiters can be admitted in batches. The host "host-2"
   // then runs release 0.5, whose waiters cannot.
   bool mostly_plain = false;
-  bool only_plain = false;    // all have weight 1 and wait until they are admitted
+  bool only_plain = false;  // all have weight 1 and wait until they are admitted
+  // If set, the crowd is not mostly plain: most have a zone, an id or both, and hosts share ids.
+  bool with_zones_and_ids = false;
   std::uint64_t workers = 0;  // in each process; 0: from 1 to 4
   std::int64_t fewest_cached_holders = 1;
 };

@@ -47,12 +47,19 @@ class SemaphoreSimulation final : public Simulation {
     check_nothing_left();
     check_progress();
     const SemaphoreTally& tally = checker_.tally;
-    report.counts = {{"granted", tally.granted},     {"ended", tally.ended},
-                     {"too heavy", tally.too_heavy}, {"failures", tally.failures},
-                     {"freezes", tally.freezes},     {"new limits", tally.new_limits},
-                     {"taken up", tally.taken_up},   {"sessions lost", tally.sessions_lost},
-                     {"refused", tally.refused},     {"batches", tally.batches},
-                     {"passes", tally.passes}};
+    report.counts = {{"granted", tally.granted},
+                     {"ended", tally.ended},
+                     {"too heavy", tally.too_heavy},
+                     {"failures", tally.failures},
+                     {"freezes", tally.freezes},
+                     {"new limits", tally.new_limits},
+                     {"taken up", tally.taken_up},
+                     {"sessions lost", tally.sessions_lost},
+                     {"refused", tally.refused},
+                     {"batches", tally.batches},
+                     {"passes", tally.passes},
+                     {"zone batches", tally.zone_batches},
+                     {"confirmations", tally.confirmations}};
     return report;
   }
 
@@ -100,6 +107,7 @@ class SemaphoreSimulation final : public Simulation {
     if (world.chance(2, 3)) stored.limit.failure_budget = 4;
     if (is_crowded()) {
       stored.limit.total.value += 2;
+      if (setting_.habits.with_zones_and_ids && stored.limit.zone) ++stored.limit.zone->value;
       if (world.chance(5, 6)) stored.limit.failure_budget = 0;
     }
     stored.frozen = world.chance(1, 8);
@@ -198,6 +206,12 @@ SimReport run_crowd(std::uint64_t seed) {
   return SemaphoreSimulation(seed, crowd_habits(seed)).run();
 }
 
+SimReport run_mixed_crowd(std::uint64_t seed) {
+  SemaphoreHabits habits = crowd_habits(seed);
+  habits.with_zones_and_ids = true;
+  return SemaphoreSimulation(seed, habits).run();
+}
+
 // Processes that take permits again and again, while nothing fails.
 class CalmCrowd final : public Simulation {
  public:
@@ -263,6 +277,21 @@ TEST(SemaphoreCrowdSimulation, PassesDeadWaitersAndLeavesTheirRoom) {
 
 TEST(SemaphoreCrowdSimulation, HoldsUnderFaults) {
   expect_no_violation(100, run_crowd, {"batches", "ended", "refused", "sessions lost", "passes"});
+}
+
+TEST(SemaphoreCrowdSimulation, HoldsWithZonesAndIds) {
+  expect_no_violation(60, run_mixed_crowd,
+                      {"zone batches", "confirmations", "taken up", "ended", "sessions lost"});
+}
+
+TEST(SemaphoreZonesAndIdsSimulation, FindsEachPlantedBug) {
+  expect_bugs_found(300, run_mixed_crowd,
+                    {{PLANTED_BUG(semaphore, batch_overfills_a_zone), "its zone has"},
+                     {PLANTED_BUG(semaphore, batch_forgets_other_zones), "its zone has"},
+                     {PLANTED_BUG(semaphore, batch_passes_in_a_zone), "in its zone"},
+                     {PLANTED_BUG(semaphore, batch_shares_an_id), "has the id of"},
+                     {PLANTED_BUG(semaphore, hold_unconfirmed), "is not confirmed"},
+                     {PLANTED_BUG(semaphore, confirm_blindly)}});
 }
 
 TEST(SemaphoreWakeUps, NobodyOversleepsInACrowd) {

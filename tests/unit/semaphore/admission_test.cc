@@ -27,8 +27,8 @@ TEST(Admission, CountsWeightsAndZones) {
   const StoredLimit limit{.limit = {.total = {4}, .zone = Share{2}}};
   const HolderTable holders(keys, 1, {stored("x/a", 2, 0), stored("/b", 1, 1)});
   const auto in_zone = [&](const char* zone) { return holders.usage(keys.zone_holders(zone)); };
-  EXPECT_TRUE(has_room(limit, holders.usage(""), {.weight = 1}));
-  EXPECT_FALSE(has_room(limit, holders.usage(""), {.weight = 2}));
+  EXPECT_TRUE(admits(limit, holders.usage(""), {.weight = 1}));
+  EXPECT_FALSE(admits(limit, holders.usage(""), {.weight = 2}));
   EXPECT_FALSE(zone_has_room(limit, in_zone("x"), {.weight = 1, .zone = "x"}));
   EXPECT_TRUE(zone_has_room(limit, in_zone("y"), {.weight = 2, .zone = "y"}));
   EXPECT_TRUE(zone_has_room(limit, holders.usage(""), {.weight = 3})) << "no zone, no cap";

@@ -490,23 +490,86 @@ TEST_F(BatchTest, ForeignHoldersWithAbsurdFieldsBreakNoInvariant) {
 }
 
 TEST_F(BatchTest, EndsAtAWaiterThatAdmitsItself) {
-  for (const std::string kind : {"former release", "id", "zone"}) {
+  for (const std::string kind : {"former release", "id", "pin"}) {
     contenders_.clear();
     store_ = {};
     set_limit(9);
     Contender& leaves = join({.weight = 9});
     Contender& first = join();
     join();
-    Contender& apart = kind == "id"     ? join({.id = "job"})
-                       : kind == "zone" ? join({.zone = "a"})
-                                        : join_with({});
+    Contender& apart = kind == "id" ? join({.id = "job"})
+                       : kind == "pin"
+                           ? join({.id = "job", .durable = true, .pin = {"machine", "token"}})
+                           : join_with({});
     join();
     release(leaves);
     wake(first);
     EXPECT_EQ(slots(), (Slots{0, 1})) << kind;
     wake(apart);
-    EXPECT_EQ(slots(), (Slots{0, 1, 2})) << kind;
+    EXPECT_EQ(slots(), (kind == "id" ? Slots{0, 1, 2, 3} : Slots{0, 1, 2})) << kind;
   }
+}
+
+TEST_F(BatchTest, FillsEachZoneToItsLimitAndNoFurther) {
+  const StoredLimit limit{.limit = {.total = {9}, .zone = Share{2}}};
+  ASSERT_TRUE(store_.txn({.success = {Put{.key = Keys("s").limit, .value = limit.encode()}}}));
+  join({.zone = "b"});
+  Contender& leaves = join({.weight = 8});
+  Contender& first = join({.zone = "a"});
+  for (const char* zone : {"a", "a", "b", "b", "c", "c"}) join({.zone = zone});
+  release(leaves);
+  wake(first);
+  std::string zones;
+  for (const Contender& each : contenders_)
+    zones += each.holder().value_or(Holder{.zone = "-"}).zone;
+  EXPECT_EQ(zones, "b-aa-b-cc");
+}
+
+// Release 0.10 would admit a waiter with this field as one without a zone and an id.
+TEST_F(BatchTest, AWaiterWithAZoneOrAnIdLacksTheFieldOfPlainWaiters) {
+  set_limit(2);
+  join({.weight = 2});
+  join({.zone = "a"});
+  join({.id = "job"});
+  const GetResult gate =
+      store_.get({.key = Keys("s").gate, .range_end = Keys("s").holders}).value();
+  ASSERT_EQ(gate.kvs.size(), 2U);
+  for (const KeyValue& kv : gate.kvs) EXPECT_EQ(kv.value.find("admissible"), std::string::npos);
+}
+
+TEST_F(BatchTest, ADeadWaiterGetsNothingThatOutlastsItsLease) {
+  set_limit(2);
+  Contender& leaves = join({.weight = 2});
+  Contender& first = join({.id = "first"});
+  Contender& second = join({.id = "second", .durable = true});
+  release(leaves);
+  wake(first);
+  const Holder reserved = second.holder().value();
+  EXPECT_FALSE(reserved.durable);
+  EXPECT_EQ(store_.find(Keys("s").run("second")), nullptr);
+  wake(second);
+  ASSERT_TRUE(second.holds());
+  EXPECT_TRUE(second.holder().value().durable);
+  EXPECT_EQ(second.slot(), reserved.slot);
+  EXPECT_NE(store_.find(Keys("s").run("second")), nullptr);
+  release(second);
+  EXPECT_FALSE(second.holder());
+}
+
+// A waiter that gives up would delete the run together with its reservation.
+TEST_F(BatchTest, EndsAtAnIdWithAnUnfinishedRun) {
+  set_limit(2);
+  const Put run{.key = Keys("s").run("paused"), .value = semaphore::Run::paused({}).encode()};
+  ASSERT_TRUE(store_.txn({.success = {run}}));
+  Contender& leaves = join({.weight = 2});
+  Contender& first = join({.id = "first"});
+  Contender& paused = join({.id = "paused"});
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), Slots{0});
+  paused.machine().cancel();
+  paused.remove_keys();
+  EXPECT_NE(store_.find(run.key), nullptr);
 }
 
 TEST_F(BatchTest, AfterAReleasePassesNobodyWhoHasJoinedLate) {
@@ -631,7 +694,7 @@ TEST_F(BatchTest, ASessionThatKnowsTheQueueIsBusyReadsOnlyTheLimit) {
   next.answer(look, store_.txn(look.txn));
   next.run();
   const Get newest{.key = Keys("s").gate, .range_end = Keys("s").holders, .limit = 1};
-  EXPECT_EQ(Keys("s").holder_of_waiter(store_.get(newest)->kvs.at(0).key), next.machine().key());
+  EXPECT_TRUE(store_.get(newest)->kvs.at(0).key.ends_with("-63"));  // the nonce
 }
 
 std::size_t keys_in(const TxnResult& response) {

@@ -422,6 +422,18 @@ TEST_F(SemaphoreTest, ADurablePermitIsNotTakenFromALiveHolder) {
   PermitOptions brief = durable;
   brief.deadline = BootClock::now() + 20ms;
   EXPECT_EQ(semaphore.acquire(brief).error().code, Errc::timed_out);
+  const std::string is_held = "the permit of s with the id job is held";
+  EXPECT_EQ(semaphore.try_acquire(durable).error().message, is_held);
+  EXPECT_EQ(semaphore.acquire(brief).error().message, "the wait timed out: " + is_held);
+  std::stop_source stop;
+  PermitOptions watched = durable;
+  watched.stop = stop.get_token();
+  watched.on_wait = [&](const PermitWait& wait) {
+    EXPECT_EQ(wait.position, 1);
+    stop.request_stop();
+  };
+  EXPECT_EQ(semaphore.acquire(watched).error().message,
+            "the wait for the permit of s with the id job was cancelled");
   EXPECT_FALSE(Mutex(session_, "+sem/s/a/job").try_acquire()) << "the command waits for this lock";
 
   std::promise<Result<Permit>> next;
