@@ -118,8 +118,9 @@ class PermitMachine final : public session::ClaimMachine {
     const Instant recheck_at = failures_.next_deadline(moment, seen, limit);
     if (limit.frozen) return Obstacle{.why = "is frozen", .recheck_at = recheck_at};
     if (!zone_has_room(limit, seen.usage, demand)) return requests_.leave_gate(seen);
-    if (admits(limit, seen.usage, demand))
+    if (admits(limit, seen.usage, demand)) {
       return admitter_.admit(seen, limit, moment.wall_clock_ms);
+    }
     release_shortcut_.arm(seen, limit);
     return Obstacle{.why = "is full", .key = requests_.keys().holders, .recheck_at = recheck_at};
   }

@@ -8,6 +8,7 @@ then `out NAME WEIGHT SLOT`.
 import os
 import random
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,8 +20,10 @@ def contend(connection: conclave.Connection, name: str, limit: int, turns: int) 
         weight = random.choice([1, 1, 1, 2])
         # Some give up, perhaps just while another waiter admits them.
         timeout = random.choice([None] * 8 + [0, random.uniform(0.001, 0.1)])
+        # The last release must leave a waiter with an id to today's.
+        run = random.choice([None, None, f"{name}-{threading.get_ident()}"])
         try:
-            with connection.semaphore("jobs", limit, weight=weight, timeout=timeout, label=name) as permit:
+            with connection.semaphore("jobs", limit, weight=weight, timeout=timeout, label=name, id=run) as permit:
                 os.write(turns, f"in {name} {weight} {permit.slot}\n".encode())
                 time.sleep(random.uniform(0, 0.01))
                 os.write(turns, f"out {name} {weight} {permit.slot}\n".encode())

@@ -88,8 +88,9 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
 }
 
 void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
-  if (!terms.demand.zone.empty() || !terms.demand.id.empty()) return;
-  gate_at_request_[terms.ticket_end.substr(1)] = {now_(), gate_};
+  // A waiter with a zone or an id may lead a batch, so the time of its request counts too.
+  const bool is_plain = terms.demand.zone.empty() && terms.demand.id.empty();
+  gate_at_request_[terms.ticket_end.substr(1)] = {now_(), is_plain ? gate_ : Gate()};
 }
 
 void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_at) {
@@ -100,6 +101,8 @@ void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_a
   for (const auto& [key, create_revision] : ahead.mapped().second) {
     const auto waiter = gate_.find(key);
     if (waiter == gate_.end() || waiter->second != create_revision) continue;
+    // A waiter that gives up leaves its zone's queue first, and the gate in a second request.
+    if (left_their_zones_.contains(semaphore::ticket_of(key))) continue;
     passed = key;
     total += waiter_weights_.at(key);
   }
@@ -174,7 +177,9 @@ void SemaphoreChecker::waiter_changed(const Event& event) {
     waiters_.extract(nonce);
     waiter_weights_.erase(event.kv.key);
     gate_.erase(event.kv.key);
-    zone_queues_.erase(event.kv.key);
+    if (zone_queues_.erase(event.kv.key) > 0) {
+      left_their_zones_.insert(semaphore::ticket_of(event.kv.key));
+    }
   } else if (event.kv.version == 1) {
     waiters_.insert(nonce);
     waiter_weights_[event.kv.key] = semaphore::weight_of(event.kv.value);

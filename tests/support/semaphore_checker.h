@@ -114,6 +114,7 @@ class SemaphoreChecker {
   using Gate = std::map<std::string, std::int64_t>;       // the waiters' create revisions, by key
   Gate gate_;
   Gate zone_queues_;
+  std::set<std::string> left_their_zones_;  // tickets
   std::map<std::string, std::pair<Instant, Gate>> gate_at_request_;  // by the contender's nonce
   std::map<std::string, Instant> admitted_at_;                       // by the holder's key
   std::string could_enter_;  // the first key at the gate, if it has room

@@ -39,7 +39,7 @@ std::string replay_command(std::uint64_t seed) {
 // changed since, the search goes through all other seeds, and only takes longer.
 std::uint64_t first_seed_for(const std::string& bug) {
   const std::map<std::string, std::uint64_t> known{
-      {"forget_late_requests", 667},
+      {"forget_late_requests", 79},
       {"keeps_token_lock", 1262},
       {"leads_after_unanswered_pass", 128},
       {"trust_old_copy", 219},
