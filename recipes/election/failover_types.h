@@ -85,7 +85,7 @@ struct TermRecord {
   // "unhealthy", "promotion-failed", "cut-off", or one of these:
   // - "lost": the leader's key disappeared, for example after a crash.
   // - "withdrawn": the term ended before the leader began to promote its service.
-  // - "re-elected": the same leader continued in a new term after an outage (docs/failsafe.md).
+  // - "re-elected": the same leader continued in a new term after an outage, in failsafe mode.
   // - "unknown": the leader does not record its terms.
   std::string reason{};
   bool promoted = false;                   // true if the leader's service was promoted

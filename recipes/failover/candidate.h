@@ -89,7 +89,7 @@ struct CandidateOptions {
   // the outage, term.valid() is true as long as all other candidates promise not to lead.
   //
   // If the lease expires meanwhile, term.lost() fires once the cluster is back, and on_leader gets
-  // a new term. `over` does not fire, and on_demote is not called. See docs/failsafe.md.
+  // a new term. `over` does not fire, and on_demote is not called. See docs/failover-rules.md.
   std::string failsafe_address{};
 };
 
