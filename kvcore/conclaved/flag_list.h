@@ -94,7 +94,7 @@ constexpr TextFlag kListenClientHttpUrls{
     "listen-client-http-urls", "URLS", "",
     "where HTTP clients are served; --listen-client-urls then serve gRPC alone"};
 constexpr TextFlag kListenMetricsUrls{"listen-metrics-urls", "URLS", "",
-                                      "further URLs, only for /metrics and /health"};
+                                      "further URLs, only for /metrics and the health pages"};
 constexpr TextFlag kMetrics{
     "metrics", "LEVEL", "basic",
     "basic or extensive; with extensive, /metrics also shows how long calls take"};
@@ -145,7 +145,7 @@ constexpr BooleanFlag kInitialAuth{
 constexpr BooleanFlag kForceNewCluster{
     "force-new-cluster", "false",
     "the other members are lost for good: continue as a cluster of one with this member's data. "
-    "This raises the revision, so that fences keep rising, and discards the history. "
+    "This raises the revision, so that fencing tokens keep rising, and discards the history. "
     "Use it for one member only, and remove the flag afterwards"};
 constexpr BooleanFlag kPreVote{
     "pre-vote", "true", "before a member starts a Raft election, it asks whether it would win"};

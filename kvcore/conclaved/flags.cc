@@ -62,8 +62,7 @@ constexpr const char* kShortHelp =
     "  --cert-file FILE, --key-file FILE   the TLS certificate and its key\n"
     "  --trust-network                     let other machines in without a login\n"
     "  --config-file FILE                  read all flags from this file\n\n"
-    "Example:\n"
-    "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
+    "Example: conclaved --data-dir /srv/conclave\n\n"
     "conclave setup cluster writes the settings for a cluster with TLS.\n"
     "conclaved --help lists all flags, and has more examples.\n";
 
@@ -72,8 +71,8 @@ std::string help_text() {
   text << "usage: conclaved [--FLAG VALUE | --FLAG=VALUE]...\n\n"
           "Serves the etcd v3 API, alone or as a member of a cluster. Without flags, it\n"
           "listens on http://127.0.0.1:2379 and keeps its data in ./default.conclave.\n\n"
-          "One server:\n"
-          "  conclaved --data-dir /srv/conclave --listen-client-urls http://10.0.0.7:2379\n\n"
+          "One server, for this machine only:\n"
+          "  conclaved --data-dir /srv/conclave\n\n"
           "One of three members, on a network where everybody may use the cluster:\n"
           "  ALL=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380\n"
           "  conclaved --name a --listen-client-urls http://10.0.0.1:2379 \\\n"

@@ -320,9 +320,9 @@ constexpr Flag kRangeFlags[] = {
 constexpr Flag kGrantFlags[] = {kForRow, kRangeFlags[0], kRangeFlags[1]};
 
 constexpr std::string_view kGrantDetails =
-    "With --for, the role gets the rights that a command needs. For other keys, give a TYPE and a "
-    "KEY. TYPE is read, write or readwrite. --for grants the rights within --namespace, but KEY is "
-    "always a full name.";
+    "With --for, the role gets the permissions that a command needs. For other keys, give a TYPE "
+    "and a KEY. TYPE is read, write or readwrite. --for grants the permissions within --namespace, "
+    "but KEY is always a full name.";
 
 constexpr Verb kRows[] = {
     {.name = "auth enable",

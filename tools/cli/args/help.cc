@@ -22,8 +22,8 @@ constexpr Flag kGlobal[] = {
      {.help = "accept a --namespace such as /app, although it contains the keys of /app2/ too"}},
     {kAutoSyncIntervalFlag,
      {.fallback = "0s",
-      .help = "how often to ask the cluster for its members, which are used if --endpoints fail; "
-              "0 means never"}},
+      .help = "endpoint auto-sync: how often to ask the cluster for its members, which are used if "
+              "--endpoints fail; 0 means never"}},
     {kCommandTimeoutFlag, {.fallback = "5s", .help = "how long one request may take"}},
     {kDialTimeoutFlag, {.fallback = "2s", .help = "how long connecting to one address may take"}},
     {kWriteOutFlag,

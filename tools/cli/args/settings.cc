@@ -14,7 +14,7 @@ bool uses_namespace(const Arguments& arguments) {
   const Verb& verb = *arguments.verb;
   if (verb.name == "setup client") return true;
   if (verb.name == "role grant-permission") return arguments.has(RepeatedFlag("for"));
-  return verb.job != "The cluster" && verb.job != "Users and rights";
+  return verb.job != "The cluster" && verb.job != "Users and permissions";
 }
 
 Result<void> check_namespace(const Arguments& arguments) {

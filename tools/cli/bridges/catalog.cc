@@ -117,7 +117,7 @@ constexpr std::string_view kCatalogDetails =
     "  /v1/catalog/nodes, /v1/catalog/node/HOST\n"
     "  /v1/catalog/datacenters, /v1/agent/self, /v1/status/leader\n"
     "  /http_sd, /http_sd/SERVICE    targets for Prometheus's http_sd_configs\n"
-    "  /health, /metrics             the health and metrics of this bridge\n"
+    "  /health, /metrics             the health and metrics of this adapter\n"
     "\n"
     "To narrow a list, add ?passing, ?tag=TAG or ?node-meta=zone:ZONE. ?filter is not "
     "supported. With ?index=N, the request waits for a change. ?wait limits that wait, which "
@@ -140,7 +140,7 @@ constexpr Verb kCatalogRows[] = {
     {.name = "catalog",
      .summary = "show the services as Consul's catalog, and to Prometheus",
      .details = kCatalogDetails,
-     .example = "  conclave catalog --listen 127.0.0.1:8500 --copy /var/lib/conclave-catalog.copy\n"
+     .example = "  conclave catalog\n"
                 "  curl 'http://127.0.0.1:8500/v1/health/service/web?passing'",
      .flags = kCatalogFlags,
      .run = run_catalog},

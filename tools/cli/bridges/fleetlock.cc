@@ -49,8 +49,8 @@ constexpr Flag kFleetLockFlags[] = {
 };
 
 constexpr std::string_view kFleetLockDetails =
-    "Gives permits to reboot to Zincati (Fedora CoreOS) and other clients of the FleetLock\n"
-    "protocol. A client's group is the name of a rollout that was started without --version. That\n"
+    "Gives permits to reboot to Zincati (Fedora CoreOS) and other clients of the FleetLock "
+    "protocol. A client's group is the name of a rollout that was started without --version. That "
     "rollout's limits and windows apply, and `conclave rollout status` shows the hosts.\n"
     "\n"
     "  POST /v1/pre-reboot     takes a permit for the host\n"
@@ -59,8 +59,8 @@ constexpr std::string_view kFleetLockDetails =
     "\n"
     "A client whose base URL ends in /zone/NAME/ counts towards that zone's limit.\n"
     "\n"
-    "The bridge answers every request within 25 s. While the cluster is unreachable, no host gets\n"
-    "a permit, and no host loses one. You can run several bridges side by side.";
+    "The adapter answers every request within 25 s. While the cluster is unreachable, no host gets "
+    "a permit, and no host loses one. You can run several adapters side by side.";
 
 constexpr Verb kFleetLockRows[] = {
     {.name = "fleetlock",

@@ -99,16 +99,16 @@ constexpr Flag kMirrorFlags[] = {
 };
 
 constexpr std::string_view kMirrorDetails =
-    "Copies the keys that begin with PREFIX, and then copies every change, including "
-    "deletions. An empty PREFIX selects all keys. After a restart, the mirror continues where "
-    "it stopped. It waits while either side is unreachable or full. If the destination loses "
-    "keys, the mirror copies them again.\n"
+    "Copies the keys that begin with PREFIX, and then copies every change, including deletions. So "
+    "the copy is no backup. An empty PREFIX selects all keys. After a restart, the mirror "
+    "continues where it stopped. It waits while either side is unreachable or full. If the "
+    "destination loses keys, the mirror copies them again.\n"
     "\n"
     "The mirror protects the destination in these ways:\n"
     "  - It overwrites only keys that conclave mirror wrote.\n"
     "  - It deletes a key only if it has evidence that the key was deleted in the source, and "
     "not lost in a restore.\n"
-    "  - It exits if the source was wiped or restored.\n"
+    "  - It exits with status 1 if the source was wiped or restored.\n"
     "  - It does not start if all keys in the destination belong to other programs, or are a "
     "copy of another prefix or cluster.\n"
     "\n"
@@ -125,12 +125,14 @@ constexpr std::string_view kMirrorDetails =
     "minute. The mirror renews that lease, so the copy expires when no mirror runs.\n"
     "  - With --once, only the keys of locks, elections and the other recipes keep a lease.\n"
     "  - If two mirrors write to the same prefix, the older one exits.\n"
-    "  - A mirror is refused if it would copy keys in a circle.\n"
+    "  - --namespace applies to both clusters. To copy into another namespace, use none, and write "
+    "PREFIX and --dest-prefix in full.\n"
     "\n"
-    "The destination is a directory if --to contains a / or names an existing directory. Each "
-    "key then becomes a file, and each / in a key begins a subdirectory. Files are replaced "
-    "atomically. The mirror keeps its records in %state and %names. Keys that are too long "
-    "for a file name are stored in %long/.";
+    "The destination is a directory if --to contains a / or names an existing directory. Each key "
+    "then becomes a file, and each / in a key begins a subdirectory. Files are replaced "
+    "atomically. Only the mirror's user can read a new copy, unless you give --owner or --mode. An "
+    "existing copy keeps its modes. The mirror keeps its records in %state and %names, and keys "
+    "with very long names in %long/.";
 
 constexpr Verb kMirrorVerbs[] = {
     {.name = "mirror",
@@ -139,7 +141,7 @@ constexpr Verb kMirrorVerbs[] = {
      .summary = "keep a copy of keys in another cluster or in files",
      .details = kMirrorDetails,
      .example = "  conclave mirror config/ --to 10.1.0.1:2379,10.1.0.2:2379\n"
-                "  conclave mirror config/app/ --to /etc/app/ --quiet",
+                "  conclave mirror config/app/ --to /etc/app/",
      .flags = kMirrorFlags,
      .run = run_mirror},
 };

@@ -24,8 +24,8 @@ constexpr TextFlag kClientKeyFlag{"client-key", ValueKind::path};
 constexpr Flag kXdsFlags[] = {
     {kListenFlag,
      {.fallback = "127.0.0.1:18000",
-      .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all bridges, separated by "
-              "commas"}},
+      .help = "HOST:PORT to serve on; with --bootstrap, the addresses of all adapters, separated "
+              "by commas"}},
     kListenMetricsRow,
     kCertFileRow,
     kKeyFileRow,
@@ -53,19 +53,19 @@ constexpr Flag kXdsFlags[] = {
 };
 
 constexpr std::string_view kXdsDetails =
-    "Sends the instances in the registry to Envoy and to gRPC clients, by the xDS protocol. "
-    "The bridge uses one aggregated stream (ADS), without incremental updates. Each service "
-    "becomes an Envoy cluster. A gRPC client dials xds:///SERVICE, and finds its bootstrap "
-    "file in GRPC_XDS_BOOTSTRAP.\n"
+    "Sends the instances in the registry to Envoy and to gRPC clients, by the xDS protocol. The "
+    "adapter uses one aggregated stream (ADS), without incremental updates. Each service becomes "
+    "an Envoy cluster. A gRPC client dials xds:///SERVICE, and finds its bootstrap file in "
+    "GRPC_XDS_BOOTSTRAP.\n"
     "\n"
     "Clients use only the instances that are up, in proportion to their weights. A client "
     "that has a zone uses other zones only while no instance in its own zone works. Envoy "
     "speaks HTTP/2 to a service whose instances have --meta protocol=grpc or --meta "
     "protocol=http2.\n"
     "\n"
-    "The bridge opens its port once it has read the registry. While the cluster or the bridge "
-    "is unreachable, clients keep the instances that they know. If a client rejects an "
-    "update, the bridge prints the reason on stderr.";
+    "The adapter opens its port once it has read the registry. While the cluster or the adapter is "
+    "unreachable, clients keep the instances that they know. If a client rejects an update, the "
+    "adapter prints the reason on stderr.";
 
 struct BootstrapFlags {
   std::string (*make_file)(const xds::BootstrapOptions&);

@@ -178,9 +178,7 @@ constexpr std::string_view kHealthDetails =
     "A member is healthy if no alarm is raised and it answers a linearizable read. Such a read "
     "needs a majority of the members. The command fails if any endpoint is unhealthy.\n"
     "\n"
-    "With --cluster, an answer counts only if it comes from the member that was meant. If "
-    "another member answers at a member's URL, the command looks for the right one at its other "
-    "URLs, on the host of its peer URL, at --endpoints, and by new connections.";
+    "With --cluster, an answer counts only if it comes from the member that was meant.";
 
 constexpr Verb kEndpointVerbs[] = {
     {.name = "endpoint status",

@@ -162,7 +162,7 @@ constexpr Verb kSnapshotSaveVerbs[] = {
      .operand_kinds = {ValueKind::path},
      .summary = "save the store to a file",
      .details = kSnapshotDetails,
-     .example = "  conclave snapshot save backup-$(date +%F).db\n"
+     .example = "  conclave snapshot save backup.db\n"
                 "  conclave snapshot save - | gzip > backup-$(date +%s).db.gz",
      .run = run_snapshot_save},
 };

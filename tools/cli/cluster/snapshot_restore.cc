@@ -279,8 +279,8 @@ constexpr std::string_view kRestoreDetails =
     "roles. Members of the old cluster cannot join it.\n"
     "\n"
     "Before the new cluster serves, it raises its revision to the present time in microseconds, "
-    "and discards the history. So new holders get higher fences than any old holder had, and "
-    "watchers learn that they have missed changes.\n"
+    "and discards the history. So new holders get higher fencing tokens than any old holder had, "
+    "and watchers learn that they have missed changes.\n"
     "\n"
     "--keep-revisions keeps the revisions and the history. Use it only if the old cluster "
     "accepted no write after the snapshot, or if none of its clients will use the new cluster.";
@@ -323,9 +323,10 @@ constexpr Flag kRestoreFlags[] = {
     {kInitialPeerUrlsFlag,
      {.fallback = "http://localhost:2380", .help = "peer URLs of this member"}},
     {kRestoreTimeFlag,
-     {.help = "the output of one date +%s, for members that run release 0.10 or older"}},
+     {.help = "needed only if a member runs release 0.10: the output of one date +%s"}},
     {kBumpRevisionFlag,
-     {.help = "begin only this far above the saved revision, although fences may then repeat"}},
+     {.help = "begin only this far above the saved revision, although fencing tokens may then "
+              "repeat"}},
     {kMarkCompactedFlag, {.help = "has no effect; accepted so that scripts for etcdutl work"}},
     {kKeepRevisionsFlag, {.help = "the same as --bump-revision 0"}},
     {kWalDirFlag, {.help = "directory for the log (default: the data directory)"}},

@@ -21,7 +21,7 @@ constexpr Flag kElectFlags[] = {
               "listed above"}},
     kTtlRow,
     {kTimeoutFlag,
-     {.help = "how long to wait for the leadership, a hand-over or a pause; with 0, campaign only "
+     {.help = "how long to wait for the leadership, a switchover or a pause; with 0, campaign only "
               "if nobody leads (default: no limit)"}},
     kConflictRow,
     kQuietRow,
@@ -82,7 +82,7 @@ constexpr Flag kElectFlags[] = {
       .excludes = kOtherActions}},
     {kBeforeHandOverFlag,
      {.help =
-          "shell line that runs on the leader before a hand-over; if it fails, the leader stays",
+          "shell line that runs on the leader before a switchover; if it fails, the leader stays",
       .excludes = kOtherActions}},
     {kSetCopiesFlag,
      {.help = "for --go-alone: shell line that sets how many servers must have each write",
@@ -120,8 +120,8 @@ constexpr Flag kElectFlags[] = {
       .excludes =
           "VALUE COMMAND check leader listen list break hand-over step-down pause resume forget"}},
     {kHandOverFlag,
-     {.help = "demote the leader, and promote the candidate with this VALUE; if several have it, "
-              "write VALUE@HOST",
+     {.help = "switchover: demote the leader, and promote the candidate with this VALUE; if "
+              "several have it, write VALUE@HOST",
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break step-down pause resume forget"}},
     {kStepDownFlag,
@@ -143,10 +143,10 @@ constexpr Flag kElectFlags[] = {
       .acts_on_existing = true,
       .excludes = "VALUE COMMAND check leader listen list break forget"}},
     {kElectForceFlag,
-     {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag and "
-              "--copies; with --resume: resume even if conclave is not running on the leader, or "
-              "the candidate with the data cannot lead; with --forget: ignore --copies; with "
-              "--go-alone: accept candidates without --copies"}},
+     {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag, --copies "
+              "and a failed demotion; with --resume: resume even if conclave is not running on the "
+              "leader, or the candidate with the data cannot lead; with --forget: ignore --copies "
+              "and a failed demotion; with --go-alone: accept candidates without --copies"}},
     {kElectForgetFlag,
      {.help = "stop waiting for the candidate with this VALUE, which is gone for good",
       .acts_on_existing = true,
@@ -192,7 +192,7 @@ constexpr std::string_view kElectDetails =
     "  CONCLAVE_COPIES         the N of --copies, or 1\n"
     "  CONCLAVE_NEVER_LEAD     1 with --never-lead, or 0\n"
     "  CONCLAVE_LEADER         the leader's VALUE\n"
-    "  CONCLAVE_FENCE          only for hooks: the leader's fence\n"
+    "  CONCLAVE_FENCE          only for hooks: the leader's fencing token\n"
     "  CONCLAVE_REPORT         a file to which a hook may append the lines \"error TEXT\", "
     "\"warning TEXT\" and \"progress\"\n"
     "  CONCLAVE_REASON         only for --on-demote: why the term ends\n"
@@ -211,7 +211,7 @@ constexpr Verb kElectionRows[] = {
      .summary = "campaign for leadership, or show who leads",
      .details = kElectDetails,
      .example = "  conclave elect db 10.0.0.7:5432 --database postgresql\n"
-                "  conclave elect master 10.0.0.7:8080 -- ./serve\n"
+                "  conclave elect api 10.0.0.7:8080 -- ./serve\n"
                 "  conclave elect db 10.0.0.7:6379 --stay --check 'redis-cli ping' \\\n"
                 "    --on-leader ./promote.sh --on-follower ./follow.sh --on-demote ./demote.sh\n"
                 "  conclave elect db --leader\n"

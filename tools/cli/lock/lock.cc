@@ -241,8 +241,8 @@ constexpr std::string_view kLockDetails =
     "use --ttl 5m. In return, others wait up to 5 minutes if this machine dies.\n"
     "\n"
     "COMMAND gets these environment variables:\n"
-    "  CONCLAVE_FENCE       a number that is higher for each new holder; send it with your "
-    "writes, so that their receiver can refuse a former holder\n"
+    "  CONCLAVE_FENCE       the fencing token (\"fence\" in output), which is higher for each new "
+    "holder; send it with your writes, so that their receiver can refuse a former holder\n"
     "  CONCLAVE_LOCK_NAME   NAME\n"
     "  CONCLAVE_LOCK_TOKEN  the token for --downgrade\n"
     "  ETCD_LOCK_KEY        the lock's key, as etcdctl sets it\n"
@@ -263,10 +263,9 @@ constexpr Verb kLockVerbs[] = {
      .holds_turn = true,
      .summary = "hold a lock, and run a command meanwhile",
      .details = kLockDetails,
-     .example = "  conclave lock deploy --label rollout -- ./deploy.sh\n"
+     .example = "  conclave lock deploy -- ./deploy.sh\n"
                 "  conclave lock backup --timeout 0 --quiet -E 0 -- ./backup.sh\n"
                 "  conclave lock schema --shared -- ./report.sh\n"
-                "  conclave lock orders --also cache -- ./migrate.sh\n"
                 "  conclave lock deploy --detach --ttl 30m\n"
                 "  conclave lock --list deploy\n"
                 "  conclave lock --break 41 deploy",

@@ -142,7 +142,7 @@ constexpr std::string_view kOnceDetails =
     "under conclave lock.\n"
     "\n"
     "COMMAND gets these environment variables:\n"
-    "  CONCLAVE_FENCE     a number that is higher for each new run; send it with your writes\n"
+    "  CONCLAVE_FENCE     the fencing token, which is higher for each new run\n"
     "  CONCLAVE_JOB_NAME  NAME\n"
     "  CONCLAVE_TICK      the start of the period, in seconds since 1970; it stays the same "
     "when a run is repeated\n"
@@ -167,10 +167,9 @@ constexpr Verb kOnceVerbs[] = {
      .takes_command = true,
      .summary = "run a command on one of many machines, once in each period",
      .details = kOnceDetails,
-     .example = "  conclave once report --every 1h --max-runtime 50m -- ./report.sh\n"
+     .example = "  conclave once report --every 1h -- ./report.sh\n"
                 "  conclave once backup --every 24h --standby --ttl 1m -- ./backup.sh\n"
-                "  conclave once --list\n"
-                "  conclave once --list report -w json",
+                "  conclave once --list",
      .flags = kOnceFlags,
      .recipe = &kJobRecipe,
      .run = run_once},

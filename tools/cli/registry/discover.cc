@@ -113,18 +113,18 @@ constexpr Flag kDiscoverFlags[] = {kSelectTagRow, kSelectMetaRow, kSelectZoneRow
                                    kWatchRow,     kCopyRow,       kKeepMissingRow};
 
 constexpr std::string_view kDiscoverDetails =
-    "Prints the instances of SERVICE: id, address, status, weight, zone and version. If an\n"
-    "instance's check fails, the reason follows. -w addr prints only the addresses of the\n"
-    "instances that get requests. -w json also has the metadata and the tags. The exit status is\n"
-    "1 if SERVICE has no matching instance.\n"
+    "Prints the instances of SERVICE: id, address, status, weight, zone and version. If an "
+    "instance's check fails, the reason follows. -w addr prints only the addresses of the "
+    "instances that get requests. -w json also has the metadata and the tags. The exit status is 1 "
+    "if SERVICE has no matching instance.\n"
     "\n"
-    "With --watch, prints the instances again after each change, either as one line of JSON or\n"
-    "followed by an empty line. While the cluster is unreachable, the last list stays valid, and\n"
+    "With --watch, prints the instances again after each change, either as one line of JSON or "
+    "followed by an empty line. While the cluster is unreachable, the last list stays valid, and "
     "stderr says from time to time how old it is. JSON output then has \"live\":false.\n"
     "\n"
-    "If many instances vanish without draining, or the last of three or more, the cause may be\n"
-    "a fault of the cluster. The bridges then keep sending them requests for a minute.\n"
-    "discover shows such instances as missing.";
+    "If many instances vanish without draining, or the last of three or more, the cause may be a "
+    "fault of the cluster. Adapters such as conclave dns then keep these stale instances in "
+    "service for a minute. discover shows them as missing.";
 
 constexpr Verb kDiscoverVerbs[] = {
     {.name = "discover",
@@ -142,8 +142,7 @@ constexpr Verb kDiscoverVerbs[] = {
      .run = run_discover},
     {.name = "services",
      .summary = "list the services",
-     .example = "  conclave services\n"
-                "  conclave services --watch -w json",
+     .example = "  conclave services",
      .flags = kServicesFlags,
      .run = run_discover},
 };

@@ -154,14 +154,13 @@ constexpr Verb kOverrideVerbs[] = {
          "--clear, even if the instance restarts. Flags that are not given change nothing.\n"
          "\n"
          "--host drains the instances that a machine has now, in all services, and prints them. "
-         "That includes missing instances, which only the bridges still list. "
-         "With --status or --weight, it sets those values instead. It does not affect a leader "
-         "that conclave elect --register has listed; hand the leadership over instead. --host "
-         "with --clear gives each instance its previous override back, even while the machine is "
-         "off. If there is nothing of --host to undo, it ends the drains of rollouts. The exit "
-         "status is 1 if --host finds nothing, or if a drained machine still has such a leader.",
+         "That includes stale instances, which only the adapters still list. With --status or "
+         "--weight, it sets those values instead. It does not affect a leader that conclave elect "
+         "--register has listed; hand the leadership over instead. --host with --clear gives each "
+         "instance its previous override back, even while the machine is off. If there is nothing "
+         "of --host to undo, it ends the drains of rollouts. The exit status is 1 if --host finds "
+         "nothing, or if a drained machine still has such a leader.",
      .example = "  conclave override web web-3 --status down --reason hangs\n"
-                "  conclave override web web-4 --weight 10\n"
                 "  conclave override web web-3 --clear\n"
                 "  conclave override --host 10.0.0.7 --reason reboot",
      .flags = kOverrideFlags,

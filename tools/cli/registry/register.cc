@@ -129,8 +129,7 @@ constexpr Verb kRegisterVerbs[] = {
      .takes_command = true,
      .summary = "run a process of a service, and announce it to the service's clients",
      .details = kRegisterDetails,
-     .example = "  conclave register web 10.0.0.7:8080 --check http://10.0.0.7:8080/health \\\n"
-                "    -- ./serve --port 8080\n"
+     .example = "  conclave register web 10.0.0.7:8080 -- ./serve --port 8080\n"
                 "  conclave register db 10.0.0.9:5432 --check pg_isready",
      .flags = kRegisterAndCheckFlags,
      .recipe = &kServiceRecipe,

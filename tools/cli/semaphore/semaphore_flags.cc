@@ -274,12 +274,8 @@ constexpr Verb kSemaphoreVerbs[] = {
      .details = kSemaphoreDetails,
      .example = "  conclave semaphore backups --initial-limit 3 -- ./backup.sh\n"
                 "  conclave semaphore backups --status\n"
-                "  conclave semaphore upgrades --limit 10% --fleet 60 --zone-limit 1 \\\n"
-                "    --zone rack-7 --id $(hostname) --durable --pinned --deadline 1h \\\n"
-                "    --until './healthy.sh' -- ./upgrade.sh\n"
-                "  conclave semaphore upgrades --status --watch\n"
-                "  conclave semaphore upgrades --set-limit 3\n"
-                "  conclave semaphore upgrades --freeze --reason 'new kernel hangs'",
+                "  conclave semaphore backups --set-limit 5\n"
+                "  conclave semaphore backups --freeze --reason 'the disks are full'",
      .flags = kSemaphoreFlags,
      .recipe = &kSemaphoreRecipe,
      .run = run_semaphore},

@@ -141,12 +141,12 @@ constexpr Verb kSetupVerbs[] = {
     {.name = "setup client",
      .operands = "NAME",
      .operand_kinds = {ValueKind::word},
-     .summary = "give a machine the rights for the commands that it will run",
+     .summary = "give a machine the permissions for the commands that it will run",
      .details =
          "NAME is the machine's host name. This turns authentication on, creates a user, and makes "
-         "its bundle. Repeat it to add rights or to renew the certificate. It takes no right away. "
-         "With --namespace, the rights lie in that namespace, and the bundle makes it the "
-         "machine's default. Later calls keep it.",
+         "its bundle. Repeat it to add permissions or to renew the certificate. It takes no "
+         "permission away. With --namespace, the permissions lie in that namespace, and the bundle "
+         "makes it the machine's default. Later calls keep it.",
      .example = "  conclave setup client db-1 --for 'elect db --register db'\n"
                 "  conclave setup client db-1 --for 'rollout run upgrades'",
      .flags = kSetupClientFlags,
@@ -176,7 +176,7 @@ constexpr Verb kSetupVerbs[] = {
     {.name = "setup revoke",
      .operands = "[NAME]",
      .operand_kinds = {ValueKind::word},
-     .summary = "revoke all certificates of a machine, and take its rights away",
+     .summary = "revoke all certificates of a machine, and take its permissions away",
      .details = "NAME is a client, a member, or root for the administrator. A running member "
                 "keeps its present certificate, and the command lists what stays valid. Write "
                 "NAME=ADDRESS for a former member that the directory has not recorded. The "
@@ -188,7 +188,7 @@ constexpr Verb kSetupVerbs[] = {
      .flags = kSetupRevokeFlags,
      .run = run_setup<revoke_certificates>},
     {.name = "setup admin",
-     .summary = "make a bundle with all rights, for the machine that takes backups",
+     .summary = "make a bundle with all permissions, for the machine that takes backups",
      .example = "  conclave setup admin",
      .flags = kIssuerFlags,
      .run = run_setup<issue_administrator>},

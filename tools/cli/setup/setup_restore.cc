@@ -27,7 +27,8 @@ constexpr Flag kSetupRestoreFlags[] = {
      {.help = "the id that a run without this flag has printed; the same for all members"}},
     {kRestoreForceFlag,
      {.help = "restore although former members still run elsewhere, the snapshot has no "
-              "authentication, fences may fall, or this machine lacks the bundle's address"}},
+              "authentication, fencing tokens may fall, or this machine lacks the bundle's "
+              "address"}},
     {kRestoreRootFlag,
      {.fallback = "/", .help = "use the files below this directory instead, and start nothing"}},
     {kRestoreDryRunFlag, {.help = "only say what would change"}}};

@@ -256,8 +256,7 @@ constexpr Verb kTaskOrderVerbs[] = {
      .summary = "remove tasks with their checkpoints, or an empty queue",
      .details = "If a task is running, its worker terminates COMMAND and takes the next task.",
      .example = "  conclave tasks remove videos intro.mov\n"
-                "  conclave tasks remove videos --state failed\n"
-                "  conclave tasks remove videos --all",
+                "  conclave tasks remove videos --state failed",
      .flags = kTasksRemoveFlags,
      .recipe = &kTaskQueueRecipe,
      .run = run_tasks_remove},

@@ -240,15 +240,15 @@ constexpr std::string_view kTasksWorkDetails =
     "terminal.\n"
     "\n"
     "If COMMAND exits with status 0, the task is finished. Otherwise the task is tried again after "
-    "a pause, and set aside as failed after its last attempt. If a worker dies, another one takes "
-    "its task over after --ttl. So COMMAND must be idempotent. It can record how far it has come "
-    "with conclave checkpoint. A worker whose tasks keep failing pauses, and leaves their retries "
-    "to other workers.\n"
+    "a pause. After its last attempt it is dead-lettered (\"set aside\"), with the state failed. "
+    "If a worker dies, another one takes its task over after --ttl. So COMMAND must be idempotent. "
+    "It can record how far it has come with conclave checkpoint. A worker whose tasks keep failing "
+    "pauses, and leaves their retries to other workers.\n"
     "\n"
-    "SIGTERM or Ctrl-C stops COMMAND and the worker, and puts the task back without using an "
-    "attempt. If the cluster is unreachable for too long, COMMAND is terminated, no attempt is "
-    "used, and the worker waits for the cluster. If COMMAND cannot be started, the worker puts the "
-    "task back, and exits with status 126 or 127.\n"
+    "SIGTERM or Ctrl-C stops COMMAND and the worker, and the task is requeued (\"put back\") "
+    "without using an attempt. If the cluster is unreachable for too long, COMMAND is terminated, "
+    "no attempt is used, and the worker waits for the cluster. If COMMAND cannot be started, the "
+    "worker requeues the task, and exits with status 126 or 127.\n"
     "\n"
     "COMMAND gets these environment variables:\n"
     "  CONCLAVE_TASK_ID       the task's id\n"
@@ -256,7 +256,7 @@ constexpr std::string_view kTasksWorkDetails =
     "  CONCLAVE_TASK_QUEUE    NAME\n"
     "  CONCLAVE_TASK_SLOT     with --jobs N, the job that runs it, from 0 to N - 1\n"
     "  CONCLAVE_ATTEMPT       the number of this attempt, from 1\n"
-    "  CONCLAVE_FENCE         a number that is higher for each new attempt";
+    "  CONCLAVE_FENCE         the fencing token, which is higher for each new attempt";
 
 constexpr Verb kTaskWorkVerbs[] = {
     {.name = "tasks add",

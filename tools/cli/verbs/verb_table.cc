@@ -67,7 +67,7 @@ std::span<const Verb> all_verbs() {
         {kv_and_txn_verbs(), watch_verbs(), lease_verbs(), compaction_verbs(), mirror_verbs()});
     add("The cluster", {setup_verbs(), setup_restore_verbs(), endpoint_verbs(), member_verbs(),
                         snapshot_save_verbs(), snapshot_file_verbs(), alarm_verbs()});
-    add("Users and rights", {account_verbs()});
+    add("Users and permissions", {account_verbs()});
     add("Other languages", {pipe_verbs()});
     add("This program", {completion_verbs(), version_verbs()});
     return all;
