@@ -34,7 +34,7 @@ inline constexpr Flag kLeaveRunningRow{
     {.help = "let processes that COMMAND leaves behind keep running after the release"}};
 inline constexpr Flag kBreakRow{
     kBreakFlag,
-    {.help = "remove the holder whose fence is N; --list shows the fence",
+    {.help = "remove the holder whose fencing token is N, which --list shows as fence",
      .acts_on_existing = true}};
 inline constexpr Flag kMaxRuntimeRow{
     kMaxRuntimeFlag, {.help = "terminate COMMAND after this time, and exit with status 124"}};

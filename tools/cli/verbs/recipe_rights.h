@@ -13,7 +13,7 @@ namespace conclave::cli {
 inline constexpr RepeatedFlag kForFlag{"for"};
 inline constexpr Flag kForRow{
     kForFlag,
-    {.help = "grant the rights that this command needs, such as 'lock deploy'; may be repeated"}};
+    {.help = "grant the permissions for a command, such as 'lock deploy'; may be repeated"}};
 
 // Returns the rights that command lines such as "elect db --register db" need. A line may omit
 // operands that do not affect its rights. The keys are in `key_namespace`, unless a line has its
