@@ -29,37 +29,40 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
   Usage usage{.weight = seen.usage.weight + own.weight};
   for (const auto& [ticket, passed] : seen.ahead) usage.weight += passed.weight;
   std::map<std::string, std::int64_t> zone_weights{{own.zone, seen.usage.zone_weight + own.weight}};
-  std::set<std::string> ids{own.id};
+  // An id that waits twice may have been restarted. A reservation for the dead one would block it.
+  std::multiset<std::string> ids{own.id};
   for (const Holder& holder : seen.holders) ids.insert(holder.id);
   for (const Run& run : seen.runs) ids.insert(run.id);
-  std::set<std::string> blocked_queues;
+  for (const auto& [ticket, waiter] : by_age) {
+    ids.insert(session::Fields::of(waiter->value).text("admit_id"));
+  }
+  std::set<std::string> full_zones;
   std::vector<Member> members;
   for (const auto& [ticket, waiter] : by_age) {
     session::Fields fields = session::Fields::of(waiter->value);
+    const bool at_gate = waiter->key.starts_with(keys.gate);
     const Demand demand{.weight = weight_of(waiter->value),
-                        .zone = fields.text("admit_zone"),
+                        .zone = at_gate ? fields.text("admit_zone") : keys.zone_of(waiter->key),
                         .id = fields.text("admit_id")};
     const auto [zone_weight, is_new] = zone_weights.try_emplace(demand.zone);
     const std::string holders = keys.zone_holders(demand.zone);
     if (is_new) zone_weight->second = seen.table->usage(holders, seen.released).zone_weight;
     usage.zone_weight = zone_weight->second;
+    // A waiter in the queue of a full zone keeps out only the later waiters of that zone.
+    if (!zone_has_room(limit, usage, demand)) full_zones.insert(demand.zone);
+    const bool zone_is_full = full_zones.contains(demand.zone);
+    if (zone_is_full && !at_gate) continue;
     const bool is_admissible = (fields.has("admissible") || fields.has("admit_id")) &&
                                waiter->lease != 0 &&
                                fields.text("transient_limit") == carried_limit &&
                                (!only_own_waiters || waiter->lease == config_.lease);
     // We know the ids in use only if we have one ourselves, and not the zones of those we pass.
-    const bool id_is_free = demand.id.empty() || (!own.id.empty() && ids.insert(demand.id).second);
-    const bool is_next_in_zone =
-        demand.zone.empty() || (seen.first && !blocked_queues.contains(keys.queue(demand.zone)));
-    if (is_admissible && id_is_free && is_next_in_zone && admits(limit, usage, demand)) {
-      usage.weight += demand.weight;
-      zone_weight->second += demand.weight;
-      members.push_back({waiter, std::move(fields)});
-    } else {
-      // A waiter at the gate keeps out everybody behind it, and any other only those of its zone.
-      if (waiter->key.starts_with(keys.gate)) break;
-      blocked_queues.insert(waiter->key.substr(0, waiter->key.size() - ticket.size()));
-    }
+    const bool id_is_free = demand.id.empty() || (!own.id.empty() && ids.count(demand.id) == 1);
+    const bool zone_is_free = demand.zone.empty() || (seen.first && !zone_is_full);
+    if (!is_admissible || !id_is_free || !zone_is_free || !admits(limit, usage, demand)) break;
+    usage.weight += demand.weight;
+    zone_weight->second += demand.weight;
+    members.push_back({waiter, std::move(fields)});
     if (members.size() + 1 == kLargestBatch) break;
   }
   return members;

@@ -48,6 +48,10 @@ std::string Keys::run(std::string_view id) const {
   return runs + (is_generated_id(id) ? std::string(id) : encode_part(id));
 }
 
+std::string Keys::zone_of(std::string_view key_in_queue) const {
+  return decode_part(key_in_queue.substr(zones.size(), key_in_queue.rfind('/') - zones.size()));
+}
+
 std::string Keys::receipt(std::string_view id, const PermitPin& pin) const {
   return latest_pin(id) + "+" + encode_part(pin.token);
 }

@@ -37,6 +37,7 @@ struct Keys {
   std::string zones{};    // "…/z/"
 
   std::string queue(std::string_view zone) const { return zones + encode_part(zone) + "/"; }
+  std::string zone_of(std::string_view key_in_queue) const;
   std::string zone_holders(std::string_view zone) const {
     return holders + encode_part(zone) + "/";
   }

@@ -311,7 +311,7 @@ class PermitMachine final : public session::ClaimMachine {
   Error why_dequeued(Moment moment, bool store_went_back) const {
     if (store_went_back) return session::store_went_back_error();
     if (!moment.session_valid()) return {Errc::session_lost, kExpiredWhileWaiting};
-    return {Errc::not_held, "somebody else has deleted " + requests_.gate_key()};
+    return {Errc::not_held, "somebody else has deleted our place in " + config_.demand.name};
   }
 
   void leave(Error error) override {

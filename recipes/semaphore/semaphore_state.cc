@@ -47,13 +47,11 @@ void add_holder(SemaphoreState& state, Holder holder, std::int64_t now_ms) {
 using Waiters = std::map<std::string, PermitWaiter, std::greater<>>;
 
 void add_waiter(Waiters& waiters, const Keys& keys, const KeyValue& kv, std::int64_t now_ms) {
-  const std::size_t slash = kv.key.rfind('/');
-  PermitWaiter& waiter = waiters[kv.key.substr(slash + 1)];
+  PermitWaiter& waiter = waiters[semaphore::ticket_of(kv.key)];
   if (kv.key.starts_with(keys.gate)) {
     waiter.at_gate = true;
   } else {
-    const std::size_t zone = keys.zones.size();
-    waiter.zone = semaphore::decode_part(std::string_view(kv.key).substr(zone, slash - zone));
+    waiter.zone = keys.zone_of(kv.key);
   }
   waiter.key = kv.key;
   waiter.weight = semaphore::weight_of(kv.value);

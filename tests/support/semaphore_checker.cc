@@ -57,22 +57,23 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
   for (const auto& [key, holder] : holders_) {
     if (waiters_.contains(key.substr(key.rfind('+') + 1))) fail(key + " waits and holds");
   }
+  // The first waiter's key comes first, and only that waiter decides to pass others.
   Instant batch_asked_at = now_();
-  for (const Holder& holder : admitted) {
-    const auto asked = gate_at_request_.find(holder.key.substr(holder.key.rfind('+') + 1));
-    if (asked != gate_at_request_.end())
-      batch_asked_at = std::min(batch_asked_at, asked->second.first);
+  if (!admitted.empty()) {
+    const std::string& first = admitted.front().key;
+    const auto asked = gate_at_request_.find(first.substr(first.rfind('+') + 1));
+    if (asked != gate_at_request_.end()) batch_asked_at = asked->second.first;
   }
   for (const Holder& holder : admitted) {
     // A takeover of a durable permit with the same weight is no new admission, so it is not
     // checked.
     const auto earlier = left.find(holder.run);
     if (earlier == left.end() || earlier->second != holder.weight) check_admission(holder);
-    check_order(holder, batch_asked_at);
+    if (earlier == left.end()) check_order(holder, batch_asked_at);
     admitted_at_[holder.key] = now_();
   }
   if (admitted.size() > 1) ++tally.batches;
-  // The first waiter's key comes first. A waiter at the gate has had its turn in its zone.
+  // A waiter at the gate has had its turn in its zone.
   for (std::size_t i = 1; i < admitted.size(); ++i) {
     const std::string end = "-" + admitted[i].key.substr(admitted[i].key.rfind('+') + 1);
     for (const auto& [key, created] : zone_queues_before) {
@@ -88,9 +89,7 @@ void SemaphoreChecker::changed(const std::vector<Event>& events) {
 }
 
 void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
-  // A waiter with a zone or an id may lead a batch, so the time of its request counts too.
-  const bool is_plain = terms.demand.zone.empty() && terms.demand.id.empty();
-  gate_at_request_[terms.ticket_end.substr(1)] = {now_(), is_plain ? gate_ : Gate()};
+  gate_at_request_[terms.ticket_end.substr(1)] = {now_(), gate_};
 }
 
 void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_at) {

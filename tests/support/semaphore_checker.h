@@ -46,8 +46,8 @@ struct SemaphoreTally {
 //   within the limit of that revision, for its zone too.
 // - No two holders have the same id or the same slot, and each knows its own slot. A holder does
 //   not queue as well.
-// - A waiter without a zone or an id is let in only after those who were at the gate when it asked,
-//   unless room is left for them all, and it or a waiter of its batch has waited half a second.
+// - A waiter is let in only after those who were at the gate when it asked, unless room is left for
+//   them all, and the first waiter of its batch has waited half a second.
 // - A batch admits nobody before an older waiter of the same zone.
 // - A permit is granted only when it is no longer a reservation, and is durable if it should be.
 // - Each run that failed is counted once, and only such runs are. No run counts as overdue before
@@ -114,7 +114,7 @@ class SemaphoreChecker {
   using Gate = std::map<std::string, std::int64_t>;       // the waiters' create revisions, by key
   Gate gate_;
   Gate zone_queues_;
-  std::set<std::string> left_their_zones_;  // tickets
+  std::set<std::string> left_their_zones_;                           // tickets
   std::map<std::string, std::pair<Instant, Gate>> gate_at_request_;  // by the contender's nonce
   std::map<std::string, Instant> admitted_at_;                       // by the holder's key
   std::string could_enter_;  // the first key at the gate, if it has room

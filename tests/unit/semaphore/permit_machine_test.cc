@@ -525,6 +525,28 @@ TEST_F(BatchTest, FillsEachZoneToItsLimitAndNoFurther) {
   EXPECT_EQ(zones, "b-aa-b-cc");
 }
 
+TEST_F(BatchTest, PassesNoOlderWaiterWhoseZoneHasRoom) {
+  set_limit(6);
+  Contender& leaves = join({.weight = 6});
+  Contender& first = join({.zone = "a"});
+  join({.zone = "a", .id = "job", .durable = true, .pin = {"machine", "token"}});
+  for (int i = 0; i < 5; ++i) join({.zone = "b"});
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), Slots{0});
+}
+
+TEST_F(BatchTest, ReservesNoIdThatWaitsTwice) {
+  set_limit(4);
+  Contender& leaves = join({.weight = 4});
+  Contender& first = join({.id = "first"});
+  join({.id = "restarted"});
+  join({.id = "restarted"});
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), Slots{0});
+}
+
 // Release 0.10 would admit a waiter with this field as one without a zone and an id.
 TEST_F(BatchTest, AWaiterWithAZoneOrAnIdLacksTheFieldOfPlainWaiters) {
   set_limit(2);
