@@ -12,6 +12,8 @@ STAND_INS = pathlib.Path(__file__).resolve().parent / "stand_ins"
 # An example must never reach the real ones.
 SUCCEEDING = ["apt-get", "ip", "reboot", "shutdown", "systemctl"]
 ADDRESS = re.compile(r"(\d+\.\d+\.\d+\.\d+|\blocalhost|(?<=://)[a-z][\w.-]*|(?<=[ =])):(\d{2,5})\b")
+# An example that relies on one of these defaults gets the flag, and so a free port.
+DEFAULT_LISTEN = {"catalog": "127.0.0.1:8500", "dns": "127.0.0.1:5300", "xds": "127.0.0.1:18000"}
 SYSTEM_FOLDER = re.compile(r"(?:(?<![\w./~])|(?<=://))/(?:etc|var|run|usr/local)/")
 
 
@@ -77,6 +79,9 @@ class Sandbox:
             if not (self.root / "home" / name).exists():
                 (self.root / "home" / name).write_text("#!/bin/sh\n")
                 (self.root / "home" / name).chmod(0o755)
+        if "--listen " not in command:
+            for verb, address in DEFAULT_LISTEN.items():
+                command = re.sub(rf"^conclave {verb}\b", rf"\g<0> --listen {address}", command)
         self.commands += 1
         job = Job(self.root / "steps" / str(self.commands))
         job.script.write_text(self.localized(command) + "\n", encoding="utf-8")
