@@ -28,7 +28,7 @@ install -D -m 644 -t "$root/etc/needrestart/conf.d" packaging/needrestart/concla
 doc=$root/usr/share/doc/conclave
 mkdir -p "$root/etc/conclave" "${doc}d"
 packaging/documents.sh "$doc"
-ln -s packaging/monitoring packaging/systemd/examples "$doc"
+ln -s packaging/gateways packaging/monitoring packaging/systemd/examples "$doc"
 cp -r "$doc/licenses" "${doc}d"
 
 mkdir "$work/source"

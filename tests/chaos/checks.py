@@ -15,7 +15,7 @@ STEP_S = 0.5
 # From the manual: the three checks that fail at once, and the longest patience with a server or a disk that hangs.
 FAILED_CHECKS_S = 3
 PATIENCE_S = 40
-# From docs/registry.md: three checks of an instance that each wait 1 s and time out after 2 s, and the rule for missing instances.
+# From docs/registry.md: three checks of an instance that each wait 1 s and time out after 2 s, and the rule for stale instances.
 HUNG_CHECKS_S = 9
 MISSING_COUNT, MISSING_S = 3, 60
 # The test notes an event's time up to this long before or after the event takes effect.

@@ -43,7 +43,7 @@ def add_roles(site) -> None:
     for host in web.servers[:2]:
         host.enable("admin", web.registered_unit(host, "admin", 9090))
     bridges = {"nginx": "conclave render nginx-upstreams /run/upstreams.conf --service web",
-               "haproxy": site.manual.command("gateways.md", "conclave dns"), "envoy": site.manual.command("xds.md", "conclave xds --listen")}
+               "haproxy": site.manual.command("gateways.md", "conclave dns"), "envoy": site.manual.command("xds.md", "conclave xds")}
     for gateway, line in bridges.items():
         if gateway != site.settings["gateway"]:
             web.gateway.enable(f"bridge-of-{gateway}", Unit(f"exec {line}"))

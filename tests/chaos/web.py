@@ -77,8 +77,9 @@ class Web:
 
     def set_up_envoy(self) -> None:
         for host in self.bridges:
-            line = self.manual.command("xds.md", "conclave xds --listen").replace("127.0.0.1", host.address)
-            host.enable("bridge", Unit(f"exec {line} --copy /var/lib/services"))
+            # The manual of an earlier release names the default address.
+            line = self.manual.command("xds.md", "conclave xds").partition(" --listen")[0]
+            host.enable("bridge", Unit(f"exec {line} --listen {host.address}:18000 --copy /var/lib/services"))
         line = self.manual.command("xds.md", "--envoy-listen 10.0.0.9:8000").replace("10.0.0.9:8000", f"{self.gateway.address}:{PORT}")
         for example, host in zip(("10.0.0.2:", "10.0.0.3:"), self.bridges):
             line = line.replace(example, f"{host.address}:")

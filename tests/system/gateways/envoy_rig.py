@@ -1,4 +1,4 @@
-"""Starts real Envoy behind `conclave xds`, with the generated bootstrap file or with the file of docs/xds.md."""
+"""Starts real Envoy behind `conclave xds`, with the generated bootstrap file or with the file that docs/xds.md links to."""
 import re
 
 from manual_gateways import ManualGateways, manual_file

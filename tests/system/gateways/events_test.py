@@ -22,7 +22,7 @@ from manual_gateways import CONDA, DEBIAN, HERE, NGINX_PATHS
 from promise_test import Request
 from rig import BIN, Process, get
 
-# The exceptions in the first table of docs/gateways.md.
+# The exceptions in the guarantees of docs/gateways.md.
 IGNORE_WEIGHTS = {"caddy_by_dns"}
 START_EMPTY = {"haproxy_of_manual", "haproxy_of_tutorial"}
 KEEP_WAITING = {"caddy_by_dns", "caddy_whole", "caddy_without_check"}

@@ -7,7 +7,7 @@ import sys
 import threading
 import time
 
-from manual_gateways import CONDA, HERE, ManualGateways
+from manual_gateways import CONDA, HERE, SHIPPED, ManualGateways
 from rig import BIN, PEERS, Process, get
 
 
@@ -125,7 +125,7 @@ class Debian(Gateways):
     def test_no_frontend_of_the_manual_is_named_like_a_backend(self) -> None:
         """HAProxy 3.3 refuses that, and Debian's is older."""
         for page in "gateways.md", "tutorial-gateway.md":
-            text = (HERE / "../../../docs" / page).read_text()
+            text = (HERE / "../../../docs" / page).read_text() + (SHIPPED / "haproxy-render.cfg").read_text()
             self.assertFalse(set(re.findall(r"^frontend (\S+)", text, re.M)) & set(re.findall(r"^backend (\S+)", text, re.M)), page)
 
 

@@ -12,10 +12,19 @@ HERE = pathlib.Path(__file__).resolve().parent
 DEBIAN = (PEERS / "../sbin").resolve()
 CONDA = (PEERS / "../../conda/bin").resolve()
 NGINX_PATHS = "".join(f"{kind}_temp_path {kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+SHIPPED = HERE / "../../../packaging/gateways"
+# The configurations that the manual links to instead of showing them, by the names under which the tests save them.
+SHIPPED_AS = {"etc/haproxy/haproxy.cfg": "haproxy-render.cfg", "Caddyfile": "dns.Caddyfile", "etc/caddy/Caddyfile": "render.Caddyfile",
+              **{name: name for name in ("traefik.yml", "retry.yml", "prometheus.yml", "envoy.yaml")}}
+DEFAULT_LISTEN = {"dns": "127.0.0.1:5300", "catalog": "127.0.0.1:8500"}
 
 
 def manual_file(name: str, page: str) -> str:
-    [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", (HERE / "../../../docs" / page).read_text(), re.S)
+    manual = (HERE / "../../../docs" / page).read_text()
+    if name in SHIPPED_AS:
+        assert f"(../packaging/gateways/{SHIPPED_AS[name]})" in manual, f"{page} does not link to {SHIPPED_AS[name]}"
+        return (SHIPPED / SHIPPED_AS[name]).read_text()
+    [text] = re.findall(rf"<!-- file: {name} -->\n```\w+\n(.*?)```", manual, re.S)
     return str(text)
 
 
@@ -50,7 +59,9 @@ class ManualGateways(Rig):
 
     def command(self, verb: str, page: str) -> tuple[str, ...]:
         text = (HERE / "../../../docs" / page).read_text().replace("\\\n", "")
-        [line] = re.findall(rf"^\$ conclave ({verb} .*) &$", text, re.M)
+        [line] = re.findall(rf"^\$ conclave ({verb}(?: .*)?) &$", text, re.M)
+        if verb in DEFAULT_LISTEN:
+            line += f" --listen {DEFAULT_LISTEN[verb]}"
         return tuple(shlex.split(self.localized(line)))
 
     def bridge(self, verb: str, page: str = "gateways.md") -> None:

@@ -39,7 +39,7 @@ eventually is_whole
 gateway 2 HAProxy
 install_packages 2 redis-tools
 in_background 2 'conclave dns'
-append_to_haproxy 2 databases.cfg
+append_to_haproxy 2 haproxy-databases.cfg
 on 2 'systemctl restart haproxy'
 # Each client writes five times a second, and connects again only when its session has been closed.
 on 2 'cat > db.sh' << 'END'

@@ -31,7 +31,11 @@ in_background() {
   example gateways.md "$2" | sed 's/^/exec /; s/ &$//' | on "$1" 'cat > bridge.sh; systemd-run -q --unit bridge bash /opt/bridge.sh'
 }
 
-append_to_haproxy() { example gateways.md "$2" | on "$1" 'cat >> /etc/haproxy/haproxy.cfg'; }
+# The package's copy of packaging/gateways.
+shipped=/usr/share/doc/conclave/gateways
+
+# append_to_haproxy N FILE: appends a file that the package has brought.
+append_to_haproxy() { on "$1" "cat $shipped/$2 >> /etc/haproxy/haproxy.cfg"; }
 
 boot 100 workstation
 on 100 'systemctl disable -q --now postgresql; dpkg -i conclave/conclave{,d}_*.deb; conclave setup cluster workstation=10.0.0.100' > /dev/null

@@ -34,9 +34,9 @@ power_off 2
 
 gateway 3 HAProxy
 in_background 3 'conclave dns'
-append_to_haproxy 3 haproxy.cfg
+example gateways.md haproxy.cfg | on 3 'cat >> /etc/haproxy/haproxy.cfg'
 # One HAProxy can serve the databases, too.
-append_to_haproxy 3 databases.cfg
+append_to_haproxy 3 haproxy-databases.cfg
 on 3 'systemctl restart haproxy'
 follows 3
 power_off 3
@@ -46,7 +46,7 @@ gateway 4 'HAProxy with `render`'
 on 4 "$(example gateways.md EXTRAOPTS)"
 in_background 4 'render haproxy-backends'
 eventually on 4 'journalctl -u bridge | grep "is new$"'
-append_to_haproxy 4 $'METH_GET\n  default_backend'
+append_to_haproxy 4 haproxy-render.cfg
 on 4 'systemctl reload haproxy'
 follows 4
 
@@ -65,11 +65,11 @@ power_off 4
 
 gateway 5 Caddy
 in_background 5 'conclave dns'
-example gateways.md Caddyfile | on 5 'cp /etc/caddy/Caddyfile packaged; cat > /etc/caddy/Caddyfile; systemctl reload caddy'
+on 5 "cp /etc/caddy/Caddyfile packaged; cp $shipped/dns.Caddyfile /etc/caddy/Caddyfile; systemctl reload caddy"
 follows 5
 on 5 'systemctl stop bridge; cp packaged /etc/caddy/Caddyfile; systemctl restart caddy'
 in_background 5 'render caddy-upstreams'
 eventually on 5 'journalctl -u bridge | grep "is new$"'
-example gateways.md 'import upstreams' | on 5 'cat > /etc/caddy/Caddyfile; systemctl reload caddy'
+on 5 "cp $shipped/render.Caddyfile /etc/caddy/Caddyfile; systemctl reload caddy"
 follows 5
 echo "all is well"
