@@ -63,7 +63,7 @@ class Whole(Tour):
 
         def without_numbers(text: str) -> set[str]:
             return {re.sub(r"\d+", "0", line.strip()) for line in text.splitlines()}
-        shown = re.findall(r"```text\n(.*?)```", (SOURCE / "README.md").read_text(encoding="utf-8"), re.S)[0]
+        shown = re.findall(r"```text\n(.*?)```", (SOURCE / "demos/examples/README.md").read_text(encoding="utf-8"), re.S)[0]
         self.assertEqual(without_numbers(shown) - without_numbers(output), {"…"}, output)
 
 
