@@ -122,7 +122,7 @@ constexpr std::string_view kDiscoverDetails =
     "followed by an empty line. While the cluster is unreachable, the last list stays valid, and "
     "stderr says from time to time how old it is. JSON output then has \"live\":false.\n"
     "\n"
-    "If many instances vanish without draining, or the last of three or more, the cause may be a "
+    "If many instances vanish without draining, or a service loses its last, the cause may be a "
     "fault of the cluster. Adapters such as conclave dns then keep these stale instances in "
     "service for a minute. discover shows them as missing.";
 

@@ -143,7 +143,7 @@ constexpr Verb kSetupVerbs[] = {
      .operand_kinds = {ValueKind::word},
      .summary = "give a machine the permissions for the commands that it will run",
      .details =
-         "NAME is the machine's host name. This turns authentication on, creates a user, and makes "
+         "NAME is the machine's host name. This creates a user for the machine, and makes "
          "its bundle. Repeat it to add permissions or to renew the certificate. It takes no "
          "permission away. With --namespace, the permissions lie in that namespace, and the bundle "
          "makes it the machine's default. Later calls keep it.",
