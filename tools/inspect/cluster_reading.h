@@ -13,7 +13,6 @@
 #include "conclave/client/client.h"
 #include "conclave/client/member_errors.h"
 
-// The state of one cluster member, as far as a client can see it.
 namespace conclave::inspect {
 
 struct MemberState {
@@ -29,11 +28,11 @@ struct MemberState {
   std::int64_t used_bytes = 0;
   std::int64_t quota_bytes = 0;               // 0 if the member reports no quota
   std::vector<client::MemberError> errors{};  // its alarms, and whether it is stalled
-  std::vector<std::string> warnings{};        // such as a certificate that expires soon
+  std::vector<std::string> warnings{};        // for example, that its certificate expires soon
   bool knows_leader = true;
   bool is_etcd = false;
   std::string wrong_address{};     // the error, if another server responds at `address`
-  bool is_absent_founder = false;  // true if it is listed by name but never published its URLs
+  bool is_absent_founder = false;  // true for an initial member that has never joined
   // `split` is set if the member's data has a different history than the cluster that lists it.
   struct Split {
     std::int64_t own_revision = 0;  // 0 if this user may not read the member's revision
@@ -56,12 +55,15 @@ struct ClusterState {
   std::vector<MemberState> members{};  // sorted by name
   std::int64_t revision = 0;
   bool has_leader = false;  // true if any member reports a Raft leader
-  // The first endpoint at which this cluster responded, and those at which another cluster did.
+  // `own_endpoint` is the first endpoint that responded as this cluster. `foreign_endpoints`
+  // responded as a different cluster.
   std::string own_endpoint{};
   std::vector<std::string> foreign_endpoints{};
-  std::vector<std::string> stale_endpoints{};  // dead, although all members respond elsewhere
-  std::string certificate_warning{};           // set if the client's own certificate expires soon
-  // These say whether the store still has its first revision, and whether it has very old ones.
+  // Endpoints that do not respond although every member does, so they are probably outdated.
+  std::vector<std::string> stale_endpoints{};
+  std::string certificate_warning{};  // set if the client's own certificate expires soon
+  // `was_never_compacted` is true if revision 1 can still be read. `has_long_history` is true if
+  // the store keeps at least half of its revisions, or at least the last 200,000.
   bool was_never_compacted = false;
   bool has_long_history = false;
   std::string ca_file_with_key{};  // the path of the client's CA file, if it holds a private key
@@ -80,8 +82,8 @@ struct ClusterState {
 ClusterState read_cluster(Client& client, const ClusterState& before,
                           const std::stop_token& stop = {});
 
-// Queries the endpoints in parallel, and maps each responding member of `cluster_id` to its
-// own_fingerprint(), or to "" if it reports none. The call never fails.
+// Asks the endpoints in parallel which machine they run on. Maps the id of each member of
+// `cluster_id` that responds to its own_fingerprint(), or to "" if it reports none.
 std::map<std::uint64_t, std::string> read_fingerprints(Client& client, std::uint64_t cluster_id,
                                                        const std::vector<std::string>& endpoints,
                                                        const CallOptions& options);

@@ -6,7 +6,7 @@
 #include "conclave/client/client.h"
 #include "conclave/inspect/key_ranges.h"
 
-// Finds out the permissions of a client's user. The requests block, and pass on read errors.
+// These functions find out a user's permissions. They block, and return the store's errors.
 namespace conclave::inspect {
 
 struct Grants {
@@ -21,7 +21,8 @@ std::string user_name_of(const Client& client);
 // the store's revision.
 Result<std::int64_t> probe_ranges(Client& client, const KeyRanges& ranges,
                                   const CallOptions& options);
-// Returns the user's permissions. If the roles are unavailable, it probes the ranges in `tried`.
+// Returns the user's permissions. If the roles of a certificate's user cannot be read, the result
+// has only the ranges in `tried` that a test read shows to be readable.
 Result<Grants> read_grants(Client& client, const KeyRanges& tried, const CallOptions& options);
 
 }  // namespace conclave::inspect

@@ -21,7 +21,8 @@ struct KeyRange {
   bool is_empty() const { return !end.empty() && end <= begin; }
   bool is_before_end(std::string_view key) const { return end.empty() || key < end; }
   KeyRange intersection(const KeyRange& other) const;
-  // Returns the part of this range that is inside the namespace, if any, without its prefix.
+  // Returns the part of this range inside the namespace, with the namespace's prefix removed from
+  // both ends. Returns nullopt if the range lies outside the namespace.
   std::optional<KeyRange> seen_from(const std::string& key_namespace) const;
 
   friend bool operator==(const KeyRange&, const KeyRange&) = default;
@@ -30,7 +31,6 @@ struct KeyRange {
 // A sorted list of ranges that neither overlap nor touch.
 using KeyRanges = std::vector<KeyRange>;
 
-// Sorts the ranges, and merges those that overlap or touch.
 KeyRanges merged(std::vector<KeyRange> ranges);
 KeyRanges intersection(const KeyRanges& some, const KeyRanges& others);
 bool covers(const KeyRanges& ranges, const KeyRange& wanted);

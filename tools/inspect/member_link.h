@@ -23,12 +23,12 @@ struct MemberAddress {
   int retries = 0;
 };
 
-// Returns an address for each client URL of each member, with `endpoints` among its alternatives.
+// Returns an address for each client URL of each member. `endpoints` are added as alternatives.
 std::vector<MemberAddress> member_addresses(const etcdserverpb::MemberListResponse& list,
                                             const std::vector<std::string>& endpoints);
 
-// Fails with unavailable and advice if `header` comes from a different member or cluster than
-// `address` expects. Some responses from etcd and from proxies have no ids, and are accepted.
+// Fails with `unavailable` if `header` comes from a different member or cluster than `address`
+// expects. A header without ids is accepted, because etcd and proxies sometimes omit them.
 Result<void> check_identity(const MemberAddress& address,
                             const etcdserverpb::ResponseHeader& header);
 
@@ -45,8 +45,8 @@ class MemberLink {
   // Returns the URL that calls go to: the address's URL, or the alternative that locate() found.
   const std::string& endpoint() const { return alternative_.empty() ? address_.url : alternative_; }
 
-  // Searches for the member. Later calls return the first call's result. Fails with the error of
-  // check_identity(), or if nothing responds at the URL.
+  // Finds a URL at which the expected member responds. The result is cached, even if it is an
+  // error. Fails if nothing responds at the URL, or with the error of check_identity().
   Result<void> locate();
 
   // Like client::call_at(), after locate(). A write is sent only once.

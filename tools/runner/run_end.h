@@ -11,7 +11,7 @@
 
 namespace conclave::runner {
 
-// These pure functions decide what follows when a command ends. docs/semaphore.md lists the cases.
+// These functions decide the exit status and the result after a command; see docs/semaphore.md.
 
 inline constexpr int kGuardianKilledStatus = static_cast<int>(ExitStatus::failed);
 inline constexpr int kLostStatus = static_cast<int>(ExitStatus::lost);
@@ -27,12 +27,12 @@ struct Report {
   Outcome outcome{};
   std::string line{};  // a message for stderr; may be empty
 };
-// Returns the outcome and the message for a command's end. `lost` names what is known to be lost,
-// such as "the lock deploy", and `handed_over` names what was asked back. Both may be empty.
+// Returns the outcome and the message for a command's end. `lost` names a lock or permit that was
+// lost, such as "the lock deploy". `handed_over` names one that is handed over. Both may be empty.
 Report report_of(const CommandEnd& end, const std::string& command, const std::string& lost,
                  const std::string& handed_over = "");
-// Returns `outcome`, unless a signal stopped the command and it still exited with 0. The result is
-// then death by that signal, because under `once` and `semaphore`, 0 means that the work is done.
+// Under `once` and `semaphore`, status 0 means that the work is done. So if a signal stopped the
+// command and it still exited with 0, this returns death by that signal. Otherwise, `outcome`.
 Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome);
 // Returns the outcome and the message for a failure to acquire `what`. After a timeout, it calls
 // `obstacle` for a text that names the current holder. `obstacle` may return "".
@@ -77,7 +77,7 @@ RunResult result_of(const RunEnding& ending);
 // Like result_of(), but for a task of a queue. If the result is a pause, the task is put back
 // without using up an attempt.
 RunResult task_result_of(const CommandEnd& end);
-// Returns true if the worker must exit, because it could not run the command for any other task.
+// Returns true if the task worker must exit, because COMMAND would fail to run for every task.
 bool ends_worker(const CommandEnd& end);
 
 }  // namespace conclave::runner

@@ -22,19 +22,20 @@ struct KeyPair {
   std::string key{};
 };
 
-// Returns only the certificates in `text`, decoded and encoded again. Apply this to whatever leaves
-// the CA's directory or a bundle, because a PEM file may also hold a private key.
+// Returns only the certificates in `text`, re-encoded. A PEM file may also hold a private key, so
+// filter all text through this function before it leaves the CA's directory or a bundle.
 std::string certificates_of(const std::string& text);
 using tls::holds_private_key;
 
 std::string new_key();
-// Returns a self-signed CA certificate for `key`. Fails with invalid_argument if it is unreadable.
+// Returns a self-signed CA certificate. Fails with invalid_argument if `key` cannot be parsed.
 Result<std::string> self_signed_authority(const std::string& key);
 // Returns the certificate in `authority` that matches the CA's key. If the CA cannot sign, this
 // function, issue() and crl_of() fail with invalid_argument.
 Result<std::string> signing_certificate(const KeyPair& authority);
-// Issues a new key and a client certificate, which expires no later than the CA. With `hosts`, it
-// is also a server certificate. Its validity starts after any revocation of its name or hosts.
+// Issues a new key and a client certificate, which expires no later than the CA. With `hosts`, the
+// certificate also serves a server. Its validity starts after any revocation of its name or hosts,
+// so that those revocations do not apply to it.
 Result<KeyPair> issue(const KeyPair& authority, const std::string& name,
                       const std::vector<std::string>& hosts, std::int64_t days,
                       const tls::RevocationList& revocations);
@@ -46,7 +47,6 @@ Result<std::string> crl_of(const KeyPair& authority, const std::vector<std::stri
 // `host`. The validity period is not checked.
 bool is_issued_by(const std::string& authority, const KeyPair& pair, const std::string& name,
                   const std::string& host);
-// Returns whether two CA files have a certificate in common.
 bool share_authority(const std::string& one, const std::string& other);
 
 }  // namespace conclave::setup

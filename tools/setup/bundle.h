@@ -22,7 +22,7 @@ inline Error invalid(std::string why) {
   return {Errc::invalid_argument, std::move(why)};
 }
 
-// Allows only a host name's characters, since names are used in certificates, paths and settings.
+// Accepts only names like host names, because a name is used in certificates, paths and settings.
 Result<void> check_name(const std::string& name);
 
 struct Member {
@@ -43,11 +43,12 @@ struct Member {
 // The description of a cluster that is stored in the CA's directory.
 struct Site {
   std::vector<Member> members{};  // sorted by name
-  // True if `setup` created the CA, so nobody has used the cluster without authentication.
+  // True if `setup` created the CA. No earlier client can then depend on authentication being off,
+  // so `setup` may turn it on without --enable-auth.
   bool has_own_authority = false;
-  // True once the membership has changed. A member without data must then join the others.
+  // True once the membership has changed. A member without data must then join the cluster.
   bool has_changed = false;
-  // The members that have left. Their keys may have to be revoked. A name may occur repeatedly.
+  // Members that have left, kept so that their certificates can be revoked. Names may repeat.
   std::vector<Member> former_members{};
   std::set<std::string> replaced_names{};  // the members whose replacement (--replaces) is complete
   // True from `setup cluster --for-restore` until the cluster has responded. Members without data
@@ -55,7 +56,7 @@ struct Site {
   bool awaits_restore = false;
 
   static Result<Site> of(const std::vector<std::string>& members);
-  const Member* find(const std::string& name) const;  // returns null if there is no such member
+  const Member* find(const std::string& name) const;
   std::vector<std::string> endpoints() const;
 
   std::string encode() const;
@@ -71,8 +72,8 @@ struct Bundle {
   std::string authority{};
   KeyPair own{};
   std::vector<Right> rights{};  // the rights that `setup install` tests
-  // Release 0.5 copied the user's ca.pem into bundles, with any key in it. decode() keeps only the
-  // certificates of that text, and sets this if it has dropped a private key.
+  // True if decode() found a private key among the CA's certificates, and dropped it. Release 0.5
+  // copied the user's ca.pem into bundles unfiltered, so its bundles may contain the CA's key.
   bool had_authority_key = false;
   tls::RevocationList revocations{};  // set only in a member's bundle
   // The namespace of a client. If it is nullopt, the machine keeps its current namespace. The keys

@@ -16,15 +16,15 @@ inline constexpr unsigned kPublic = 0644;
 inline constexpr unsigned kForGroup = 0640;
 inline constexpr unsigned kPrivate = 0600;
 
-// Replaces a file atomically, unless it already has this text. An existing file keeps its owner and
-// mode, unless it is a private key that everybody may read.
+// Replaces a file atomically, unless the file already has this text. An existing file keeps its
+// owner and mode, unless it is a world-readable private key.
 struct WriteFile {
   std::filesystem::path path;
   std::string text;
   unsigned mode = kPublic;
   std::string group{};  // if empty, the file gets this process's group
   // If true and `path` is a symbolic link, the link is replaced and its target stays untouched. Set
-  // this if the new text omits a private key, because the target may have the only copy.
+  // this when removing a private key from a file, because the target may be the key's only copy.
   bool replaces_link = false;
 };
 // Returns a change that writes a file in a member's data directory. It replaces a symbolic link
@@ -51,12 +51,11 @@ inline Error refusal(const std::string& why) {
   return {Errc::refused, why};
 }
 
-// Prints one line about a step, such as "write FILE".
 void tell(bool is_dry_run, const std::string& step);
-// Returns whether carry_out() would find anything to do.
 bool changes_anything(const std::vector<Change>& changes);
 // Prints and applies the changes, syncing each before the next. After an `io` error, the earlier
-// changes remain. Below `data`, root acts as that directory's owner; see server::AsDataOwner.
+// changes remain. If run as root, it changes paths under the directory `data` with the rights of
+// that directory's owner; see server::AsDataOwner.
 Result<void> carry_out(const std::vector<Change>& changes, bool is_dry_run,
                        const std::filesystem::path& data = {});
 // Reads a file, dropping a byte order mark and CRs. Returns "" if it does not exist. Errors: io.

@@ -15,9 +15,8 @@ namespace conclave::setup {
 // Returns the options of a client whose files are `ca.pem`, STEM.pem and STEM.key in `directory`.
 ClientOptions options_of(const Site& site, const std::filesystem::path& directory,
                          const std::string& stem);
-// Returns whether the port of `url` accepts a TCP connection.
 bool is_open(const Url& url);
-// If `error` means that the cluster did not respond, probes the members and adds the likely cause.
+// Adds the likely cause to an error that says the cluster is unreachable, by probing the members.
 Error with_cause(Error error, const Site& site);
 
 // These two functions verify the result of `setup install`, and print what they find. They change
@@ -25,8 +24,8 @@ Error with_cause(Error error, const Site& site);
 // failed, try_member() prints the server's log since the time `began`.
 Result<void> try_member(const Bundle& bundle, std::time_t began);
 Result<void> try_client(const Bundle& bundle, const ClientOptions& options);
-// Like try_member(), for `setup restore`. `port` must be one that the server opens without a
-// quorum. Returns whether the member is healthy. Without `metrics`, the result is always false.
+// Waits for a restored member to open `port`, which must not need a quorum, and fails if it stays
+// closed. Returns true if /health at `metrics` passes, and false if not or without `metrics`.
 Result<bool> try_restored_member(const Url& port, const std::optional<Url>& metrics,
                                  std::time_t began);
 

@@ -24,7 +24,6 @@ struct InstallOptions {
 // and verifies the result.
 Result<void> install(const InstallOptions& options);
 
-// Reads and decodes a bundle file. Errors: io, or an error of Bundle::decode().
 Result<Bundle> read_bundle(const std::string& path);
 // Inspects the machine, and warns if the machine or the bundle has the CA's private key. `bundle`
 // may be null. Errors: io.

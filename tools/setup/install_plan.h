@@ -20,23 +20,23 @@ inline constexpr char kServerUser[] = "conclave";
 struct MachineFacts {
   enum class Store : std::uint8_t {
     none,
-    unused,   // the store was never written to, as after the package has started it
+    unused,   // no key was ever written, as in a server that the package has just started
     used,     // the store was written to, requires a login, or has other members
     unknown,  // the store has files, but its server does not respond
     stopped,  // the store has files, and systemd is neither running nor starting its server
   };
 
-  std::filesystem::path root = "/";  // under any other root, `setup` only writes files
+  std::filesystem::path root = "/";  // if this is not "/", `setup` only writes files
   std::time_t now = 0;
   std::string host_name{};
-  bool has_member_address = false;  // true if this machine has the address in a member's bundle
+  bool has_member_address = false;  // true if the bundle's member address belongs to this machine
   bool member_has_ipv6 = false;
   bool has_systemctl = false;
   bool has_server_user = false;
   bool has_client_group = false;
   bool is_server_enabled = false;
   bool is_server_running = false;  // true if the peer port in a member's bundle is open
-  Store store = Store::none;       // the state of the store on this machine
+  Store store = Store::none;
   std::string authority{};
   std::string client_certificate{};
   std::string client_settings{};

@@ -18,8 +18,8 @@ namespace conclave::setup {
 inline constexpr char kInstallHint[] =
     "Copy each bundle to its machine, and run there: conclave setup install BUNDLE";
 
-// Manages the CA's directory during one `setup` command, while other commands wait for its lock.
-// The directory has these files:
+// Manages the CA's directory for one `setup` command, and locks it against other commands. The
+// directory has these files:
 //
 //   ca.pem, ca.key                  the CA
 //   cluster                         the Site
@@ -42,7 +42,7 @@ class Issuer {
 
   // Makes a CA if the directory is new and has none, and checks that the CA can sign.
   Result<void> ensure_authority(bool is_new);
-  // Saves `site`, unless it was derived from --endpoints.
+  // Saves `site` in the file `cluster`, unless its members were taken from --endpoints.
   Result<void> write_site();
   Result<void> write_revocations();
 
@@ -58,33 +58,32 @@ class Issuer {
   // Rewrites the members' bundles with the current members and revocations, but keeps their keys.
   Result<void> update_member_bundles();
 
-  // Connects as the administrator, after renewing the administrator's certificate if it is
-  // unusable. If the directory records no cluster, the flags give the endpoints and maybe a login.
+  // Connects as the administrator, whose certificate is renewed first if it is unusable. If the
+  // directory records no cluster, this uses --endpoints and any login from the flags.
   Result<Client> connect();
   // Like connect(), but fails at once if no member's client port is open.
   Result<Client> connect_if_running();
   Result<Client> connect_and_reconcile();
   // Updates `site` from the cluster's member list, and calls share_revocations().
   Result<void> reconcile(Client& client);
-  // Copies the cluster's revocations into the directory. Returns the ones that the cluster lacks.
+  // Copies the cluster's revocations into the directory. Returns the revocations the cluster lacks.
   Result<std::vector<std::string>> learn_revocations(Client& client);
-  // Like learn_revocations(), but also sends the cluster the revocations that it lacks, as after a
-  // restore or a wipe. A revocation is withdrawn with a warning if it would cut off a running
-  // member, or if a member refuses it.
+  // Exchanges revocations with the cluster in both directions, since a restore or a wipe may have
+  // lost some. If a revocation would lock out a running member, or if a member refuses it, the
+  // revocation is removed from the directory with a warning.
   Result<void> share_revocations(Client& client);
   // Removes revocations that never reached the cluster from the directory and the members' bundles.
   Result<void> withdraw_revocations(const std::vector<std::string>& entries);
-  // Returns true if the members come from --endpoints, because the directory records no cluster.
   bool is_site_from_endpoints() const { return is_site_from_endpoints_; }
 
   std::filesystem::path directory{};
   KeyPair authority{};
   Site site{};  // if the directory records no cluster, this has no members until connect() has run
   tls::RevocationList revocations{};
-  std::size_t withdrawn_count = 0;  // the number of revocations that this command has withdrawn
-  // The certificates in `issued/`, and those that release 0.5 left only in bundles or in root.pem.
+  std::size_t withdrawn_count = 0;
+  // All known certificates: those in `issued/`, and those that 0.5 left in bundles or root.pem.
   std::vector<IssuedCertificate> record{};
-  // True if a certificate was found outside `issued/`, so other certificates may be unknown.
+  // True if a known certificate is missing from `issued/`. `record` may then be incomplete too.
   bool has_record_gaps = false;
   std::vector<Bundle> bundles{};  // the bundles that open() found in the directory
   bool is_dry_run = false;

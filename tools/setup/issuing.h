@@ -23,7 +23,7 @@ struct IssuingOptions {
   bool is_only_if_needed = false;
   // True if the user confirms that the members which run etcd have loaded the directory's CRL.
   bool is_crl_installed = false;
-  // The namespace of a new client. An existing client gets it only if `changes_namespace` is set.
+  // The namespace of a new client. An existing client moves to it only with `changes_namespace`.
   std::optional<std::string> key_namespace{};
   bool changes_namespace = false;
 };

@@ -23,14 +23,14 @@ struct MemberAnswer {
   std::vector<tls::CertificateFacts> own_certificates() const;
 };
 
-// Lists the members with a linearizable read. Fails if the store returns an error.
+// Lists the members with a linearizable read, so the list is never stale.
 Result<std::vector<ListedMember>> list_members(Client& client);
 // Asks each member, apart from the one named `except`, which revocations it enforces.
 Result<std::vector<MemberAnswer>> ask_members(Client& client, const Site& site,
                                               const std::string& except = "");
 
-// Returns an objection if the revocation `entry` would cut off a member that has responded, or else
-// "". The check is made here because each member can check only its own certificate.
+// Returns a message if the revocation `entry` covers the certificate of a member in `answers`, or
+// else "". `setup` has to check this, because each member can check only its own certificate.
 std::string objection_to(const std::string& entry, const std::vector<MemberAnswer>& answers);
 
 }  // namespace conclave::setup

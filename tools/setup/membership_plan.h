@@ -25,13 +25,13 @@ const ListedMember* find_listed(const std::vector<ListedMember>& listed, const M
 Site with_members(Site site, std::vector<Member> members);
 
 struct MembershipPlan {
-  Site site{};  // the site as it will be after the change
+  Site site{};
   std::optional<Member> leaving{};
   bool adds = false;
   std::vector<std::string> remarks{};
 };
 
-// Returns a plan that copies the cluster's member list into the site, and leaves the cluster alone.
+// Returns a plan that changes only the site, so that the site matches the cluster's member list.
 MembershipPlan plan_adoption(const Site& site, const std::vector<ListedMember>& listed);
 
 struct MemberRequest {
@@ -40,9 +40,9 @@ struct MemberRequest {
   bool is_only_if_needed = false;
 };
 
-// The next three functions fail with `refused`, or with invalid_argument if names or ports collide.
+// The next three functions refuse a change, or fail with invalid_argument if names or ports clash.
 
-// Makes the checks that need no response from the cluster.
+// Checks the request against the site alone, without asking the cluster.
 Result<void> check_request(const Site& site, const MemberRequest& request);
 Result<MembershipPlan> plan_member(const Site& site, std::vector<ListedMember> listed,
                                    const MemberRequest& request, bool is_former_running);

@@ -19,8 +19,8 @@
 //   restoring           the mark with which the server refuses to start; it holds the restore's id
 //   before-restore-N/   the former data
 //
-// The mark is written before the first file is moved, and is removed after the last. So a server
-// that starts at any moment has either all former data, or all new data, or refuses to run.
+// The marker file is written before the first file is moved, and is removed after the last. So a
+// server that starts at any moment has all former data, has all new data, or refuses to run.
 namespace conclave::setup {
 
 // The member as it will be after the restore.
@@ -32,7 +32,7 @@ struct RestoreTarget {
 
   std::filesystem::path unpacked() const { return machine.data_directory() / "unpacked"; }
   std::filesystem::path mark() const { return machine.data_directory() / "restoring"; }
-  // Returns the file with the last restore's id. It is outside the data directory to outlive it.
+  // Returns the file with the last restore's id, which survives a wipe of the data directory.
   std::filesystem::path record() const { return machine.directory() / "last-restore"; }
   // Returns all members in the form "NAME=URL,...".
   std::string members() const;
@@ -45,8 +45,8 @@ Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& m
 // Returns the peer URLs in the machine's settings, including the machine's own.
 std::set<std::string> configured_peer_urls(const MachineFacts& machine);
 
-// Returns the id of a restore. The id consists of `time`, at which the new revisions begin, and a
-// checksum of what all members must agree on: that time, the snapshot and the member list.
+// Returns a restore's id: `time`, from which the new revision numbers are derived, and a checksum
+// of the time, the snapshot and the member list. All members must agree on these three.
 std::string restore_id(std::time_t time, const server::SnapshotSummary& snapshot,
                        const RestoreTarget& target);
 // Returns the time in a restore's id, or nullopt if `id` is malformed.
@@ -56,11 +56,11 @@ struct RestoreFacts {
   using Names = std::set<std::string>;
 
   server::SnapshotSummary snapshot{};
-  // Maps each name in the data directory to the names inside it, if it is a directory.
+  // Maps each entry of the data directory to its children's names. A file maps to an empty set.
   std::map<std::string, Names> entries{};
   std::string marked_id{};    // the contents of the file RestoreTarget::mark()
   std::string recorded_id{};  // the contents of the file RestoreTarget::record()
-  // The time to which the former data's revisions were advanced, as by --force-new-cluster, or 0.
+  // When the former data's revision was last bumped, as --force-new-cluster does, or 0 if never.
   std::time_t forced_at = 0;
   bool is_server_running = false;
   Names former_peer_urls{};  // the peer URLs in the data being replaced; empty if unknown
@@ -71,8 +71,8 @@ struct RestoreFacts {
 // former settings list them.
 std::vector<Url> left_out_members(const RestoreTarget& target, const MachineFacts& former,
                                   const RestoreFacts& facts);
-// Returns the earliest time for a new id, which is just after the last restore. Returns 0 if a
-// wrong clock dated that restore so far ahead that no later id is valid; --force is then needed.
+// Returns the earliest time that a new restore id may have, which is just after the last restore.
+// Returns 0 if a wrong clock dated the last restore too far ahead; the user then needs --force.
 std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now);
 
 struct RestorePlan {

@@ -9,7 +9,6 @@
 
 namespace conclave::setup {
 
-// A certificate that is recorded in the CA's directory.
 struct IssuedCertificate {
   std::string machine{};  // the owner's name; "root" for all of the administrator's certificates
   std::string text{};
@@ -21,8 +20,9 @@ struct RevocationRequest {
   std::vector<std::string> hosts{};  // the hosts at which the machine is or was a member
   bool has_user = false;             // true if the cluster has a user named `machine`
   std::time_t now = 0;
-  bool spares_listed_member = false;  // true if the current member of that name is a successor
-  bool is_users_authority = false;    // true if the user supplied the CA, so other tools may use it
+  // True if `machine` was replaced by a member of the same name, whose certificate must stay valid.
+  bool spares_listed_member = false;
+  bool is_users_authority = false;  // true if the user supplied the CA, so other tools may use it
 };
 
 struct RevocationPlan {
@@ -30,15 +30,14 @@ struct RevocationPlan {
   std::vector<std::string> remarks{};
 };
 
-// Returns the revocations that cover all certificates of a machine. Revocations by name and by host
-// also cover unrecorded certificates, and only certificates in `record` are revoked by serial
-// number. Nothing is added if the machine has received no certificate since its last revocation.
-// Fails with `refused` if a certificate cannot be revoked.
+// Returns the revocations that cover all certificates of a machine. Certificates in `record` are
+// revoked by serial number, and revocations by name and by host catch any unrecorded certificates.
+// Nothing is added if the machine has received no certificate since its last revocation. Fails with
+// `refused` if a certificate cannot be revoked.
 Result<RevocationPlan> plan_revocation(const RevocationRequest& request, const Site& site,
                                        const std::vector<IssuedCertificate>& record,
                                        const tls::RevocationList& earlier);
 
-// Returns whether `revocations` has a revocation for the common name `name`.
 bool revokes_name(const tls::RevocationList& revocations, const std::string& name);
 // Returns whether `record` has a client certificate of `machine` that is not revoked.
 bool has_unrevoked_login(const std::string& machine, const std::vector<IssuedCertificate>& record,

@@ -4,14 +4,14 @@
 
 #include "conclave/setup/issuing.h"
 
-// Implements `conclave setup revoke`, which is idempotent, and fails unless every member confirms.
+// Implements `conclave setup revoke`. It is idempotent, and fails unless every member confirms.
 namespace conclave::setup {
 
 class Issuer;
 
-// Revokes the certificates of `machine`, which is NAME, or NAME=ADDRESS for a former member. A
-// current member of that name keeps its certificate if it is running, or if ADDRESS belonged to its
-// predecessor. An unknown or ambiguous name or address is refused unless `is_forced` is set.
+// Revokes the certificates of `machine`, which is NAME, or NAME=ADDRESS for a former member. If a
+// current member is called NAME, it keeps its certificate if it is running, or if ADDRESS is that
+// of an earlier member called NAME. An unknown or ambiguous name or address needs `is_forced`.
 Result<void> revoke_machine(const IssuingOptions& options, const std::string& machine,
                             bool is_forced);
 // Sends the directory's revocations to the cluster, and checks that each member enforces them.

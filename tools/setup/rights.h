@@ -8,7 +8,6 @@
 
 namespace conclave::setup {
 
-// Returns the name of the role that holds the rights of the machine `name`.
 inline std::string role_of_machine(const std::string& name) {
   return "machine-" + name;
 }
@@ -21,7 +20,7 @@ struct Right {
 
   // Returns the right as arguments of `role grant-permission`, such as "read '+svc/' --prefix".
   std::string text() const;
-  // Returns this right with its keys moved into `key_namespace`.
+  // Returns this right with the prefix of `key_namespace` added to its keys.
   Right within(const std::string& key_namespace) const;
   friend bool operator==(const Right&, const Right&) = default;
 };
@@ -30,7 +29,7 @@ struct Right {
 // one permission per range, so a new grant must include the earlier grant.
 Right add_right(std::vector<Right>& rights, const Right& more);
 
-// The following functions block, are idempotent, and pass on the store's errors.
+// The following functions block, are idempotent, and return any error from the store.
 
 Result<std::vector<Right>> rights_of(Client& client, const std::string& role);
 // Adds `rights` to the role without removing any. Returns all rights that the role then has.

@@ -13,7 +13,7 @@ using client::kClientSettingsPath;
 
 using Settings = std::map<std::string, std::string>;
 
-// Parses `text`. The last line for a name wins. A line may begin with `export`, and have quotes.
+// If a name occurs twice, the last line wins. `export` and quotes around a value are accepted.
 Settings settings_in(std::string_view text);
 // Returns `text` with the lines for `settings` replaced or added. All other lines are kept. If a
 // new value is empty, its line is commented out.

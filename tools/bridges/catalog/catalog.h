@@ -21,11 +21,11 @@ namespace conclave::catalog {
 // A new view causes work only for the services that changed. An instance's JSON is generated on
 // first use, and all responses share it until the instance changes.
 //
-// A response's index (X-Consul-Index) is the index of the view in which its instances last changed.
-// A view's index is twice its revision, so a client can use one bridge's index with another bridge.
-// The first view's index is one higher, which makes clients read again after a restart: the
-// previous process may have shown `missing` instances at the same revision. Within a process,
-// indexes never decrease, even if the store is restored from a backup.
+// Each view has an index, which is twice its store revision, so all bridges agree on indexes. A
+// response's X-Consul-Index is the index of the view in which its instances last changed. After a
+// restart, the first view's index is one higher, so that clients read again: the previous process
+// may have listed `missing` instances at the same revision. Within a process, indexes never
+// decrease, even if the store is restored from a backup.
 class Catalog {
  public:
   explicit Catalog(CatalogOptions options) : options_(std::move(options)) {}
@@ -72,8 +72,8 @@ class Catalog {
   std::shared_ptr<const DirectoryView> view_ = std::make_shared<const DirectoryView>(
       0, DirectoryView::Services(), std::vector<std::string>());
   std::map<std::string, Service> services_;
-  Bodies bodies_;            // cached responses to queries about all services
-  std::uint64_t index_ = 0;  // the current view's index
+  Bodies bodies_;  // cached responses to queries about all services
+  std::uint64_t index_ = 0;
   std::uint64_t instances_index_ = 0;
   std::uint64_t removal_index_ = 0;  // the index that is reported for any absent service
 };

@@ -25,7 +25,8 @@ struct CatalogOptions {
   bool traefik_weights = false;
 };
 
-// An instance with an invalid host is critical, because Traefik would otherwise drop its service.
+// Returns the status of the instance's check. An instance with an invalid host is reported as
+// critical, because Traefik would otherwise drop the whole service.
 State state_of(const KnownInstance& known);
 
 // Returns the instance's JSON for `route`. `index` is the index at which the instance last changed.

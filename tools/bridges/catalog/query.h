@@ -50,8 +50,8 @@ struct Query {
 // Parses a Go duration such as "120000ms" or "1m30s" into seconds. A bare number counts as seconds.
 std::optional<double> seconds_in(std::string_view text);
 
-// Parses a request, or returns the error response. An unsupported filter is refused, because
-// ignoring it would give the gateway instances that were not meant for it.
+// Parses a request, or returns the error response. An unsupported filter is an error, because
+// ignoring the filter would give the gateway instances that it meant to exclude.
 Result<Query, http::Response> read_query(const http::Request& request, std::string_view datacenter);
 
 }  // namespace conclave::catalog

@@ -16,7 +16,8 @@ namespace conclave::dns {
 class HostAddresses {
  public:
   void apply(const std::vector<InstanceChange>& changes);
-  // Returns the names that are new or at least 10 s old. Resolve each, then call on_lookup().
+  // Returns the host names that are new or were last resolved at least 10 s ago. The caller must
+  // resolve each name and pass the result to on_lookup().
   std::vector<std::string> take_lookups(Instant now);
   // Records a lookup's result, and returns true if the name has just become unresolvable. After any
   // error other than not_found, the old address is kept.

@@ -16,14 +16,13 @@
 
 namespace conclave::dns {
 
-// The data of one DNS record for an instance.
 struct Record {
   enum class Type : std::uint8_t { a, aaaa, srv, cname };
 
   Type type = Type::a;
   bool is_far = false;     // true if the instance is outside the preferred zone
   std::uint32_t rank = 0;  // the record's position on the hash ring; see RecordRing
-  // The instance's host name, if any. Otherwise, an SRV record has the instance's DNS label here.
+  // The instance's host name. In the SRV record of an instance with an IP address, its DNS label.
   std::string target{};
   std::uint16_t port = 0;
   std::uint16_t weight = 0;
@@ -35,7 +34,7 @@ struct Record {
 // Converts an IP address to its 4 or 16 bytes. Returns an empty string if `host` is a name.
 std::string address_bytes(const std::string& host);
 
-// Like registry::dns_label(), but keeps underscores. A name resolves under both labels.
+// Like registry::dns_label(), but keeps underscores. The zone answers queries for both spellings.
 std::string underscored_label(std::string_view name);
 
 // The DNS records of a set of instances, arranged on a hash ring.
@@ -49,15 +48,15 @@ class RecordRing {
   // Adds the records of an instance if `change` is 1, and removes them if it is -1.
   void count(std::vector<Record> records, int change);
 
-  // Calls `take` with each record of `type`, the preferred zone first, until `take` returns false.
-  // `client` is any bytes that identify the client. Returns true if all records were taken.
+  // Passes each record of `type` to `take`, the preferred zone's first, until `take` returns false.
+  // The hash of `client` picks the start on the ring. Returns true if all records were taken.
   bool offer(Record::Type type, std::string_view client,
              const std::function<bool(const Record&)>& take) const;
   bool has(Record::Type type) const;
   bool empty() const { return ring_.empty(); }
 
  private:
-  std::map<Record, int> ring_;  // how many instances have the record
+  std::map<Record, int> ring_;  // maps each record to how many instances share it
 };
 
 // The DNS records of one service.
@@ -74,7 +73,6 @@ class ServiceRecords {
   // Updates the records of the instances that have changed. Call this before each reply.
   void show(const std::shared_ptr<const ServiceView>& view, Instant now);
 
-  // Returns the records of the available instances, which are the instances that get requests.
   const RecordRing& available() const { return available_; }
   // Returns the greatest common divisor of the available instances' weights.
   std::int64_t weight_unit() const { return weight_unit_; }
@@ -85,7 +83,7 @@ class ServiceRecords {
   // Returns the sorted records of the instances with this DNS label, or nullopt if no instance has
   // the label. An empty list means that the instances exist, but their name does not resolve.
   std::optional<std::vector<Record>> of_instance(const std::string& label) const;
-  // Returns true if the name of at least one instance may still resolve.
+  // Returns true if the DNS name of any instance may still resolve, as during a grace period.
   bool has_names() const { return !available_.empty() || draining_ > 0 || now_ < grace_end_; }
 
  private:

@@ -30,14 +30,14 @@ struct DnsOptions {
   std::vector<std::string> name_servers{};
   // The IP addresses of ns.<domain>, with 4 or 16 bytes each.
   std::vector<std::string> own_addresses{};
-  // If true, non-recursive queries get CNAME records too. Such queries come from a resolver that
-  // follows a delegation. That resolver asks for the A record first (RFC 9156) and follows the
-  // CNAME, so its clients would not find the name's SRV records.
+  // If true, non-recursive queries get CNAME records too. By default they do not, because they come
+  // from resolvers that follow a delegation. Such a resolver asks for the A record first (RFC 9156)
+  // and follows the CNAME, so its clients would not find the name's SRV records.
   bool has_aliases_for_all = false;
-  // Set this if the system's resolver may query this server. While the bridge resolves a host name,
-  // it then refuses queries for that name, so that it cannot confirm its own last answer.
+  // Set this if the system's resolver may query this server. The bridge then refuses queries for a
+  // host name while it resolves that name. Otherwise it would get its own stale answer back.
   bool may_ask_itself = false;
-  // This optional callback gets the name of each query that is refused because no address is known.
+  // If set, this is called with the queried name when a query is refused for lack of an address.
   std::function<void(const std::string& name)> on_refused{};
   // If true, SRV weights are not scaled per service, so they can be compared across services.
   bool has_absolute_weights = false;
@@ -50,10 +50,10 @@ struct DnsOptions {
 //
 //   <service>.<domain>              A, AAAA: instances that get requests
 //                                   SRV: their names, ports and weights
-//   _<service>._tcp.<domain>        the same; "no such name" if no instance gets requests
-//   <id>.<service>.<domain>         the same for one instance; its address also while it drains
-//   <tag>.<service>.<domain>        the same for the instances with a tag, unless that is an id
-//   _<service>._<tag>.<domain>      the same, for clients that want "_" in the name of SRV records
+//   _<service>._tcp.<domain>        the same records, or NXDOMAIN if no instance gets requests
+//   <id>.<service>.<domain>         one instance's records; its address resolves while it drains
+//   <tag>.<service>.<domain>        the records of the instances with the tag; an equal id wins
+//   _<service>._<tag>.<domain>      the tag's records, for clients that need "_" in SRV names
 //   <domain>                        SOA, NS
 //   ns.<domain>                     A, AAAA: this server, unless a service has that name
 //   <an instance's host name>       A or AAAA: its address in hosts()
@@ -92,14 +92,15 @@ class DnsZone {
                            bool may_be_alias, std::string_view client);
   // Returns the current records of the service with this DNS label, or nullptr if it is unknown.
   ServiceRecords* find(std::string_view label);
-  // Returns false if the name is unknown. `relative` has its lower-case labels before the domain.
+  // Adds the records for the queried name to `reply`, or returns false if the name is unknown.
+  // `relative` holds the name's labels in lower case, without the domain.
   bool add_records(Reply& reply, const std::vector<std::string>& relative, std::string_view client);
   // Adds the address of a host name outside the domain. Returns false if the query must be refused.
   bool add_host(Reply& reply, const std::string& name) const;
 
   DnsOptions options_;
   HostAddresses hosts_;
-  std::vector<std::string> domain_;  // the domain, split into labels
+  std::vector<std::string> domain_;
   Random random_;
   Instant now_{};
   std::shared_ptr<const DirectoryView> view_;

@@ -12,7 +12,7 @@
 
 namespace conclave::fleetlock {
 
-// Some clients time out after 25 s, so a long poll plus its store requests must take less time.
+// The longest that a request may wait for a permit. Some clients time out after 25 s.
 inline constexpr std::chrono::seconds kLongPollMax(20);
 
 struct ServeOptions {

@@ -117,7 +117,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::uint64_t wait_epoch = 0;
   std::uint64_t timer_epoch = 0;
   Steady::time_point progress_at = Steady::now();
-  std::size_t charged_bytes = 0;  // how many of `reader`'s bytes count toward the memory limit
+  std::size_t charged_bytes = 0;  // `reader`'s bytes that count toward the memory limit
 
   std::uint64_t request = 0;
   Framing framing;

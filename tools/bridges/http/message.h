@@ -50,7 +50,7 @@ class Body {
 
 struct Response {
   int status = 200;
-  // The server adds Content-Length and Connection, and replaces control characters with spaces.
+  // The server adds Content-Length and Connection. Control characters in headers become spaces.
   Fields headers{};
   std::shared_ptr<const Body> body{};  // nullptr for an empty body
   bool closes_connection = false;

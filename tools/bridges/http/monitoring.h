@@ -29,14 +29,13 @@ struct Monitor {
   std::function<void(MetricsText& text)> metrics{};
 };
 
-// Returns the metrics of `monitor` and `server` in Prometheus's text format.
 Response metrics_page(const Server& server, const Monitor& monitor);
 
 // Returns a handler for the two paths below. Other requests go to `rest`, or get 404 if `rest` is
 // empty.
 //   /health    returns 200 or 503, with a body such as {"health":"true","reason":""} as in etcd.
 //              With ?current, it also returns 503 while Health::is_current is false.
-//   /metrics   returns metrics_page().
+//   /metrics   returns the metrics of `monitor` and `server` in Prometheus's text format.
 Handler with_monitoring(const Server& server, Monitor monitor, Handler rest = {});
 
 }  // namespace conclave::http

@@ -20,13 +20,13 @@ class RefusalLog {
   explicit RefusalLog(std::function<void(const std::string&)> warn) : warn_(std::move(warn)) {}
 
   void add(Instant now, std::string_view what, std::string_view why);
-  // Logs the response's first line. The query string is left out, because it may contain a token.
+  // Logs the first line of the response's body. Omits the query string, which may contain a token.
   void add(Instant now, const Request& request, const Response& response);
 
  private:
   const std::function<void(const std::string&)> warn_;
   std::mutex mutex_;
-  std::map<std::string, Instant> quiet_until_;  // by reason
+  std::map<std::string, Instant> quiet_until_;  // when each reason may be logged again
 };
 
 }  // namespace conclave::http

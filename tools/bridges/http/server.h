@@ -32,14 +32,15 @@ struct Limits {
   // The memory limit for incomplete requests and unsent responses. A shared body counts once. Above
   // the limit, the server closes connections that hold such memory, the longest idle first.
   std::size_t memory_bytes_max = std::size_t{256} << 20;
-  // A request gets 408 if it takes longer to arrive. The first request is timed from the connect.
+  // The time limit for receiving a request. A slower request gets status 408. For a connection's
+  // first request, the time starts when the client connects.
   std::chrono::milliseconds request_timeout{10'000};
-  std::chrono::milliseconds write_timeout{10'000};  // how long a client may read nothing
+  std::chrono::milliseconds write_timeout{10'000};  // the limit for a client that stops reading
   std::chrono::milliseconds idle_timeout{120'000};  // the longest pause between requests
 };
 
 struct ServerOptions {
-  Url url{"http", "127.0.0.1", 0};  // the scheme is ignored, because `tls` decides it
+  Url url{"http", "127.0.0.1", 0};  // the scheme is ignored; setting `tls` selects HTTPS
   // The TLS files are reloaded when they change. With TLS, the process must ignore SIGPIPE.
   std::optional<tls::Files> tls{};
   Limits limits{};
@@ -103,7 +104,6 @@ class Server {
   // call it before you destroy anything that they use. It may be called more than once.
   void stop();
 
-  // Adds the conclave_http_* metrics, which count connections, waiting requests and responses.
   void add_metrics(MetricsText& text) const;
 
  private:

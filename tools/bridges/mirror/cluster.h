@@ -15,15 +15,14 @@ struct Options {
   std::string prefix{};                        // the prefix to copy from the source
   std::string dest_prefix{};                   // the prefix of the copy, if the target is a cluster
   Duration timeout = std::chrono::seconds(5);  // the timeout of a small request
-  // If true, the mirror exits after one copy, or if a cluster does not respond for `timeout`.
+  // If true, the mirror copies once and exits. It fails if a cluster is unreachable for `timeout`.
   bool once = false;
   // If true (--replace), the mirror may overwrite or delete keys that others wrote to the copy.
   bool replaces = false;
-  std::string key_namespace{};  // applies to both clusters; the prefixes are relative to it
+  std::string key_namespace{};  // the namespace of both prefixes, in both clusters
 };
 
 Error interrupted();
-// Returns a request that reads all keys that begin with `prefix`.
 Get range_of(const std::string& prefix);
 
 // Sends requests to one of a mirror's two clusters, and retries them while the cluster is
@@ -42,7 +41,7 @@ class Cluster {
   Process& process() { return process_; }
   Duration timeout() const { return options_.timeout; }
 
-  // This callback runs before each retry of a request.
+  // Cluster calls this function before each retry of a request.
   std::function<void()> while_waiting = [] {};
 
   enum class Size : std::uint8_t { small, large };
@@ -86,9 +85,9 @@ class Cluster {
   const std::string name_;
   const std::string prefix_;
   const Options options_;
-  Duration large_timeout_ = options_.timeout;  // the timeout of large requests
-  Instant slow_until_{};                       // when large_timeout_ returns to its default
-  std::string reported_problem_{};             // the problem that was last logged, or empty
+  Duration large_timeout_ = options_.timeout;
+  Instant slow_until_{};            // when large_timeout_ returns to its default
+  std::string reported_problem_{};  // the problem that was last logged, or empty
 };
 
 // A callback that periodically reports that `done` out of `all` keys have been processed.
@@ -100,9 +99,9 @@ Result<void> read_pages(Cluster& cluster, Get& range, bool at_one_revision,
                         const Progress& progress, const std::function<void(KeyValue&)>& take);
 
 // Reads the keys under `prefix` at `revision`, where 0 means the latest. Values that `known`
-// already has are not fetched. If a read of the latest revision is compacted, it continues at a
-// newer revision and keeps the unchanged values, so it finishes even over a slow link. Errors:
-// compacted; mismatch if the store was replaced during the read; any error of Cluster::call().
+// already has are not fetched. If `revision` is 0 and a compaction interrupts the read, the read
+// resumes at a newer revision and reuses unchanged values, so it finishes even over a slow link.
+// Errors: compacted; mismatch if the store was replaced meanwhile; any error of Cluster::call().
 Result<Snapshot> read_source(Cluster& source, const std::string& prefix, std::int64_t revision,
                              const SourceKeys& known, const Progress& progress);
 

@@ -17,8 +17,8 @@
 
 namespace conclave::mirror {
 
-// The names of the keys at which the copy differs from the source for one particular reason. Each
-// name is logged only once, however often the two sides are compared.
+// Collects the keys whose copy differs from the source for the same `reason`. Each key is logged
+// only once, however often the source and the copy are compared.
 struct Differences {
   const char* reason;
   std::set<std::string> names{};
@@ -45,12 +45,12 @@ class Copier {
   Copier(Cluster& source, MirrorTarget& target, Options options);
 
   // Blocks until a signal arrives, and then returns cancelled. With Options::once, returns after
-  // one copy. Fails with refused if continuing could damage the copy, or if the copy still differs
-  // from the source after that single pass. Errors of the clusters and the target are passed on.
+  // one pass. Returns refused if continuing could damage the copy, or if the copy still differs
+  // from the source after that single pass. Any error of a cluster or the target is returned too.
   Result<void> run();
 
  private:
-  // The state that the copy of one key should get, according to the source.
+  // A planned update of one key in the copy. If `wanted` is nullopt, the source lacks the key.
   struct Intent {
     std::string name{};
     std::optional<SourceKey> wanted{};
@@ -72,7 +72,6 @@ class Copier {
   Result<void> probe();
 
   Action action_of(const Intent& intent) const;
-  // Applies the intents, so that the copy matches `source_keys_`.
   Result<void> carry_out(std::vector<Intent> intents);
   // Writes one batch, and returns how many intents at the front of `intents` are finished.
   Result<std::size_t> write_some(std::span<const Intent> intents);
@@ -98,7 +97,7 @@ class Copier {
   Duration count_interval_{};
   Instant progress_at_{};
 
-  std::size_t changes_max_;  // the limit on changes per write
+  std::size_t changes_max_;
   std::size_t bytes_max_;
   std::map<LeaseId, std::chrono::seconds> ttls_{};
   bool has_reported_leases_ = false;

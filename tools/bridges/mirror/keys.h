@@ -15,7 +15,7 @@
 
 namespace conclave::mirror {
 
-// What a mirror remembers about the source and the copy. A "name" is a key without its prefix.
+// These types track the keys of the source and the copy. A "name" is a key without its prefix.
 
 struct SourceKey {
   std::int64_t created = 0;
@@ -41,9 +41,8 @@ class Snapshot {
   const std::string* newest() const;
   SourcePoint point(std::size_t witnesses_max = 0) const;
 
-  // Returns false if `event` cannot be this key's next change, and so comes from another history.
+  // Returns false if `event` cannot be the key's next change, as after a restore of the source.
   bool leads_to(const std::string& name, const Event& event) const;
-  // Updates the key, or deletes it if `key` is nullopt.
   void set(const std::string& name, const std::optional<SourceKey>& key);
   void advance_to(std::int64_t revision) { revision_ = revision; }
   void drop_values();
@@ -57,10 +56,10 @@ class Snapshot {
   std::set<std::pair<std::int64_t, std::string>> by_create_revision_{};
 };
 
-// Who wrote a key in the copy.
+// Says who wrote a key in the copy.
 enum class Author : std::uint8_t {
   mirror,
-  probably_mirror,  // written by an older mirror, but possibly overwritten by others since
+  probably_mirror,  // an older release's mirror wrote it, but others may have overwritten it
   unknown,
   other,
   unmanaged,  // a file that the mirror does not track; even --replace leaves it alone
@@ -68,25 +67,26 @@ enum class Author : std::uint8_t {
 
 struct CopiedKey {
   Digest digest = 0;          // the digest of the value
-  std::int64_t revision = 0;  // the revision of the last write, or 0 in a directory
+  std::int64_t revision = 0;  // the target's revision of the last write; 0 for a file
   Author author = Author::unknown;
   bool is_leased = false;
 };
 using CopiedKeys = std::map<std::string, CopiedKey>;
 
-// Tracks the keys in the copy, and maintains the summary of their authors in MirrorState.
+// Tracks the keys in the copy. record_in() stores a checksum of the keys that a mirror wrote, and
+// the set of foreign keys (those that others wrote), in a MirrorState.
 class Manifest {
  public:
   Manifest() = default;
-  // The caller must then set() every key that the target had at revision `listed_at`.
+  // After construction, call set() for every key that the target had at revision `listed_at`.
   explicit Manifest(std::int64_t listed_at) : listed_at_(listed_at) {}
 
   const CopiedKeys& keys() const { return keys_; }
   std::optional<CopiedKey> find(const std::string& name) const;
-  // Updates the key, or removes it if `copied` is nullopt.
   void set(const std::string& name, const std::optional<CopiedKey>& copied);
   void record_in(MirrorState& state);
-  // Adds an outdated key to state.pending if a later mirror could not otherwise recognize it.
+  // Call this for a key whose copy is out of date. It adds the key to state.pending if a restarted
+  // mirror could not otherwise tell that a mirror wrote the copy.
   void record_as_pending(const std::string& name, MirrorState& state) const;
 
  private:
@@ -98,9 +98,9 @@ class Manifest {
   bool foreign_changed_ = false;                            // true if foreign_list_ is out of date
 };
 
-// Returns true if the key's name shows that it is a recipe's key that always has a lease.
+// Returns true if the key's name has a form that recipes use only for leased keys, such as locks.
 bool is_always_leased(std::string_view key);
-// Returns true if the key belongs to a recipe, such as a lock, of Conclave or an etcd client.
+// Returns true if a recipe, such as a lock, wrote the key. Recipes of etcd's clients count too.
 bool is_recipe_key(std::string_view key, LeaseId lease);
 
 // Returns the amount that one key contributes to the checksum MirrorState::own_sum.

@@ -17,7 +17,7 @@ class Link {
  public:
   virtual ~Link() = default;
 
-  virtual std::uint64_t cluster_id() = 0;  // returns the cluster id of the last response
+  virtual std::uint64_t cluster_id() = 0;  // returns the cluster id from the latest response
   virtual Result<GetResult> get(const Get& get, Duration timeout) = 0;
   virtual Result<PutResult> put(const Put& put, Duration timeout) = 0;
   virtual Result<TxnResult> txn(const Txn& txn, Duration timeout) = 0;
@@ -28,7 +28,6 @@ class Link {
   // Returns the next notice of the current watch, or timed_out. Starts `watch` if no watch is
   // running. After any other error, the watch has failed and the caller must call stop_watch().
   virtual Result<WatchNotice> next(const Watch& watch, Duration timeout) = 0;
-  // Cancels the current watch, if there is one, and drops its pending notices.
   virtual void stop_watch() = 0;
 };
 

@@ -12,11 +12,11 @@ namespace conclave::mirror {
 
 // The rules for when a mirror may delete or overwrite a key. README.md gives the reasons.
 
-// How certain the mirror is that the source continues the history that was copied.
+// Says how certain the mirror is that the source has not been wiped or restored since the copy.
 enum class History : std::uint8_t {
-  unbroken,   // the source still has the copy's revision, with the same keys
-  witnessed,  // that revision is compacted, but a surviving key proves the history
-  unknown,    // that revision is compacted without such proof, or nothing was copied yet
+  unbroken,   // the source can still be read at the copied revision, and its keys match
+  witnessed,  // the copied revision is compacted, but a Witness key rules out a wipe
+  unknown,    // nothing was copied yet, or the copied revision is compacted and nothing is proven
 };
 
 // Checks whether the source was wiped or restored since the copy was made. `past` is the source at
@@ -36,9 +36,9 @@ enum class History : std::uint8_t {
 Result<History> classify_history(const MirrorState& state, const Snapshot& now,
                                  const Snapshot* past, const CopiedKeys& copy);
 
-// Returns the digests of the names that must stay in the copy even if the history is `witnessed`.
-// These keys were either kept by an earlier run, or are newer than every surviving witness, so a
-// restore may have lost them.
+// Returns the name digests of the keys that must not be deleted from the copy, even with
+// History::witnessed. A restore of the source may have lost these keys: an earlier run kept them,
+// or they are newer than every Witness that the source still has.
 std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const CopiedKeys& copy);
 
 // Decides whether a mirror wrote each key whose author is `unknown` or `probably_mirror`. The first
@@ -60,7 +60,7 @@ void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
 struct KeyCase {
   bool in_source = false;
   bool in_copy = false;
-  bool is_same = false;      // both sides have the same value
+  bool is_same = false;      // the source and the copy have the same value
   bool is_own = false;       // a mirror wrote the copy's value
   bool was_deleted = false;  // the source is known to have deleted the key, not lost it
   bool replaces = false;     // the operator gave --replace
@@ -86,8 +86,8 @@ enum class Action : std::uint8_t {
 //   lost      own                          keep     erase
 Action action_for(const KeyCase& key);
 
-// Returns the nonces of all mirrors that feed a source, even indirectly, given the states of those
-// that write to it directly. A mirror that finds its own nonce there is part of a cycle.
+// Returns the nonces of all mirrors that feed a source, even indirectly. `upstream_states` are the
+// states stored in that source. A mirror whose own nonce is in the result is part of a cycle.
 std::set<std::uint64_t> upstream_of(std::span<const MirrorState> upstream_states);
 
 }  // namespace conclave::mirror

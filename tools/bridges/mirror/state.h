@@ -27,17 +27,18 @@ struct MirrorOrigin {
   std::optional<std::string> prefix{};  // includes the namespace; nullopt if unknown
 };
 
-// A key that serves as evidence: a store with the same key and create revision had all older keys.
+// A source key that is recorded to detect a wipe or restore. If the source still has this key with
+// this create revision, then its history up to that revision is the history that was copied.
 struct Witness {
   Digest name = 0;
   std::int64_t created = 0;
 };
 
-// A revision of the source, with evidence that identifies the source's history. Without it, a wiped
-// or restored store with the same cluster id and revision numbers would go unnoticed.
+// A revision of the source, with evidence that identifies the source's history. The evidence
+// reveals a wiped or restored store, even if its cluster id and revision numbers are the same.
 struct SourcePoint {
   std::int64_t revision = 0;            // 0 if nothing has been copied
-  std::optional<Digest> fingerprint{};  // covers the names, revisions and values of all keys
+  std::optional<Digest> fingerprint{};  // a hash of all keys' names, revisions and values
   // The most recently created keys that have no lease, newest first.
   std::vector<Witness> witnesses{};
   // True for a state from release 0.1, which recorded no witness, or 0.2, which recorded only one.
@@ -48,23 +49,23 @@ struct SourcePoint {
 // and the writer, and ignore the other fields.
 struct MirrorState {
   MirrorOrigin origin{};
-  SourcePoint point{};       // all deletions up to this point have been handled
+  SourcePoint point{};       // the mirror has handled the source's deletions up to this point
   bool is_complete = false;  // true if all puts up to `point` have been copied too
   bool has_kept = false;     // true if the copy has keys that the source lost without a deletion
-  std::set<Digest> kept{};   // the names of those lost keys; empty if too many or not recorded
+  std::set<Digest> kept{};   // the lost keys' name digests; empty if too many or unrecorded
 
   // `own_sum` is a checksum of what mirrors wrote. `foreign` names the keys that others wrote.
   std::optional<Digest> own_sum{};
   std::set<Digest> foreign{};
-  // A long list of foreign names is stored in a separate key, because the state is written with
-  // every change. The state holds only the digest of that key's value, or 0 if there is no key.
+  // A long list of foreign keys is stored in its own key instead of in `foreign`, because the state
+  // is rewritten with every change. `foreign_list_digest` is the digest of that list, or 0.
   std::shared_ptr<const std::set<Digest>> foreign_list{};
   Digest foreign_list_digest = 0;
-  // If `own_sum` does not match, the next two fields identify a mirror's keys whose values are
-  // older than `point`. A key is a mirror's if it is not foreign and has not changed since the
-  // target's revision `listed_at`.
+  // The target's revision when the mirror listed its keys. If `own_sum` does not match, a key that
+  // is not foreign and is unchanged since this revision still counts as written by a mirror.
   std::int64_t listed_at = 0;
-  std::set<Digest> pending{};  // the summand_of() values of newer keys that are also a mirror's
+  // The summand_of() values of out-of-date keys that a mirror wrote but `listed_at` may not cover.
+  std::set<Digest> pending{};
   // The target's revision at the previous mirror's last write. It is used if `own_sum` is absent.
   std::int64_t written_at = 0;
 
@@ -74,7 +75,7 @@ struct MirrorState {
 
   std::uint64_t nonce() const;
   bool is_foreign(std::string_view name) const;
-  // Adds `names` to `kept`. With more than `names_max` names, it clears `kept` and sets `has_kept`.
+  // Adds `names` to `kept` and sets `has_kept`. More than `names_max` names leave `kept` empty.
   void record_kept(const std::set<std::string>& names, std::size_t names_max, bool forgets_earlier);
   std::string encode() const;
   // Parses the result of encode(). Returns an empty state if the text is malformed.

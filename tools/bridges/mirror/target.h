@@ -22,7 +22,7 @@ struct Change {
   std::string name{};
   std::shared_ptr<const std::string> value{};  // nullptr deletes the key
   std::chrono::seconds ttl{};                  // the TTL of the key's lease, or 0 for no lease
-  std::optional<CopiedKey> expected{};  // the copy's current key; nullopt if it must be absent
+  std::optional<CopiedKey> expected{};  // the key as last seen in the copy; nullopt if absent
 };
 
 struct WriteResult {
@@ -56,17 +56,15 @@ class MirrorTarget {
   virtual std::int64_t listed_at() const { return 0; }
   // Applies the changes and stores the state, provided that every key matches Change::expected.
   virtual Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state) = 0;
-  // Verifies that the stored state is unchanged and, if `counts` is true, the number of keys too.
+  // Fails if others have changed the stored state or, if `counts` is true, the number of keys.
   virtual Result<void> check(bool counts) = 0;
 
-  // Returns the maximum number of changes to pass to one write().
   virtual std::size_t changes_max() const = 0;
   virtual bool has_leases() const { return false; }
-  // Renews the leases that are due. It stops at the first failure, so it waits at most one timeout.
+  // Renews the leases that are due. Stops at the first failure, to block for at most one timeout.
   virtual void renew_leases() {}
   // Fails with refused if other mirrors copy this mirror's writes back to its source.
   virtual Result<void> check_cycle() { return {}; }
-  // Records the author of a key, once the Copier has determined who wrote it.
   virtual void set_author(const std::string& /*name*/, const CopiedKey& /*copied*/) {}
 };
 

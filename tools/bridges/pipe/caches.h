@@ -21,7 +21,8 @@ class Caches {
   Result<void> close(const Call& call, Request& request);
 
  private:
-  // A view of the keys that was sent to the program. Replies up to `last_version` were based on it.
+  // A view of the keys that was sent to the program. Each reply has its own version number, and
+  // `last_version` is that of the last reply that was built from this view.
   struct Sent {
     KeyView view;
     std::uint64_t reloads = 0;
@@ -29,7 +30,7 @@ class Caches {
   };
   struct Followed {
     KeyCache cache;
-    std::map<std::int64_t, Sent> sent{};  // recent views, keyed by their first version
+    std::map<std::int64_t, Sent> sent{};  // recent views, keyed by their first reply's version
   };
 
   void await_change(const Call& call, const std::string& name, const KeyView& seen,

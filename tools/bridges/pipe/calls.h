@@ -18,7 +18,6 @@
 
 namespace conclave::pipe_bridge {
 
-// A request that has not been answered yet.
 struct Call {
   RequestId id = 0;
   std::string op{};
@@ -43,14 +42,14 @@ class Calls {
   // client(). The second client's handlers must post their work to executor().
   Client& reader();
   Client* started_reader() { return reader_ && *reader_ ? &**reader_ : nullptr; }
-  // These record the endpoints that reader() starts with. The endpoint that client() is connected
-  // to is included, because all configured members may have been replaced by then.
+  // These record the configured endpoints and the endpoint that client() is connected to. reader()
+  // starts with both, because all configured members may have been replaced by then.
   void note_given(std::vector<std::string> endpoints) { given_ = std::move(endpoints); }
   void note_connected(std::string endpoint) { connected_ = std::move(endpoint); }
-  // Call this regularly. If client() has learned of members that reader() does not know, it passes
-  // its working endpoint to reader().
+  // Call this regularly, so that reader() follows membership changes. If client() knows members
+  // that reader() does not, reader() is given the endpoint that client() is connected to.
   void guide_reader();
-  ClientCounters counters() const;  // returns the sum over both clients
+  ClientCounters counters() const;  // returns the sums for client() and reader()
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
@@ -61,7 +60,8 @@ class Calls {
   // Like answer(), but for a reply that may be large. `make` builds the reply on a worker thread.
   void answer_from_worker(const Call& call, std::function<Json()> make);
   Result<void> report_changes(const Call& call, Request& request);
-  // Returns the fields that `report_changes` adds to a reply. `keys` has each operation's key.
+  // Returns the reply fields `revision` and `changed`, if the program asked for them with
+  // `report_changes`. `keys` holds the key of each operation in the transaction.
   Json changes_of(const std::vector<std::string>& keys, const TxnResult& done) const;
   bool is_open(RequestId id) const { return open_.contains(id); }
   // Asks the call to stop. Returns false if no call with this id is open.

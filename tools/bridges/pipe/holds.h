@@ -24,8 +24,8 @@ namespace conclave::pipe_bridge {
 
 SessionOptions session_options(const ServeOptions& options);
 
-// Manages the program's holds: its locks, leaderships, permits and tasks. Each hold has the id of
-// the request that acquired it. All holds share one session, which is reopened on demand if lost.
+// Manages the program's holds: its locks, leaderships, permits and tasks. A hold's id is that of
+// the request that acquired it. All holds share one session. A lost session is reopened on demand.
 class Holds {
  public:
   explicit Holds(Calls& calls);
@@ -39,7 +39,6 @@ class Holds {
   Result<void> downgrade(const Call& call, Request& request);
   Result<void> guard_subprocesses(const Call& call, Request& request);
   Result<void> commit_and_release(const Call& call, Request& request);
-  // Handles the operations `get_checkpoint` and `put_checkpoint`.
   Result<void> access_checkpoint(const Call& call, Request& request);
 
   bool has(RequestId id) const { return held_.contains(id); }
@@ -51,15 +50,15 @@ class Holds {
   void release(const Call& call, RequestId id, const std::string& outcome, std::string reason);
   // Returns a transaction guarded by hold `id`. Errors: not_held; refused during a downgrade.
   Result<GuardedTxn> txn(RequestId id) const;
-  // A leased key directly under the name of a lock or an election would count as its holder.
-  // check_attachment() refuses to create such a key. note_write() records a leased key, so that
-  // later attempts to acquire that name are refused.
+  // Fails if `key` is directly under the name of a lock or an election that the program uses,
+  // because a leased key there would count as a holder. note_write() guards the reverse order: it
+  // records a leased key, so that acquiring the name above that key fails.
   Result<void> check_attachment(const std::string& key) const;
   void note_write(const std::string& key, bool is_attached);
-  // Passes the session's lease to `done`, opening the session if needed. Opening it can fail.
+  // Opens the session if needed, and passes its lease id, or the error, to `done`.
   void await_lease(const Call& call, const Handler<LeaseId>& done);
   Session& session() const { return *session_; }  // valid only inside await_lease()'s `done`
-  // Sends the event `lost` for each lost hold, and returns until when the other holds are valid.
+  // Sends the event `lost` for each lost hold. Returns the time until which the others are valid.
   std::int64_t valid_until_ns();
   // If the cluster is refusing to renew the session, returns the cluster's error.
   std::optional<Error> refusal() const;
@@ -70,7 +69,7 @@ class Holds {
 
  private:
   using Handle = std::variant<ReadWriteLock, Leadership, Permit, HeldTask>;
-  // One attempt to acquire a hold. After the deadline, it tries once without waiting.
+  // A function that tries to acquire a hold. If the deadline has passed, it tries without waiting.
   using Attempt = std::function<void(Session&, AsyncOptions, Handler<Handle>)>;
   struct Wait;
   using WaitPointer = std::shared_ptr<Wait>;
@@ -104,8 +103,8 @@ class Holds {
   Calls& calls_;
   std::shared_ptr<Session> session_;
   LeaseId former_lease_ = 0;
-  pid_t guarded_ = 0;  // the program whose subprocesses are terminated if it dies, or 0
-  // Maps each recently used name to the leased key under it, or to "" for a lock or an election.
+  pid_t guarded_ = 0;  // if this program dies, its subprocesses are terminated; 0 for none
+  // Maps a recently used name to the leased key under it, or to "" if it names a lock or election.
   std::map<std::string, std::string> names_;
   bool is_opening_ = false;
   std::uint64_t openings_ = 0;  // counts the finished attempts to open a session

@@ -11,12 +11,12 @@
 
 namespace conclave::pipe_bridge {
 
-// Answers `leader_view` from memory. It follows each election from the first request for it.
+// Answers `leader_view` from memory. The first request for an election starts watching it.
 class LeaderViews {
  public:
   explicit LeaderViews(Calls& calls) : calls_(calls) {}
 
-  // These handle `leader_view`, `copy_leader` and `close_leader`. The caller replies on an error.
+  // These handle `leader_view`, `copy_leader` and `close_leader`. The caller must send any error.
   Result<void> view(const Call& call, Request& request);
   Result<void> copy(const Call& call, Request& request);
   Result<void> close(const Call& call, Request& request);

@@ -20,7 +20,7 @@ class EventLog {
  private:
   Output& output_;
   bool is_wanted_ = false;
-  std::int64_t dropped_ = 0;  // the number of events dropped since one was last sent
+  std::int64_t dropped_ = 0;  // the number of events dropped since the last event was sent
 };
 
 // These handle `counters`, `locks` and `break`. On an error, the caller must send the reply.

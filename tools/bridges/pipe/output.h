@@ -26,9 +26,11 @@ class Output {
   void warn(const std::string& text);
 
   std::size_t backlog_bytes() const;
-  // While this is true, do not send `copy` events, because they would pile up and delay the ticks.
+  // Returns true if the program has yet to read buffered lines. Do not send `copy` events then,
+  // because they would pile up and delay the `tick` events.
   bool is_behind() const { return backlog_bytes() > 0; }
-  // This becomes readable when a backlog starts. Then call flush() whenever the output is writable.
+  // Returns a descriptor that becomes readable when lines start to be buffered. From then on, call
+  // flush() whenever the output is writable.
   int backlog_fd() const { return backlog_began_.get(); }
   void flush();
 

@@ -29,12 +29,12 @@ class Request {
   bool has_op(const char* op) const;
 
   std::optional<std::string> text(const char* field);
-  std::optional<std::int64_t> number(const char* field);  // accepts no negative numbers
+  std::optional<std::int64_t> number(const char* field);  // a negative number is invalid
   std::optional<Duration> duration(const char* field);    // the field is in milliseconds
   bool flag(const char* field);
   std::vector<std::string> texts(const char* field);
   std::map<std::string, std::string> named_texts(const char* field);
-  // Returns a list of objects. Read and check() each of them like a request.
+  // Returns each object in the list `field` as a Request. Call check() on each after reading it.
   std::vector<Request> objects(const char* field);
 
   std::string needed_text(const char* field);  // the text must not be empty

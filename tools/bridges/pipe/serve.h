@@ -14,7 +14,7 @@ struct ServeOptions {
   ClientOptions client{};
   std::chrono::seconds ttl{10};
   std::string release{};  // the version of this program
-  // Returns an error for a name whose holders would not exclude each other as the user expects.
+  // Validates a name, such as a lock's. Fails if that name would not give mutual exclusion.
   std::function<Result<void>(const std::string& name)> check_name{};
   // Adds advice to an error of the operation `op` on the lock, election or service `name`.
   std::function<Error(Error error, const std::string& op, const std::string& name)> explain{};

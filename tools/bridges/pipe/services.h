@@ -26,7 +26,7 @@ class Services {
   Result<void> pick(Call& call, Request& request);
   Result<void> copy(Call& call, Request& request);
   Result<void> close(Call& call, Request& request);
-  // Sends `copy` events for changed services, and retries during an outage. Call this regularly.
+  // Call this regularly. It sends `copy` events for changed services, and retries failed reads.
   void tick();
   // Cancels all attempts to read a service, so that they do not delay the exit.
   void stop();
@@ -35,7 +35,7 @@ class Services {
   struct Followed {
     DirectoryOptions options;
     std::optional<Directory> directory;
-    std::shared_ptr<const ServiceView> inherited;  // passed on from an earlier pipe process
+    std::shared_ptr<const ServiceView> inherited;  // the view from an earlier pipe process
     bool is_opening = false;
     std::stop_source closed;
     std::vector<std::function<void(const Result<void>&)>> waiting;  // run once `directory` opens
@@ -51,8 +51,8 @@ class Services {
   using Use = std::function<void(const std::shared_ptr<const ServiceView>&)>;
 
   Pointer find_or_add(const DirectoryOptions& options);
-  // Calls `use` with the latest instances, or with the inherited instances during an outage. If
-  // `seen` is set, the call keeps waiting while the cluster is unreachable, instead of failing.
+  // Calls `use` with the latest instances or, during an outage, with those from an earlier pipe
+  // process. If `seen` is set, the call waits for an unreachable cluster instead of failing.
   void with_service(const Call& call, const Pointer& followed,
                     const std::optional<std::string>& seen, const Use& use);
   void await_first_view(const Call& call, const Pointer& followed,
@@ -64,8 +64,8 @@ class Services {
 
   Calls& calls_;
   std::map<std::string, Pointer> followed_;  // keyed by service name and options
-  // A service that could not be read, or null. While this is set, requests that can use inherited
-  // instances are answered at once, instead of waiting for a timeout.
+  // A service that could not be read, or null. While this is set, the cluster counts as
+  // unreachable, so requests get Followed::inherited at once instead of waiting for a timeout.
   Pointer unreachable_;
 };
 

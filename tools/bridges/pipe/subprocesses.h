@@ -8,9 +8,9 @@
 
 namespace conclave::pipe_bridge {
 
-// Sets and returns a mark that `program`'s future subprocesses inherit. Later marks are higher. The
-// mark is stored in RLIMIT_LOCKS, which Linux ignores, because a resource limit survives the
-// program's death, setsid() and a cleared environment.
+// Marks `program` with a number that its future subprocesses inherit, and returns the number. Each
+// call uses a higher number. The mark is stored in RLIMIT_LOCKS, which Linux does not enforce,
+// because a resource limit survives the program's death, setsid() and a cleared environment.
 std::uint64_t mark_subprocesses(pid_t program);
 
 // If the parent `program` has died, sends SIGTERM to every process that it started since the mark

@@ -11,11 +11,10 @@ namespace conclave::render {
 struct BuiltInTemplate {
   std::string_view name;
   std::string_view text;
-  std::string_view check;  // the flag that validates the file with this gateway; shown in --help
+  std::string_view check;  // the validation flag that --help suggests for this gateway
 };
 
 std::span<const BuiltInTemplate> built_in_templates();
-// Returns the text of the built-in template, or nullopt if there is none with this name.
 std::optional<std::string_view> built_in_template(std::string_view name);
 
 }  // namespace conclave::render

@@ -39,9 +39,9 @@ namespace conclave::render {
 enum class Type : std::uint8_t {
   absent,
   text,
-  flag,    // a flag that is true
-  no,      // a flag that is false
-  object,  // a map from the data; Mustache reads "db.host" as "host" in the object "db"
+  flag,    // a boolean that is true
+  no,      // a boolean that is false
+  object,  // a map of values, in which Mustache reads "db.host" as "host" in the object "db"
   root,
   services,
   service,
@@ -50,7 +50,7 @@ enum class Type : std::uint8_t {
   instance,
   keys,
   key,
-  service_by_name,  // this type and tag_by_name must be followed by ".<name>"
+  service_by_name,  // like tag_by_name, this must be followed by ".<name>" in a template
   tag_by_name,
   tags,
   tag,
@@ -59,12 +59,12 @@ enum class Type : std::uint8_t {
 // The value of a name in a template. It points into the RenderInput, to avoid copying data.
 struct Value {
   Type type = Type::absent;
-  // This holds the text, the name of a service or key, or the prefix of an object's member names.
+  // Depending on `type`: the text, a service's or key's name, or an object's member name prefix.
   std::string text{};
   const Values* values = nullptr;  // the map that an object or a text comes from
   std::span<const InstancePointer> instances{};
   const KnownInstance* known = nullptr;
-  const std::string* value = nullptr;  // the value, if this is a key
+  const std::string* value = nullptr;  // the key's value, if `type` is Type::key
   bool is_unset = false;  // true for an empty zone or version, whose section is skipped
   // The remaining fields apply only to list items.
   bool is_first = true;

@@ -9,7 +9,7 @@
 namespace conclave::render {
 
 // Decides whether `render` is stuck: its rounds have been failing for 15 s, or one round has run
-// for 30 s. So a failure does not count if one of the first two retries works. The class is pure.
+// for 30 s. The 15 s leave time for two retries of a failed round. The class is pure.
 class Progress {
  public:
   void begin_round(Instant now) {

@@ -21,7 +21,6 @@ class OutputFile {
  public:
   virtual ~OutputFile() = default;
 
-  // Returns the file's content, or nullopt if the file does not exist.
   virtual Result<std::optional<std::string>> read() = 0;
   // Returns the encoded Record (rules.h), or an empty string if there is none.
   virtual std::string read_record() = 0;
@@ -29,8 +28,8 @@ class OutputFile {
   // Saves `text` as a backup that is never overwritten, and returns the backup's path.
   virtual Result<std::string> save(const std::string& text) = 0;
 
-  // The fallback is the previous content. It is kept until --check-installed accepts the new
-  // content, so that the file can be rolled back. Without that flag, no fallback needs to be kept.
+  // The fallback is the file's previous content, which is restored if --check-installed rejects the
+  // new content. Without --check-installed, an implementation need not keep a fallback.
   virtual std::optional<std::string> read_fallback() = 0;
   virtual Result<void> write_fallback(const std::string& text) = 0;
   virtual void remove_fallback() = 0;
@@ -46,8 +45,8 @@ class OutputFile {
   // Runs --exec. The error timed_out means that the command was terminated, but its reload may
   // still happen. The error would_block means that the running gateway refused the reload.
   virtual Result<void> exec() = 0;
-  // Sets or clears a mark that tells the next process that a reload may be pending. It is set while
-  // --exec runs or Reload::may_be_late is true. If it cannot be written, --exec runs anyway.
+  // Sets or clears a mark that tells a restarted `render` that a reload may be pending. The mark is
+  // set while --exec runs or Reload::may_be_late is true. A failure to write the mark is ignored.
   virtual void mark_reload(bool is_open) = 0;
   virtual bool has_reload_mark() = 0;
 };
@@ -67,14 +66,14 @@ struct RendererOptions {
   Values values{};  // the values given with --set
   bool once = false;
   bool quiet = false;
-  bool allows_missing = false;  // skips check_values() and check_lists()
+  bool allows_missing = false;  // if true, check_values() and check_lists() are skipped
 };
 
 struct Round {
   Result<void> outcome{};            // an error if the file is out of date or not loaded
-  std::vector<std::string> lines{};  // messages to log; with `once`, they omit the outcome
-  Duration next_within{};            // when to run the next round, even if nothing changes
-  bool repeats_reload = false;       // true if another round must run, even with `once`
+  std::vector<std::string> lines{};  // messages to log; with --once, `outcome` is not among them
+  Duration next_within{};            // the longest time to wait before the next round
+  bool repeats_reload = false;       // true if --exec must run again, even with --once
 };
 
 // Keeps a file up to date according to rules.h. All I/O goes through OutputFile and Resolver.
@@ -119,7 +118,7 @@ class Renderer {
 
   // The remaining members describe the current round.
   std::set<std::string> warnings_{};
-  std::shared_ptr<const DirectoryView> found_{};  // the instances before --min added earlier ones
+  std::shared_ptr<const DirectoryView> found_{};  // the view before LastInstances added to it
   bool is_new_ = false;
 };
 

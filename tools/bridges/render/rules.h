@@ -19,7 +19,8 @@ namespace conclave::render {
 
 // What `render` knows about the file that it wrote. The record is stored next to that file.
 struct Record {
-  // The digests of the last two contents, because the record is written before the file.
+  // The digests of the file's last two contents. A crash can leave either content in place, because
+  // the record is written before the file.
   std::set<Digest> digests{};
   std::set<std::string> present_keys{};  // see Filled::present_keys
   std::set<std::string> missing_keys{};
@@ -80,8 +81,8 @@ bool needs_backup(const std::string& text, const std::optional<std::string>& old
                   const Record& record);
 
 // Tracks whether the gateway has loaded the file. If --exec is terminated while the gateway hangs,
-// the gateway may handle that request later and so load the older file last, as Caddy does. So the
-// next successful --exec is repeated.
+// the gateway may still handle that reload after a newer one, as Caddy does, and so end up with the
+// older file. To correct that, the next successful --exec is run a second time.
 struct Reload {
   bool is_done = false;      // true if the gateway has loaded the current file
   bool may_be_late = false;  // true if the request of an earlier --exec may still be pending
@@ -102,8 +103,8 @@ Reload after_exec(Reload before, const Result<void>& outcome);
 inline constexpr int kReloadRefusedStatus = 118;
 
 // Delays the next reload after the gateway refused one, because HAProxy turns clients away during
-// each failed reload. The pause doubles from 1 up to 5 minutes. A new file waits only 30 s, because
-// it may drain an instance, and the problem may have been fixed.
+// each failed reload. The pause doubles from 1 up to 5 minutes. If the file has changed, the pause
+// is only 30 s, because the change may drain an instance or fix the problem.
 struct BackOff {
   Instant refused_at = Instant::min();
   Duration pause{};

@@ -30,9 +30,9 @@ struct Filled {
   // The keys that the template inserted with value.<name>, but not those that it only tested.
   std::set<std::string> present_keys{};
   std::map<std::string, MissingValue> missing_keys{};
-  // The lists that the template used and that a typo in a service name or prefix would leave empty.
-  // Each maps to true if it has items. A list's name completes the message "there is no …", as
-  // "instance of web" does.
+  // Maps each list that the template used to true if it has items. Only lists that a mistyped
+  // service name or prefix would leave empty are included. A list's name, such as "instance of
+  // web", is worded to complete the message "there is no …".
   std::map<std::string, bool> lists{};
 };
 
@@ -41,7 +41,7 @@ class Template {
  public:
   enum class Data : std::uint8_t { services, keys, both };
 
-  // Fails with invalid_argument and the line number for a syntax error or an impossible name.
+  // Returns invalid_argument, with the line number, for bad syntax or a name that cannot exist.
   static Result<Template> parse(std::string_view text, Data data);
 
   // fill() renders the template. It returns invalid_argument, with the line number, for a name that
@@ -63,7 +63,7 @@ class Template {
   // The cached output of one section for one service.
   struct Fragment {
     std::shared_ptr<const ServiceView> service{};
-    unsigned context_bits = 0;  // the other flags that the text depends on, one bit each
+    unsigned context_bits = 0;  // a bit for each flag that affects `text`, such as `first`
     std::string text{};
     std::optional<std::size_t> last_line{};  // the offset of the last line, if it starts in `text`
   };

@@ -20,11 +20,11 @@ struct Template::Part {
   std::string member{};                // the name after its first dot
   std::vector<Part> parts{};
   bool is_json = false;
-  // True if a name in this section may refer to anything but the section's item or a --set value.
+  // True if this section may use a name that is neither a field of its item nor a --set value.
   bool uses_outer_scope = false;
 };
 
-// Control characters in `what` are replaced, because `what` may quote the template.
+// Builds a template error. `what` may quote the template, so its control characters become spaces.
 inline Error error_at(int line, std::string what) {
   std::ranges::replace_if(
       what, [](unsigned char c) { return c < 0x20; }, ' ');

@@ -72,30 +72,29 @@ struct AdsCounts {
 // bridge's first ten seconds, a client that already has a configuration is not sent an empty
 // assignment, or fewer clusters than it has.
 //
-// A bridge that cannot reach the store does not know whether other bridges can. So it closes the
-// streams of proxies every few seconds, which makes them try their next bridge. A proxy that
-// already has a configuration keeps it, because it may be newer than this bridge's. A proxy without
-// one gets the bridge's. gRPC clients stay connected, because they switch bridges only when they
-// lack a resource.
+// If this bridge cannot reach the store, another bridge may still have current data. So this bridge
+// closes the streams of proxies every few seconds, which makes them try their next bridge. A proxy
+// keeps any configuration that it has, which may be newer than this bridge's. A proxy without a
+// configuration gets this bridge's. gRPC clients stay connected, because they switch bridges only
+// when they lack a resource.
 //
 // The class is pure and not thread-safe.
 class Ads {
  public:
   Ads(Instant now, std::shared_ptr<const DirectoryView> view, AdsLimits limits = {});
 
-  // Switches to `view`. Unchanged services cost nothing, and unsubscribed services cost little.
+  // Switches to `view`. Endpoints are rebuilt only for changed services that have a subscriber.
   void show(std::shared_ptr<const DirectoryView> view);
   void set_cut_off(bool is_cut_off);
   // Call this about once a second.
   void on_timer(Instant now);
-  // These forward to the methods of Assignments that resolve host names.
   std::vector<Lookup> take_lookups(Instant now) { return assignments_.take_lookups(now); }
   void on_lookup(Instant now, const std::string& host, const Result<std::string>& ip);
 
-  // `peer` identifies the client in warnings. The methods below ignore streams that are closed.
+  // Opens a stream. `peer` names the client in warnings. The methods below ignore closed streams.
   void open(Instant now, StreamId id, std::string peer);
   void on_request(StreamId id, std::string_view bytes);
-  // Returns the response to send now, if any. The next response must wait for on_written().
+  // Returns the response to send now, if any. Call on_written() when it has been sent.
   std::optional<std::string> take_response(Instant now, StreamId id);
   void on_written(StreamId id);
   // Returns true if the stream's next response is queued because of AdsLimits::unread_bytes.
@@ -104,7 +103,7 @@ class Ads {
   // Closes the stream because the caller found an error. The stream then appears in take_ended().
   void end(StreamId id, Error why);
 
-  // Returns the streams on which to call take_response(). Repeat this until the set is empty.
+  // Returns the streams on which to call take_response(). Call take_due() until it returns none.
   std::set<StreamId> take_due();
   // Returns the streams that the caller must terminate, each with its error: invalid_argument,
   // resource_exhausted, timed_out, or unavailable if the bridge cannot reach the store.
@@ -120,12 +119,13 @@ class Ads {
     bool has_named = false;  // once true, an empty list of names means "none" instead of "all"
     bool wants_all = false;
     Names names{};
-    Digest names_digest = 0;  // lets an ACK be recognized without sorting its names
-    std::optional<std::vector<std::string>> deferred{};  // from a request with an outdated nonce
+    Digest names_digest = 0;  // a hash of `names`, to recognize an ACK without sorting its names
+    // The names from a request with an outdated nonce. They take effect before the next response.
+    std::optional<std::vector<std::string>> deferred{};
     bool is_due = false;
     Names unsent{};  // the changed assignments or routes that have yet to be sent
     std::string nonce{};
-    std::string kept_version{};  // the version that the client keeps while the store is unreachable
+    std::string kept_version{};  // the proxy's own version, kept during a store outage
     std::string rejection{};     // the last rejection that was logged
   };
   struct Stream {
@@ -143,9 +143,10 @@ class Ads {
     Instant waits_since{};         // when the wait for the first request or a write began
     std::size_t unread_bytes = 0;  // the size of the response in flight
     std::size_t memory_bytes = 0;  // the memory used by the subscriptions
-    // The endpoints that a proxy has for each service, or null if it got them on an earlier stream.
+    // Maps each service to the endpoints that the proxy has, or to null if they are unknown.
     std::map<std::string, Assignments::Endpoints> held{};
-    // What the client had before this bridge started. Both fields are cleared after ten seconds.
+    // The assignments and the number of clusters that the client had before this bridge started.
+    // Both fields are cleared ten seconds after the start.
     Names earlier_assignments{};
     std::size_t earlier_clusters = 0;
 

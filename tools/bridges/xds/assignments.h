@@ -16,7 +16,6 @@
 
 namespace conclave::xds {
 
-// A request to resolve a host name.
 struct Lookup {
   std::string host;
   bool is_first = false;  // true for a name's first lookup, which clients may be waiting for
@@ -58,7 +57,8 @@ class Assignments {
 
   // Returns the host names to resolve now. Call on_lookup() at least once for each.
   std::vector<Lookup> take_lookups(Instant now);
-  // Returns the services to resend. After an error other than not_found, the old address is kept.
+  // Records a lookup's result, and returns the services whose assignments must be sent again. After
+  // an error other than not_found, the host keeps its old address.
   std::vector<std::string> on_lookup(Instant now, const std::string& host,
                                      const Result<std::string>& ip);
   std::vector<std::string> take_warnings() { return std::exchange(warnings_, {}); }
@@ -70,7 +70,6 @@ class Assignments {
     std::set<std::string> zones{};
     std::set<std::string> hosts{};
     bool is_pending = false;
-    // These cache the results of encoded() and with_leaving(), keyed by their arguments.
     std::map<std::tuple<std::string, bool, bool>, Encoded> encoded{};
     std::map<std::tuple<std::string, Endpoints, bool>, Encoded> with_leaving{};
   };

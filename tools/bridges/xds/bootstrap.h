@@ -8,7 +8,7 @@
 namespace conclave::xds {
 
 struct BootstrapOptions {
-  std::vector<HostPort> bridges{};         // the bridges' addresses for the client; at least one
+  std::vector<HostPort> bridges{};         // where the client finds the bridges; at least one
   HostPort listener{"127.0.0.1", 10'000};  // where Envoy listens; the host must be an IP
   std::string node{};
   std::string zone{};  // the client's zone, or empty

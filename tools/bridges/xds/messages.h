@@ -15,8 +15,6 @@
 
 namespace conclave::xds {
 
-// Encodes the messages of xDS. This code is pure.
-
 inline constexpr std::string_view kAdsPath =
     "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 // The names that Envoy's bootstrap file uses for the bridge's cluster and the route configuration.
@@ -59,7 +57,8 @@ std::string encode_metadata(const Instance& instance);
 std::string encode_head(Type type, std::string_view version, std::string_view nonce);
 // Encodes a service's cluster, listener or route for clients that request it by name, like gRPC.
 std::string encode_resource(Type type, const std::string& service);
-// Keep this function's inputs few, because Envoy closes a cluster's connections when it changes.
+// Encodes a service's cluster for Envoy. Avoid adding inputs that change often, because Envoy
+// closes a cluster's connections whenever the cluster's definition changes.
 std::string encode_envoy_cluster(const std::string& service, bool is_http2);
 // Encodes the route configuration kHostRoutes. `services` maps each lower-case host to its service.
 // Any other Host header is treated as the exact name of a cluster.
@@ -67,14 +66,14 @@ std::string encode_host_routes(const std::map<std::string, std::string>& service
 
 struct Assignment {
   std::span<const Endpoint> endpoints{};  // an address must not repeat here or in `leaving`
-  // Endpoints outside this zone get requests only while no endpoint inside it works. It must be
-  // empty or the zone of one of the endpoints.
+  // The preferred zone. Endpoints in other zones get requests only while no endpoint in this zone
+  // works. The value must be empty or the zone of one of the endpoints.
   std::string_view near_zone{};
   bool has_metadata = false;
   std::span<const Endpoint> leaving{};  // these are marked as unhealthy, and get no requests
-  // If true, Envoy stays in `near_zone` even if most endpoints there are unhealthy. Only our own
-  // clusters need this, because they eject endpoints. A user's cluster keeps Envoy's default, which
-  // shifts some requests to other zones.
+  // If true, Envoy sends requests only to `near_zone`, even if most endpoints there are unhealthy.
+  // The clusters that the bridge defines need this, because they eject failing endpoints. A cluster
+  // that the user defines keeps Envoy's default, which shifts some requests to other zones.
   bool stays_near = false;
 };
 std::string encode_assignment(const std::string& service, const Assignment& content);

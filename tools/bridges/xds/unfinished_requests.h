@@ -22,7 +22,8 @@ namespace conclave::xds {
 class UnfinishedRequests {
  public:
   struct Limits {
-    // This exceeds the request size limit, so that gRPC reports slightly oversized requests.
+    // The limit per connection. It is above the limit on a request's size, so that a slightly
+    // oversized request gets gRPC's own error.
     std::uint64_t connection_bytes = std::uint64_t{16} << 20;
     // The extra allowance per stream, because a proxy may multiplex many clients on one connection.
     std::uint64_t stream_bytes = std::uint64_t{256} << 10;
@@ -46,7 +47,7 @@ class UnfinishedRequests {
   struct Connection {
     std::set<std::uint64_t> streams{};
     Instant checked_at{};
-    std::uint64_t received_bytes = 0;   // the total received at `checked_at`
+    std::uint64_t received_bytes = 0;   // the total bytes received by `checked_at`
     std::uint64_t explained_bytes = 0;  // the bytes of complete requests since `checked_at`
     std::uint64_t unfinished_bytes = 0;
   };

@@ -12,7 +12,6 @@ inline constexpr std::string_view kAllCommands = "all";
 
 // Returns a flag as --help and the generated reference show it: "-w, --write-out TEXT".
 std::string flag_form(const Flag& flag);
-// Returns a verb's usage line, such as "conclave lock NAME [FLAGS] [-- COMMAND…]".
 std::string usage_of(const Verb& verb);
 
 }  // namespace conclave::cli

@@ -5,8 +5,8 @@
 
 namespace conclave::cli {
 
-// Describes the layout of a main command's help. Each list of names is separated by spaces. It
-// names flags or, for a group such as `rollout`, subcommands.
+// Describes the layout of a main command's help. `names` and `common` are space-separated lists of
+// flags or, for a group such as `rollout`, of subcommands.
 struct HelpOutline {
   struct Section {
     std::string_view title;

@@ -9,7 +9,7 @@
 
 namespace conclave::cli {
 
-// Returns `text` without the characters that ValueKind says to strip from a value of this kind.
+// Strips stray characters, such as a trailing CR, from `text`. ValueKind has each kind's rule.
 std::string cleaned_input(ValueKind kind, std::string_view text);
 
 // Checks `text` against the rules of its kind. Returns a warning, or "" if the text is fine.
@@ -24,7 +24,7 @@ std::vector<std::string_view> items_of(std::string_view text, char separator);
 // the store could not parse a request with other bytes.
 Result<void> check_new_password(std::string_view password);
 
-// Returns the first line of a password file, which may be empty. saved_text() decodes the file.
+// Decodes a password file with saved_text(), and returns its first line, which may be empty.
 std::string password_in(std::string_view bytes);
 
 }  // namespace conclave::cli

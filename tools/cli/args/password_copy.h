@@ -6,10 +6,10 @@
 
 namespace conclave::cli {
 
-// conclave keeps a piped password in a file, which COMMAND cannot read after switching users. So an
-// encrypted copy is kept in world-readable shared memory, and COMMAND gets the decryption key in
-// this variable. The copy vanishes with this process, even after SIGKILL. A key that leaks into a
-// log is useless from then on, and is always useless on other machines.
+// conclave keeps a piped password in a file, which COMMAND cannot read if it switches to another
+// user. So conclave also puts an encrypted copy in world-readable shared memory, and passes the
+// decryption key to COMMAND in this variable. The copy vanishes with this process, even after
+// SIGKILL, so a leaked key works only on this machine and only while this process runs.
 inline constexpr const char* kPasswordCopyVariable = "CONCLAVE_PASSWORD_COPY";
 
 // Shares an encrypted copy of the password file `path`, and returns the decryption key. Returns ""

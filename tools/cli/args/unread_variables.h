@@ -6,10 +6,9 @@
 
 namespace conclave::cli {
 
-// conclave ignores etcdctl's variables, such as ETCDCTL_ENDPOINTS, because a script that has set
-// them for another cluster must not take its locks there. A user who expects them to work needs to
-// learn why the store is unreachable. So this function returns a sentence that names the ignored
-// variables, or "" if none of them differs from the value in use.
+// Returns a sentence that names the ETCDCTL_* variables which differ from the values in use, or "".
+// It tells a user who expects these variables to work why the store is unreachable. conclave
+// ignores them, so that a script which set them for another cluster does not take its locks there.
 std::string unread_variables(const Arguments& arguments, const Environment& environment);
 
 }  // namespace conclave::cli

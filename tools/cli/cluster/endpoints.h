@@ -15,7 +15,7 @@ inline constexpr BooleanFlag kClusterFlag{"cluster"};
 inline constexpr Flag kClusterFlags[] = {
     {kClusterFlag, {.help = "ask every member of the cluster, not only --endpoints"}}};
 
-// Returns the endpoints to query: all members' client URLs with --cluster, or else --endpoints.
+// Returns a link to every member's client URL if --cluster is set, or else to each of --endpoints.
 inline Result<std::vector<inspect::MemberLink>> asked_endpoints(Client& client,
                                                                 const Arguments& arguments) {
   std::vector<inspect::MemberLink> links;

@@ -12,7 +12,6 @@ namespace conclave::cli {
 std::string election_text(const ElectionStatus& status);
 Json election_json(const ElectionStatus& status);
 
-// Formats the terms as a table with a heading.
 std::string history_text(const std::vector<TermRecord>& terms);
 Json history_json(const std::string& name, const std::vector<TermRecord>& terms);
 

@@ -27,7 +27,6 @@ struct EndpointHash {
   etcdserverpb::HashKVResponse hash;
 };
 
-// A member that was removed, updated or promoted.
 struct MemberChange {
   std::string_view what;  // "removed from", "updated in" or "promoted in"
   std::uint64_t member = 0;
@@ -43,7 +42,7 @@ struct LeaderMove {
 
 struct SavedSnapshot {
   std::string path;
-  std::string endpoint;  // the member that sent it
+  std::string endpoint;  // the endpoint that the snapshot was downloaded from
   std::uint64_t size = 0;
   std::string sha256{};  // the whole file's digest, in hexadecimal
 };

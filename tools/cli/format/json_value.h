@@ -15,7 +15,6 @@ namespace conclave::cli {
 //   return print(out.line());
 class Json {
  public:
-  // Strings, integers and booleans convert to Json implicitly.
   // NOLINTBEGIN(google-explicit-constructor)
   Json() = default;  // null
   Json(std::string_view text);
@@ -29,7 +28,6 @@ class Json {
 
   static Json object() { return written_as("{}"); }
   static Json array() { return written_as("[]"); }
-  // Builds an array from `items`. The second overload converts each item with `to_json`.
   template <class Items>
   static Json array(const Items& items) {
     return array(items, [](const auto& item) { return Json(item); });

@@ -16,15 +16,15 @@ namespace conclave::cli {
 // unless standard error is a terminal that can erase a line, so logs and mails stay clean.
 class TerminalLine {
  public:
-  // Returns how many characters fit into the line now, or 0 if no line can be shown. A job in the
-  // background shows none, because its line would overwrite what the user is typing.
+  // Returns how many characters fit into the line, or 0 if no line can be shown. A background job
+  // gets 0, because its line would overwrite what the user is typing.
   std::size_t columns() const {
     constexpr std::size_t kUsualColumns = 80;
     winsize size{};
     if (is_dumb_ || ::ioctl(STDERR_FILENO, TIOCGWINSZ, &size) != 0) return 0;
     const pid_t foreground = ::tcgetpgrp(STDERR_FILENO);
     if (foreground > 0 && foreground != ::getpgrp()) return 0;
-    // Some terminals move to the next line as soon as the last column is filled.
+    // Leave the last column empty, because some terminals wrap as soon as it is filled.
     return (size.ws_col == 0 ? kUsualColumns : size.ws_col) - 1;
   }
 

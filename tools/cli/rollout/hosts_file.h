@@ -9,22 +9,21 @@
 
 namespace conclave::cli {
 
-// The parsed contents of the file of `rollout start --hosts FILE`.
 struct HostsFile {
   using Host = RolloutPlan::Host;  // a host's zone is empty if the file gives none
 
   std::vector<Host> hosts{};            // in file order; never empty, and without duplicate ids
   std::vector<std::string> warnings{};  // each warning begins with "line N: "
-  // A message of the same form as a warning, set if the zones may have been misread. Wrong zones do
-  // harm only under --zone-limit, so the caller decides whether this is an error or a warning.
+  // Explains why the zones may have been misread ("line N: ..."), or is empty. Wrong zones matter
+  // only with --zone-limit, so the caller decides whether this is an error or a warning.
   std::string doubt_about_zones{};
 };
 
-// Reads a list of hosts, however an editor or a spreadsheet has saved it. The file is either a list
-// with one host on each line and an optional zone after it, or a table whose header names a column
-// `host` and perhaps a column `zone`. Commas, semicolons or tabs separate the columns; a list may
-// also use blanks. A `#` begins a comment. The lines of an Ansible inventory without groups are
-// a list too, whose zones are in a variable `zone`.
+// Parses the file of `rollout start --hosts`, as an editor or a spreadsheet saved it. It may be:
+// - a list with one host on each line, optionally followed by its zone;
+// - a table whose header names a column `host`, and optionally a column `zone`;
+// - an Ansible inventory without groups, in which the variable `zone` gives a host's zone.
+// Commas, semicolons or tabs separate columns, and in a list so do blanks. `#` begins a comment.
 //
 // If the file is ambiguous, this function fails with invalid_argument. The message begins with
 // "line N: " if one line is the cause. The caller adds the name of the file.

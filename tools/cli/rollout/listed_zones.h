@@ -7,10 +7,10 @@
 
 namespace conclave::cli {
 
-// Facts about the layout of a hosts file, which help to tell whether its zones were read correctly.
 struct ZoneColumn {
   bool has_heading = false;  // true if the file has a header, which says where the zones are
-  // True if a host without a zone has no empty cell either, so the file is not from a spreadsheet.
+  // True if the line of some host without a zone has no column separator. A spreadsheet would have
+  // written a separator, so the missing zones cannot be the result of merged cells.
   bool lacks_cells = false;
 };
 

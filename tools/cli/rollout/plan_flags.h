@@ -72,7 +72,7 @@ inline constexpr auto kRolloutSetFlags = [] {
   return flags;
 }();
 
-// The warnings about the file of --hosts; see HostsFile. Each message begins with the file's name.
+// Holds HostsFile's `warnings` and `doubt_about_zones`, each prefixed with the --hosts file's name.
 struct HostsRemarks {
   std::vector<std::string> warnings{};
   std::string doubt{};

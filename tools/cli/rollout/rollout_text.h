@@ -20,9 +20,10 @@ std::string rollout_text(const RolloutState& state);
 // fit into `columns`. The line contains no user input. The plan must have a fleet size.
 std::string rollout_progress_line(const RolloutState& state, std::size_t columns);
 Json rollout_json(const RolloutState& state);
-// Lists the due hosts, as in "; never asked: db-1", and adds a line for each blocked host.
+// Names the hosts that still have to upgrade, as in "; never asked: db-1". A host that is held or
+// blocked gets a line of its own with the reason.
 std::string due_hosts_text(const RolloutState& state);
-// Returns a sentence for each service of --keep-up that the user may not read.
+// For each --keep-up service that the user may not read, warns that hosts may be waiting for it.
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state);
 
 // Returns a line such as "upgrades 2026-12: failure web-3: exit status 1".

@@ -28,7 +28,7 @@ struct SemaphoreFlags {
   bool json = false;
 };
 
-// Parses the command line of `conclave semaphore`. Errors: invalid_argument, naming the flag.
+// Fails with invalid_argument, naming the flag, if the command line is invalid.
 Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments);
 
 int run_semaphore(const Arguments& arguments);

@@ -14,7 +14,8 @@ namespace conclave::cli {
 // Estimates the time that a batch still needs, from the rate at which its tasks have ended so far.
 class BatchEstimate {
  public:
-  // Call this with each new status. Returns nullopt until a task ends, and while none can start.
+  // Call this with each new status. Returns nullopt until the first task has ended, and while the
+  // queue is paused or has no worker.
   std::optional<Duration> time_left(const TaskQueueStatus& status, Instant now);
 
  private:

@@ -16,8 +16,8 @@ inline constexpr TaskState kTaskStates[] = {TaskState::running, TaskState::faile
 std::string task_state_name(TaskState state);
 
 // Parses one task from each non-blank line: an id, optionally followed by a tab and a payload.
-// Fails with invalid_argument at the first line that is invalid, or whose id would differ from what
-// an editor or a spreadsheet displays.
+// Fails with invalid_argument at the first invalid line. A line is also invalid if its id is not
+// exactly the text that an editor or a spreadsheet would display.
 Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes);
 // Parses NUL-terminated task ids, as `find -print0` writes them. The ids are taken verbatim.
 Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes);

@@ -43,7 +43,6 @@ inline constexpr Flag kKillAfterRow{
     {.help = "the time that COMMAND gets between SIGTERM and SIGKILL, as far as the lease lasts "
              "(default: 2s, and no limit after a SIGTERM that conclave only forwards)"}};
 
-// Reads --ttl. Errors: invalid_argument.
 Result<std::chrono::seconds> ttl_of(const Arguments& arguments);
 
 // Reads the shared flags above, skipping those that the verb does not accept. `arguments` must

@@ -12,8 +12,8 @@ namespace conclave::cli {
 Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& key,
                                              std::int64_t revision = 0);
 
-// Takes the lock or leadership from the holder with `fence`, if it still holds it. Calls `take` to
-// do so, or deletes the holder's key at once if `take` is null. Returns the exit status.
+// Evicts the holder of a lock or leadership, provided that its fencing token is `fence`. Calls
+// `take` to evict it, or deletes the holder's key if `take` is null. Returns the exit status.
 int break_holder(Client& client, const std::string& name, std::int64_t fence,
                  const std::function<Result<void>()>& take = nullptr);
 

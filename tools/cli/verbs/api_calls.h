@@ -23,7 +23,7 @@ inline int print_answer(
   return print(ask(*client, *options));
 }
 
-// Makes one API call. The store's "invalid argument" becomes a refusal, not a usage error.
+// Makes one API call. If the store rejects an argument, the error is `refused`, not a usage error.
 template <class Call>
 Result<typename Call::Response> call(Client& client, const typename Call::Request& request = {}) {
   auto reply = client::call<Call>(client, request);

@@ -48,7 +48,7 @@ inline constexpr Flag kCheckFlags[] = {
     {kCheckKeyFlag, {.help = "PEM file: the key of --check-cert", .needs = "check-cert"}},
 };
 
-// Reads the health check's flags. Errors: invalid_argument, naming the flag.
+// Fails with invalid_argument, naming the flag, if a flag of the health check is invalid.
 Result<runner::CheckOptions> check_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

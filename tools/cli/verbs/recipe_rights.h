@@ -24,9 +24,9 @@ Result<std::vector<setup::Right>> rights_for(const std::vector<std::string>& lin
 // If `error` is "permission denied", appends the commands that grant the rights which this verb
 // needs, and clears Error::reason. Returns other errors unchanged. fail() already calls this.
 Error with_needed_rights(const Arguments& arguments, Error error);
-// This overload names the rights that the command line `words` would need.
+// Like the first overload, but advises granting the rights that the command line `words` needs.
 Error with_needed_rights(const std::vector<std::string>& words, Error error);
-// This overload names the rights that `txn` needs, since its keys are not on the command line.
+// Like the first overload, but takes the keys from `txn`, because they are not on the command line.
 Error with_needed_rights(const etcdserverpb::TxnRequest& txn, const std::string& key_namespace,
                          Error error);
 

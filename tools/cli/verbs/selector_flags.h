@@ -12,7 +12,6 @@
 
 namespace conclave::cli {
 
-// These flags filter the instances of a service.
 inline constexpr RepeatedFlag kTagFlag{"tag", ValueKind::name};
 inline constexpr Flag kSelectTagRow{
     kTagFlag,
@@ -26,7 +25,7 @@ inline constexpr TextFlag kSelectVersionFlag{"version", ValueKind::name};
 inline constexpr Flag kSelectVersionRow{kSelectVersionFlag,
                                         {.help = "only instances of this version"}};
 
-// Returns one tag per --tag flag. Values are not split at commas, because Traefik's tags have some.
+// Returns one tag per --tag flag. Commas do not split a value, because Traefik's tags contain them.
 inline std::vector<std::string> tags_of(const Arguments& arguments) {
   std::vector<std::string> tags = arguments.get(kTagFlag);
   for (std::string& tag : tags) tag = std::string(trimmed(tag));
@@ -39,7 +38,7 @@ inline Result<InstanceSelector> selector_of(const Arguments& arguments) {
   if (!metadata) return metadata.error();
   InstanceSelector selector{tags_of(arguments), std::move(*metadata),
                             arguments.get(kSelectZoneFlag), arguments.get(kSelectVersionFlag)};
-  // An unset shell variable must not select every instance.
+  // Reject empty values, or an unset shell variable would select every instance.
   const std::pair<FlagId, bool> emptiness[] = {
       {kTagFlag, std::ranges::count(selector.tags, "") > 0},
       {kMetaFlag, selector.metadata.empty()},

@@ -36,16 +36,16 @@ inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
 // Reads --listen and the three TLS flags. ":PORT" means all addresses, and port 0 lets the system
 // choose a port. Errors: invalid_argument, naming the flag.
 Result<http::ServerOptions> listener_options(const Arguments& arguments);
-// These two parse the addresses of --listen and --listen-metrics. Errors: invalid_argument.
+// These functions parse --listen and --listen-metrics. Errors: invalid_argument.
 Result<Url> listen_url(const Arguments& arguments, TextFlag flag = kListenFlag);
 Result<std::optional<Url>> metrics_url(const Arguments& arguments);
 // Returns a log that writes to stderr. With --quiet, it writes only warnings.
 http::OperatorLog operator_log(const Arguments& arguments);
 
 // Like run_until_signal(), for a verb that runs servers. `serve` must start and stop the servers.
-// If `listener` checks client certificates, the cluster's revocations are followed and saved beside
-// the file `copy`. `serve` is then called only once the revocations are known. To start earlier,
-// pass `knows_revocations`, and wait for that flag in `serve`.
+// If `listener` checks client certificates, this call follows the cluster's list of revoked
+// certificates, saves it in `copy`.revocations, and delays `serve` until the list is known. If you
+// pass `knows_revocations`, `serve` starts without that delay and must check the flag itself.
 int run_serving(const Arguments& arguments, const StoppableWork& serve,
                 const http::ServerOptions& listener = {}, const std::string& copy = "",
                 std::atomic<bool>* knows_revocations = nullptr);

@@ -29,7 +29,7 @@ inline int run_until_signal(const Arguments& arguments, const StoppableWork& wor
   return status;
 }
 
-// Returns the exit status for `done`, and prints its error. After a stop request, it returns 0.
+// Returns 0 if `done` succeeded or a stop was requested. Otherwise reports the error with fail().
 inline int exit_status_of(const Result<void>& done, const std::stop_token& stop) {
   return done || stop.stop_requested() ? 0 : fail(done.error());
 }

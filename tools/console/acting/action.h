@@ -45,9 +45,10 @@ struct Action {
   };
   Kind kind = Kind::pause;
   std::string name{};  // the lock, election, semaphore, queue, rollout, service or host to act on
-  // The successor's value in a hand-over, or else the id of a permit, run, task, host or instance.
+  // The id of the permit, run, task, host or instance to act on. In a hand-over, this is the value
+  // of the candidate that is to become leader.
   std::string target{};
-  std::string key{};    // the key of the holder or leader that the page showed, or of the silence
+  std::string key{};    // the key of the silence, or of the holder or leader shown on the page
   std::string value{};  // the new limit or weight, or the silence's duration
   std::string reason{};
   std::vector<std::int64_t> seen{};  // the result of seen_in() when the page was rendered
@@ -62,29 +63,29 @@ std::optional<Action::Kind> action_kind(std::string_view name);
 // Returns the key prefixes that the user must be allowed to read and write to perform the action.
 std::vector<std::string> prefixes_of(const Action& action);
 
-// Returns the revisions of the keys that the action depends on, so that it can be refused if they
-// change. It ignores the action's `value`, `reason` and `seen`. Tasks are not cached, so use
-// TaskQueueRecord::failed_at for them.
+// Returns the revisions of the keys that the action depends on. The action is refused if they
+// change before it runs. The action's `value`, `reason` and `seen` do not affect the result. For a
+// task, use TaskQueueRecord::failed_at instead, because tasks are not cached.
 std::vector<std::int64_t> seen_in(const KeyCache& cached, const Action& action);
 // Returns compares that succeed only if these instances and their overrides still match the cache.
 std::vector<Compare> guard_of_host(const KeyCache& cached,
                                    const std::vector<InstancePointer>& instances);
-// Like seen_in(), but for an action on a host. The many revisions are combined into one digest.
+// Returns Action::seen for an action on a host: one digest of the revisions of all its instances.
 std::vector<std::int64_t> seen_of_host(const KeyCache& cached,
                                        const std::vector<InstancePointer>& instances);
-// Like seen_in(), but for silencing a problem. It returns one digest of the problem's subjects.
+// Returns Action::seen for silencing a problem: one digest of what the problem affects.
 std::vector<std::int64_t> seen_of_problem(const Finding& finding);
 std::vector<InstancePointer> instances_on(const StoreState& state, const std::string& host);
 
-// Returns compares that succeed only if the action's keys still have the revisions in `seen`. An
-// action on a host or a silence gets none. An incomplete or invalid action is invalid_argument.
+// Returns compares that succeed only if the action's keys still have the revisions in `seen`. The
+// list is empty for host and silence actions. Fails with invalid_argument if the action is invalid.
 Result<std::vector<Compare>> guard_of(const Action& action);
 
 // Returns a warning if the action would leave a service without an available instance, or else "".
 std::string warning_for(const StoreState& state, const KeyCache& cached, const Action& action);
 
 // Returns the arguments of the equivalent `conclave` command. If they contain "--", put any further
-// flags before it. guard_of() must have accepted the action.
+// flags before the "--". Call this only for an action that guard_of() has accepted.
 std::vector<std::string> command_of(const Action& action);
 
 }  // namespace conclave::console

@@ -13,8 +13,8 @@ namespace conclave::console {
 // transaction that writes. It blocks, for up to 20 s in a hand-over. Returns mismatch if the state
 // that the page showed has changed, or any error of guard_of() or the recipe.
 Result<void> carry_out(Store& store, const Action& action, const std::stop_token& stop = {});
-// Performs an action on a host, guarded by guard_of_host(). Each transaction changes up to 64
-// instances. If several are needed and one fails, the error says whether some were applied.
+// Performs an action on all instances of a host. `guard` comes from guard_of_host(). A transaction
+// changes at most 64 instances, so a failure may leave only some changed. The error then says so.
 Result<void> carry_out_on_host(Store& store, const Action& action,
                                const std::vector<Compare>& guard);
 

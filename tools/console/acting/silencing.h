@@ -8,15 +8,14 @@
 #include "conclave/console/reading/store_state.h"
 #include "conclave/store/store.h"
 
-// Creates and removes silences, for both the command line and the console.
 namespace conclave::console {
 
 // Parses a duration such as "7d". It must be from one second to one year. Errors: invalid_argument.
 Result<std::chrono::milliseconds> silence_duration(const std::string& text);
 
-// Silences problem `id` as it appears in `findings`, replacing any earlier silence. `silence` gives
-// only the author and the reason. It blocks. Errors: invalid_argument if the reason is not one line
-// of text; not_found if the problem is absent or cannot be silenced; any error of the write.
+// Silences the problem `id` from `findings`, replacing any earlier silence. Only the author and the
+// reason of `silence` are used. The call blocks. Errors: invalid_argument for a reason that is not
+// one line; not_found if the problem is absent or cannot be silenced; store errors.
 Result<Silence> add_silence(Store& store, const std::vector<Finding>& findings, const ProblemId& id,
                             Silence silence, std::chrono::milliseconds duration);
 

@@ -16,16 +16,17 @@ namespace conclave::console {
 struct InformerOptions {
   Names expected{};
   Scope scope{};
-  // If true, nothing is read while authentication is on, even if the client has a certificate.
+  // Set this for visitors without a login. While authentication is on, the informer then reads
+  // nothing, even if the client's certificate would allow it.
   bool is_anonymous = false;
   // This callback runs on the informer's threads whenever the model may have changed.
   std::function<void()> on_change{};
 };
 
-// Keeps a Model up to date. It reads the recipes' keys once, and then follows
-// (machine/prefix_follower.h) every range that the user may read, because a lock can appear
-// anywhere. Every two seconds, it polls the members' status and counts the tasks in queues. It
-// rereads all keys after an outage, a gap in the events or a change of permissions.
+// Keeps a Model up to date. It reads the recipes' keys once, and then watches every range that the
+// user may read (see machine/prefix_follower.h), because a lock can have any key. Every two
+// seconds, it polls the members' status and counts the tasks in queues. It rereads all keys after
+// an outage, a gap in the events or a change of permissions.
 //
 // The class is thread-safe, and runs two threads of its own. The client must outlive it. The
 // destructor may wait up to 5 s for a request.
@@ -53,7 +54,8 @@ class Informer {
   void poll(const std::stop_token& stop);
   void check_rights(const std::stop_token& stop, bool is_thorough);
   void record_error(const Error& error);
-  // Runs `edit` on the locked model. `edit` must return true if it changed more than Model::cache.
+  // Runs `edit` on the locked model, and calls on_change if the model changed. Changes to
+  // Model::cache are detected automatically; `edit` must return true if it changed anything else.
   void change(const std::function<bool(Model&, std::int64_t now_ms)>& edit);
 
   Client& client_;

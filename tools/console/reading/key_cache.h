@@ -13,19 +13,18 @@
 
 namespace conclave::console {
 
-// The item that a key belongs to, such as a lock. Elections also get the section `locks`, because a
-// single key does not distinguish them from locks. Silences belong to the section `cluster`.
+// The item that a key belongs to, such as a lock. An election's keys get the section `locks`,
+// because one key alone does not tell an election from a lock. Silences get the section `cluster`.
 struct Owner {
   Section section = Section::locks;
   std::string name{};
 };
-// Finds a key's owner from its prefix alone, so it misses the contenders of locks and elections.
-// Returns nullopt for user data, such as a checkpoint, and for the keys of polled recipes.
+// Returns the owner of a key under a recipe's root prefix, such as "+svc/". Returns nullopt for
+// contenders of locks and elections, for user data, and for recipes with Recipe::is_polled.
 std::optional<Owner> owner_by_root(std::string_view key);
 // Like owner_by_root(), but also recognizes contenders. User data has no owner and is not cached.
 std::optional<Owner> owner_of(const KeyValue& kv);
 
-// The console's cache of the recipes' keys and their values.
 struct KeyCache {
   std::int64_t revision = 0;
   std::map<std::string, KeyValue, std::less<>> values{};

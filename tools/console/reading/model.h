@@ -15,7 +15,6 @@
 
 namespace conclave::console {
 
-// One data point in the charts of the overview page.
 struct Sample {
   std::int64_t time_ms = 0;
   std::int64_t revision = 0;
@@ -27,7 +26,7 @@ struct Sample {
 // The names of all keys that the user may browse. They are loaded only while someone is browsing.
 struct KeyNames {
   std::map<std::string, std::int64_t, std::less<>> mod_revisions{};
-  // The indexes of the ranges that are still unread, or nullopt if nobody has asked for the names.
+  // The indexes of the key ranges that have yet to be loaded. It is nullopt if nobody is browsing.
   std::optional<std::set<std::size_t>> missing_ranges{};
   std::string error{};  // the error of the last read, or empty
 
@@ -38,7 +37,6 @@ struct KeyNames {
 struct Model {
   explicit Model(Names expected) : cache(std::move(expected)) {}
 
-  // Returns the error that keeps the cache from being up to date, if there is one.
   const std::optional<Error>& error() const { return cache.state().error; }
   // Returns true if the user's permissions and --prefixes allow showing this problem's item.
   bool shows_item(const ProblemId& id) const {

@@ -47,7 +47,7 @@ inline constexpr std::array kRecipes{RecipeSection{Section::locks, kLockRecipe},
                                      RecipeSection{Section::services, kServiceRecipe}};
 static_assert(kRecipes.size() == kSections - 2);
 
-// `section` must be a recipe, so neither `cluster` nor `keys`.
+// `section` must not be `cluster` or `keys`, because these two sections have no recipe.
 inline const summary::Recipe& recipe_of(Section section) {
   return kRecipes.at(static_cast<std::size_t>(section) - 1).recipe;
 }

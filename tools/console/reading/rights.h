@@ -17,17 +17,17 @@ using inspect::KeyRanges;
 using inspect::merged;
 
 KeyRanges silence_keys();
-// Returns the ranges that `status` reads in full: the silences, and the recipes with a summary.
+// Returns the ranges that `status` reads in full: the keys of the silences and the recipes' roots.
 KeyRanges recipe_roots();
 
 // The operator's limits on what `status` or the console reads, on top of the user's permissions.
 struct Scope {
   std::vector<std::string> prefixes{};  // the key prefixes to read; if empty, all keys are read
-  // This is set if the console's client has a credential that its visitors lack. Visitors who have
-  // not logged in may then browse only the recipes' keys and the keys with these prefixes.
+  // Visitors without a login may browse only the recipes' keys and keys with these prefixes. This
+  // limit is set only if the console connects with a credential that its visitors lack.
   std::optional<std::vector<std::string>> browsable_prefixes{};
 
-  // Returns the ranges of `prefixes`, plus the keys that their elections keep under "+elect/".
+  // Returns the ranges of `prefixes`, plus the "+elect/" keys of the elections with these prefixes.
   KeyRanges ranges() const;
   KeyRanges browsable_without_login() const;
 };
@@ -35,7 +35,7 @@ struct Scope {
 // The keys that a reader can see. For any other key, the reader cannot even tell whether it exists.
 struct Visibility {
   KeyRanges reads = all_keys();
-  KeyRanges scope = all_keys();  // the keys that --prefixes allows; this includes `reads`
+  KeyRanges scope = all_keys();  // the keys that --prefixes allows; a superset of `reads`
 
   bool shows(const std::string& prefix) const { return covers(reads, KeyRange::of_prefix(prefix)); }
   // Explains why a prefix is hidden, such as "this user may not read '+svc/web/'".
@@ -45,7 +45,7 @@ struct Visibility {
   std::string why_incomplete(const std::string& root) const;
 };
 
-// A user's permissions within the Scope. They guide the console, but the store enforces access.
+// A user's permissions within the Scope. They only shape the pages, as the store enforces access.
 struct Rights {
   KeyRanges reads{};
   KeyRanges writes{};

@@ -14,7 +14,7 @@
 // Silences and their encoding, which tools/console/KEYS.md describes. All functions are pure.
 namespace conclave::console {
 
-// Identifies the problems of one kind in one item, such as a semaphore that is frozen.
+// Identifies a problem by its item and its kind, such as the semaphore "backups" and "frozen".
 struct ProblemId {
   Section section = Section::cluster;
   std::string name{};
@@ -34,10 +34,10 @@ std::optional<Section> section_named(std::string_view word);
 struct Silence {
   std::string author{};
   std::string reason{};
-  std::vector<std::string> subjects{};  // sorted; see summary::Finding::subjects
+  std::vector<std::string> subjects{};  // what the problem affected, such as hosts; sorted
   std::int64_t until_ms = 0;            // when the silence expires, by the author's clock
-  summary::Extent extent{};             // empty if release 0.9 wrote the silence
-  std::int64_t revision = 0;            // the revision at which the silence was stored
+  summary::Extent extent{};             // the silenced origins and levels; empty if written by 0.9
+  std::int64_t revision = 0;
 
   std::string encode() const;
   // Returns nullopt if the value is malformed, or if the key has no lease and so never expires.

@@ -17,18 +17,18 @@ namespace conclave::console {
 // problems cannot be silenced. Nor can an unreadable item, as that would hide its other problems.
 bool can_be_silenced(const Finding& finding);
 
-// Maps each problem that can be silenced to its sorted subjects, or to {""} if it has none.
+// Maps each problem that can be silenced to the sorted names of what it affects, or else to {""}.
 using Problems = std::map<ProblemId, std::vector<std::string>>;
 Problems problems_in(const std::vector<Finding>& findings);
 
-// Returns what a new silence for this finding would cover. The result is never empty.
+// Returns the origins and severity levels that a new silence of `finding` would cover (never none).
 summary::Extent extent_of(const Finding& finding);
 
-// Downgrades a problem to a note if the silence for its item and kind covers its whole Extent.
+// Turns each silenced problem into a note, unless it has spread or worsened since it was silenced.
 void apply_silences(const Silences& silences, std::vector<Finding>& findings);
 
-// Returns the silences that cover all problems of their item and kind, each with the number of
-// subjects that it covers. `findings` must have been passed through apply_silences().
+// Maps each silence to the number of subjects, such as hosts, that it mutes. A silence is left out
+// if its problem is still reported. Pass `findings` through apply_silences() first.
 std::map<ProblemId, std::int64_t> muting_silences(const Silences& silences,
                                                   const std::vector<Finding>& findings);
 

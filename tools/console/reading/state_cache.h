@@ -40,14 +40,14 @@ class StateCache {
   void set_vanished(Names names);
   void set_polled(PolledItems items);
   void set_bridges(registry::BridgeReport bridges);
-  // Maps each service that blocks a rollout to the number of lost instances that would explain it.
+  // Maps each service that blocks a rollout to how many more of its instances must register.
   std::map<std::string, std::int64_t> shortages() const;
   void set_lost_instances(LostInstances lost);
-  // Returns the leases of detached locks that expire by `after_ms`, or whose expiry is unknown.
+  // Returns the leases of detached locks whose expiry is unknown, or is not later than `after_ms`.
   std::vector<LeaseId> detached_leases(std::int64_t after_ms) const;
   void set_expiries(const std::map<LeaseId, std::int64_t>& expires_ms);
-  // Updates state() and findings() to reflect the calls above and the current time. Returns true if
-  // anything may have changed since the last call.
+  // Brings state() and findings() up to date with the current time and all changes to the cache.
+  // Returns true if anything may have changed since the last refresh().
   bool refresh(std::int64_t now_ms);
 
   const StoreState& state() const { return state_; }
@@ -81,7 +81,7 @@ class StateCache {
 
   Names expected_;
   KeyCache keys_;
-  std::int64_t loaded_revision_ = 0;  // changes after this revision were observed live
+  std::int64_t loaded_revision_ = 0;  // the revision of load(); later changes came as events
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
   LostInstances lost_instances_;

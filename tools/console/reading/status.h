@@ -17,8 +17,8 @@ namespace conclave::console {
 // whatever the members reported. The call itself fails only with permission_denied.
 Result<std::unique_ptr<Model>> read_status(Client& client, const InformerOptions& options);
 
-// Passes each non-empty result of `format` to `show`, five times a second, until a stop is
-// requested or `show` returns false. Fails with permission_denied if a login is needed.
+// Calls `format` five times a second, and passes its result to `show` unless it is empty. Returns
+// on a stop request, or when `show` returns false. Fails with permission_denied without a login.
 Result<void> watch_status(Client& client, const InformerOptions& options,
                           const std::stop_token& stop,
                           const std::function<std::string(const Model&)>& format,
@@ -31,7 +31,8 @@ Result<std::vector<std::string>> read_visible_names(Client& client, const summar
 // thread that cannot be stopped, so the process must exit with std::_Exit().
 Result<std::vector<std::string>> read_item_names(Client client, const summary::Recipe& recipe,
                                                  Duration timeout);
-// Like read_item_names(), but lists the problems to silence or, with `of_silences`, the silences.
+// Returns the problems that can be silenced or, if `of_silences` is true, those that are silenced.
+// `timeout` works as in read_item_names().
 Result<std::vector<ProblemId>> read_problem_ids(Client client, bool of_silences, Duration timeout);
 
 }  // namespace conclave::console

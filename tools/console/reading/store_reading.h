@@ -15,7 +15,7 @@
 
 namespace conclave::console {
 
-// The blocking calls with which `status` and the console read a store. They pass on read errors.
+// `status` and the console read the store with these blocking calls. A failed read fails the call.
 
 using inspect::probe_ranges;
 using inspect::read_cluster;
@@ -28,30 +28,31 @@ Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_t
 // data.
 //
 // The keys of locks and elections can be anywhere, but each has a lease, so they are found by
-// listing the leases. Scanning all keys instead would make etcd before 3.7 load every value. So a
-// scan is used only if the user may not inspect leases, or if there are fewer keys than leases. A
-// key that is deleted or moved to another lease during the call may be missed.
+// listing the leases. A scan of all keys would make etcd before 3.7 load every value, so it is used
+// only if the user may not inspect leases, or if there are fewer keys than leases. A key that is
+// deleted or moved to another lease during the call may be missed.
 Result<KeyCache> read_recipe_keys(Client& client, const Rights& rights,
                                   const std::stop_token& stop = {});
-// Reads the summary of each item of a polled recipe within `ranges`, with a few requests per item.
+// Reads the items in `ranges` of the uncached recipes (Recipe::is_polled), in a few requests each.
 Result<PolledItems> read_polled_items(Client& client, const KeyRanges& ranges,
                                       const std::stop_token& stop = {});
 // Returns when each lease expires, in milliseconds since 1970. Unreadable leases are left out.
 std::map<LeaseId, std::int64_t> read_expiries(Client& client, const std::vector<LeaseId>& leases,
                                               const std::stop_token& stop = {});
 
-// Returns the bridges' reports about the services within `ranges`. Read errors are ignored.
+// Returns what bridges such as `dns` report about the services in `ranges`. Ignores read errors.
 registry::BridgeReport read_bridges_within(Client& client, const KeyRanges& ranges);
 
-// Returns the lost instances of each service in StateCache::shortages(). Read errors are ignored.
+// Searches the store's history for the instances that each service in `shortages` has lost.
+// `shortages` comes from StateCache::shortages(). Read errors are ignored.
 LostInstances read_lost_instances(Client& client,
                                   const std::map<std::string, std::int64_t>& shortages);
 
 // Fails with permission_denied for a wrong name or password, or refused if authentication is off.
 Result<void> check_password(Client& client, const std::string& user, const std::string& password,
                             const std::stop_token& stop = {});
-// Fails with permission_denied if authentication is on, even for a client with a certificate. It
-// tries an empty login, because AuthStatus is missing in etcd 3.4 and needs root in later versions.
+// Fails with permission_denied if authentication is on, even for a client with a certificate. To
+// find out, it tries an empty login, because AuthStatus needs root and is missing in etcd 3.4.
 Result<void> check_open_to_all(Client& client, const std::stop_token& stop = {});
 
 }  // namespace conclave::console

@@ -24,7 +24,7 @@ namespace conclave::console {
 using inspect::ClusterState;
 using inspect::MemberState;
 
-// A list of elections and services. These items leave no key behind when their last process exits.
+// Names of elections and services. They have no keys once their last process has exited.
 struct Names {
   std::vector<std::string> elections{};
   std::vector<std::string> services{};
@@ -33,13 +33,11 @@ struct Names {
 // Maps a service to the ids of the instances that it has lost.
 using LostInstances = std::map<std::string, std::vector<std::string>>;
 
-// The items of one recipe, by name.
 using Items = std::map<std::string, summary::Summary>;
 
-// The items of the polled recipes. An item that could not be read holds the error instead.
+// The items of recipes with Recipe::is_polled. An item that could not be read holds the error.
 using PolledItems = std::map<std::pair<Section, std::string>, Result<summary::Summary>>;
 
-// A finding, together with the item that it is about.
 struct Finding : summary::Finding {
   // These kinds of findings can apply to the items of any recipe.
   static constexpr char kUnknown[] = "unknown";        // the user may not read the item's state
@@ -49,7 +47,7 @@ struct Finding : summary::Finding {
   std::string name{};  // the member, rollout or other item; empty for the whole section
   // apply_silences() sets the next three fields.
   std::optional<Silence> silence{};  // the silence that downgraded this problem to a note
-  std::string not_silenced{};        // the first subject that the problem's silence does not cover
+  std::string not_silenced{};        // the first subject, such as a host, that the silence misses
   std::size_t subjects_digest = 0;   // a digest of what a new silence would cover
 
   ProblemId id() const { return {section, name, kind}; }
@@ -64,7 +62,7 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
   // Findings that involve several recipes, such as an instance that a rollout left drained.
   std::vector<Finding> left_drains{};
-  Names vanished{};  // the items that exist only in the store's history
+  Names vanished{};  // items that are gone, but appear in the store's history
   registry::BridgeReport bridges{};
   Silences silences{};
   std::vector<std::string> namespaces{};  // other clients' namespaces, whose items are not read
@@ -84,7 +82,8 @@ struct StoreState {
   }
 };
 
-// Returns all findings, problems first, then by section and name. Silenced problems are notes.
+// Returns all findings, sorted with problems before notes, and then by section and name. A silenced
+// problem counts as a note.
 std::vector<Finding> findings_of(const StoreState& state);
 
 }  // namespace conclave::console

@@ -29,7 +29,7 @@ Result<std::string> normal_origin(std::string_view url);
 // Host header is unknown, as it would be after DNS rebinding. Otherwise returns nullopt.
 std::optional<http::Response> cross_site_refusal(const AccessRules& rules,
                                                  const http::Request& request);
-// Returns why the visitor may not perform any action, or "" if the user's permissions decide.
+// Returns why the console forbids this visitor all actions, or "" if it does not forbid them.
 std::string action_refusal(const AccessRules& rules, bool is_logged_in);
 
 // Adds headers that keep the page from loading content from other sites or being embedded in them.

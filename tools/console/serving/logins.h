@@ -34,18 +34,20 @@ class Logins {
   static constexpr std::size_t kSessionsMax = 1'000;
   static constexpr std::size_t kViewersMax = 32;
 
-  // Returns null if the session is unknown or expired, or if the store rejects its password.
+  // Returns the session's viewer. Returns null if the session is unknown or expired, or if the
+  // store has rejected the user's password.
   std::shared_ptr<Viewer> by_token(std::string_view token, Instant now);
   std::shared_ptr<Viewer> by_password(const std::string& user, const std::string& password) const;
 
-  // Adds `viewer` and returns the viewer to use, which is an existing one if it has the same user
-  // and password. A metrics scraper has no session, so its viewer is kept until it has been idle
-  // for kIdleMax. Any other viewer is kept for as long as it has a session.
+  // Adds and returns `viewer`, or returns an existing viewer with the same user and password. A
+  // viewer is kept while it has a session. Set `is_scrape` for a metrics scraper, which has no
+  // session; its viewer is kept until it has been idle for kIdleMax.
   std::shared_ptr<Viewer> add(std::shared_ptr<Viewer> viewer, bool is_scrape, Instant now);
   // Opens a session and returns its token. Fails with io if no random numbers are available.
   Result<std::string> open_session(const std::shared_ptr<Viewer>& viewer, Instant now);
   void close_session(std::string_view token);
-  // Removes and returns the unused, rejected and excess viewers. Destroying a viewer may block.
+  // Removes the viewers that are unused, need a new login, or exceed kViewersMax. They are returned
+  // for the caller to destroy, because destroying a viewer may block.
   std::vector<std::shared_ptr<Viewer>> take_ended(Instant now);
 
  private:

@@ -35,7 +35,6 @@ inline bool matches(std::string_view text, std::string_view filter) {
   return filter.empty() || !std::ranges::search(text, filter, {}, lower, lower).empty();
 }
 
-// Converts the first `limit` items to a JSON array.
 template <class Items, class ToJson>
 Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
   Json list = Json::array();
@@ -46,8 +45,8 @@ Json first_of(const Items& items, std::size_t limit, const ToJson& to_json) {
   return list;
 }
 
-// Encodes the revisions as one string, which the page sends back with an action. JavaScript's
-// numbers would lose digits.
+// Encodes Action::seen for the page, which sends it back with an action. It is a string because
+// JavaScript's numbers cannot hold all digits of a 64-bit integer.
 Json seen_json(const std::vector<std::int64_t>& seen);
 bool may_do(const Model& model, const Action& action);
 Json findings_json(const Model& model, Section section, const std::string& name);
@@ -55,7 +54,7 @@ Json findings_json(const Model& model, Section section, const std::string& name)
 Json rollout_summary(const RolloutRecord& rollout);
 Json rollout_page(const Model& model, const PageQuery& query);
 Json service_summary(const ServiceRecord& service);
-// Returns the overrides whose instances are not registered, for a page in the section `services`.
+// Returns the operators' overrides, such as drains, for instances that are not registered.
 Json absent_instances(const Model& model, const PageQuery& query);
 Json service_page(const Model& model, const PageQuery& query);
 Json host_page(const Model& model, const PageQuery& query);

@@ -29,7 +29,6 @@ struct PageQuery {
   friend auto operator<=>(const PageQuery&, const PageQuery&) = default;
 };
 
-// The data for the frame around every page.
 struct Frame {
   std::string title{};
   std::string color{};
@@ -38,11 +37,13 @@ struct Frame {
   std::string key_namespace{};
 };
 
-// Returns a version that changes whenever the page may have. It is much cheaper than page_json().
+// Returns a version string that changes whenever the page's content may have changed. This call is
+// much cheaper than page_json().
 std::string page_version(const Model& model, const PageQuery& query);
 std::string page_json(const Model& model, const PageQuery& query, const Frame& frame);
 
-// Reads up to ten versions of a key, going back from `revision`. It blocks, and passes on errors.
+// Reads up to ten versions of a key, going back from `revision`. The call blocks. Compaction ends
+// the list; any other store error is returned.
 Result<std::string> key_versions(Client& client, const std::string& key, std::int64_t revision,
                                  const std::stop_token& stop);
 

@@ -21,7 +21,8 @@ struct SiteOptions {
   std::function<std::string(const std::vector<std::string>& words, const std::string& user)>
       command_line{};
   std::function<void(const std::string& line)> log{};  // logs each action; runs on any thread
-  // While this is false, visitors see only an outage page, as their certificates may be revoked.
+  // Until this returns true, visitors get only an outage page, because the console cannot yet tell
+  // whether their certificates are revoked.
   std::function<bool()> knows_revocations = [] { return true; };
 };
 

@@ -27,12 +27,12 @@ class OutputPipes {
   // `job` is the process group that gets the terminal's signals. `supervisor` belongs to it.
   OutputPipes(pid_t supervisor, pid_t job);
 
-  // Call this before signalling COMMAND. `is_new` is false if the keypress was already reported.
+  // Call this at a keypress, before signalling COMMAND. `is_new` is false for a repeated report.
   void on_key(bool is_new);
   // Appends the descriptors that attend() reads from.
   void add_sources(std::vector<pollfd>& sources) const;
-  // Does any pending work. Returns true if it must be called again within about 0.1 s. `listener`
-  // is the pid of a descendant that does not belong to COMMAND, or 0.
+  // Drains or closes the pipes. Returns true if it must be called again within about 0.1 s.
+  // `listener` is the pid of SharedTerminal's helper process, which is not part of COMMAND, or 0.
   bool attend(pid_t listener);
 
  private:

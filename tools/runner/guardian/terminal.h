@@ -15,11 +15,11 @@ namespace conclave {
 // then treats the signal as if the terminal had sent it.
 inline constexpr int kFromGuardian = 0x6b6579;
 
-// `conclave` processes that share a terminal send each other this signal, which others ignore. It
-// requests the terminal. Together with SIGINT from the same sender, it reports a keypress instead.
+// A `conclave` process sends this signal to ask another `conclave` process for their terminal. If
+// the sender also sends SIGINT, the pair reports a keypress instead. Other programs ignore SIGURG.
 inline constexpr int kTerminalRequest = SIGURG;
 
-// Opens the controlling terminal, even if stdin is redirected. The result is invalid without one.
+// Opens the controlling terminal, even if stdin is redirected. Returns an invalid fd on failure.
 UniqueFd open_terminal();
 
 // Forwards the signal of a keypress, such as SIGINT, to this process's group. If this process runs
@@ -80,18 +80,17 @@ class SharedTerminal {
   // on_job_stop() also accepts kTerminalRequest.
   void on_command_stop(int signal);
   void on_job_stop(int signal);
-  // Does any pending work. Returns true if it must be called again within about 0.1 s.
+  // Passes the terminal to a waiting group. Returns true if it must run again within about 0.1 s.
   bool attend();
 
   // Returns the SIGINT, SIGQUIT or SIGHUP from the terminal that ended COMMAND, or 0.
   int key_that_ended(int wait_status) const;
   // Returns the SIGINT or SIGHUP that the terminal sent shortly before COMMAND exited, or 0.
   int recent_key() const;
-  // Like recent_key(), but returns the signal no matter how long ago it arrived.
+  // Returns the last SIGINT or SIGHUP that the terminal sent, however long ago, or 0.
   int last_key() const;
   // Returns the signal that the terminal has sent to COMMAND's group since the last call, or 0.
   int take_new_key() { return std::exchange(new_key_, 0); }
-  // Like pass_key_to_own_group(), but signals the shell's job.
   void pass_key_to_job(int signal) const;
 
  private:

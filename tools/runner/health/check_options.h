@@ -28,8 +28,8 @@ struct CheckOptions {
   std::vector<CheckTarget> checks{};
   Pace pace{};
   std::chrono::milliseconds timeout{2000};
-  bool prints_errors_once = false;  // see ShellLine::Options
-  bool takes_reports = false;       // see ShellLine::Options
+  bool prints_errors_once = false;
+  bool takes_reports = false;  // if true, shell commands get CONCLAVE_REPORT
 
   bool has_check() const { return !checks.empty(); }
 };

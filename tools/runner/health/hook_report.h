@@ -16,7 +16,7 @@ namespace conclave::runner {
 
 // What one run of a hook reports besides its exit status. hooks/README.md describes the format.
 struct HookReport {
-  // The texts are stored in the cluster, so their size is limited.
+  // These constants limit the size of a report, because its texts are stored in the cluster.
   static constexpr std::size_t kTextBytesMax = 300;
   static constexpr std::size_t kWarningsMax = 4;
   static constexpr std::size_t kFormerHistoriesMax = 8;
@@ -28,9 +28,9 @@ struct HookReport {
   bool is_last_resort = false;
   std::optional<std::int64_t> acknowledgers{};
   std::int64_t copies = 0;   // 0 if the hook did not report it
-  bool has_crashed = false;  // ignored unless the run fails
+  bool has_crashed = false;  // true if the service crashed; ignored if the hook succeeds
   pid_t watched_pid = 0;     // the service's main process, or 0 if the hook did not report it
-  // The remaining fields describe the replication position that the same run prints.
+  // The remaining fields describe the replication position that the hook prints on stdout.
   std::string history{};
   bool is_own_history = false;
   std::vector<std::string> former_histories{};

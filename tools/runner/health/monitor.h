@@ -17,7 +17,8 @@
 
 namespace conclave::runner {
 
-// A monitor's answer for one round of checks. The default makes the other hooks run instead.
+// A monitor's answer for one round of checks. A default-constructed answer tells the caller to run
+// the hooks `check` and `priority-from` instead.
 struct MonitorAnswer {
   enum class Health : std::uint8_t { ok, fail, check };
   Health health = Health::check;
@@ -40,20 +41,19 @@ class Monitor {
   static Result<Monitor> prepare(const std::string& line, std::string name, Environment environment,
                                  std::span<char> command_line);
 
-  // Asks the monitor, and blocks for at most `timeout`. A timeout counts as a failed check if the
-  // monitor has ever answered. If it exits or breaks the protocol, the result is the default
-  // answer. In all these cases the monitor is terminated, and a later call restarts it.
+  // Queries the monitor, and blocks for at most `timeout`. A timeout counts as a failed check if
+  // the monitor has ever answered. A monitor that exits or breaks the protocol yields a default
+  // MonitorAnswer. After any such fault, it is terminated, and a later call restarts it.
   MonitorAnswer ask(std::string_view role, std::string_view leader, Duration timeout,
                     const std::stop_token& stop);
-  // Sleeps until `deadline`. Returns true early if the monitor exits, or if the process exits that
-  // the last answer named with `watch-pid`. Each exit is reported only once.
+  // Sleeps until `deadline`. Returns true early if the monitor or the watched process exits. The
+  // monitor names the watched process with `watch-pid`. Each exit is reported only once.
   bool await_exit(Instant deadline, const std::stop_token& stop);
   // Writes `values` to the file that CONCLAVE_CANDIDATES names, one per line. Unlike the other
   // methods, this may be called while another thread is in ask().
   void set_peers(const std::vector<std::string>& values) const;
   // Updates the monitor's environment. If a value has changed, the next ask() restarts the monitor.
   void update(const Environment& variables);
-  // Terminates the monitor, and waits briefly for it to exit.
   void stop();
 
  private:
@@ -84,8 +84,9 @@ class Monitor {
   std::string name_;
   Environment environment_;
   State state_ = State::stopped;
-  bool has_answered_ = false;  // until it has answered once, the file may be an unrelated script
-  std::string told_;           // the last error that was logged
+  // Until the first answer, the hook may be an unrelated script, so a timeout fails no check.
+  bool has_answered_ = false;
+  std::string told_;  // the last error that was logged
   pid_t watched_pid_ = 0;
   UniqueFd watched_;  // a pidfd that becomes readable when watched_pid_ exits
   Instant start_at_{};

@@ -46,7 +46,7 @@ struct ProbeTarget {
 
   // Returns whether `text` looks like an address, of any scheme, rather than a shell command.
   static bool is_address(std::string_view text);
-  // The next three functions fail with invalid_argument.
+  // parse(), add_header() and set_statuses() fail with invalid_argument if the text is malformed.
   static Result<ProbeTarget> parse(std::string_view url);
   Result<void> add_header(std::string_view line);    // takes "NAME: VALUE"
   Result<void> set_statuses(std::string_view list);  // takes "200,300-399,4xx"
@@ -59,7 +59,7 @@ struct ProbeTarget {
 // thread-safe.
 class Probe {
  public:
-  // Starts no thread. Fails with `io` if a TLS file cannot be used.
+  // Creates a probe without starting a thread. Fails with `io` if a TLS file cannot be used.
   static Result<Probe> make(ProbeTarget target);
 
   // Runs one check. Blocks for at most `timeout`, including the DNS lookup, or until `stop`. Fails

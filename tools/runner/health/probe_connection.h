@@ -35,7 +35,7 @@ class ProbeConnection {
   Result<bool> receive(std::string& input, bool asks_for_end = false);
 
  private:
-  // Returns false if the socket is not ready by the deadline or by `earlier`, whichever is first.
+  // Waits for the poll() `events`. Returns false if the deadline or the time `earlier` comes first.
   bool wait(short events, Instant earlier = Instant::max()) const;
   Result<void> connect(const SocketAddress& address, Instant until) const;
   Result<void> shake_hands(const ProbeTarget& target, ssl_st* ssl) const;

@@ -24,7 +24,7 @@ class ShellLine {
     bool takes_reports = false;  // if true, the command gets CONCLAVE_REPORT
   };
 
-  // Forks, so the process must be single-threaded. Fails with `io` if a system call fails.
+  // Forks a guardian, so the process must be single-threaded. Fails with `io` on a system error.
   static Result<ShellLine> prepare(const std::string& text, Options options,
                                    std::span<char> command_line);
 

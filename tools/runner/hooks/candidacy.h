@@ -27,7 +27,7 @@ struct CandidacyEnd {
   enum class Kind : std::uint8_t {
     plain,        // no further message is needed
     undemoted,    // the service may still act as the leader
-    gave_up,      // the candidate gave up for the reason that ended its last term
+    gave_up,      // the candidate gave up; its last term's StopReason says why
     wait_failed,  // the error of the failed wait determines the outcome
     of_command,   // COMMAND's exit determines the outcome
   };
@@ -43,12 +43,12 @@ const char* stop_reason_text(election::StopReason reason);
 // The interface through which a Candidacy acts. Its methods must not call back into the Candidacy.
 class CandidacyPort {
  public:
-  // These two methods send to the hook guardian. order_hooks() returns false if sending fails.
+  // These methods send a message to the hook guardian. order_hooks() returns false if that fails.
   virtual bool order_hooks(election::Order order) = 0;
   virtual void pass_signal(int signal) = 0;
   // Replaces a killed hook guardian with the spare guardian. Returns false if there is no spare.
   virtual bool replace_guardian() = 0;
-  // These two methods send to the candidate's state machine.
+  // These methods pass a hook's result, or a request to quit, to the candidate's state machine.
   virtual void report(election::Report report) = 0;
   virtual void quit() = 0;
   // These methods print a message for the operator. --quiet silences tell(), but not warn().
@@ -79,8 +79,8 @@ class Candidacy {
   void on_order(const election::Order& order);
   // `command` says how COMMAND ended in this term, if it has ended.
   void on_report(election::Report report, const CommandEnd& command);
-  // Returns false if no guardian is left to demote the service. The process must then exit as if it
-  // had crashed, so that its lease blocks the other candidates until its next process demotes.
+  // Returns false if no guardian is left to demote the service. The process must then exit without
+  // revoking its lease. The lease blocks other candidates while a restarted process demotes.
   [[nodiscard]] bool on_guardian_killed();
   void on_signal(int signal);
   // Call this once the candidate has left the queue for good. `last_term` is unset if it never led.

@@ -45,8 +45,8 @@ class GuardedHooks {
     election::Report report;
     CommandEnd command;  // how the command ended in this term, if it has ended
   };
-  // Reports that a hook has exited, and precedes any Message that results from the exit. The
-  // guardian drops a HookEnd that repeats the previous one, or if many messages are unread.
+  // Reports that a hook has exited. It arrives before any Message that the exit causes. The
+  // guardian drops a HookEnd if it equals the previous HookEnd, or if many messages are unread.
   struct HookEnd {
     HookJob job;
     HookReport report;  // has an error if and only if the hook failed
@@ -60,7 +60,6 @@ class GuardedHooks {
   // Returns false if the guardian is gone, or if the environment is too large.
   bool order(const election::Order& order, Environment environment);
   void extend(Instant valid_until);
-  // Forwards `signal` to the command, if the command is running.
   void pass_signal(int signal) { send({.kind = ToGuardian::Kind::signal, .signal = signal}); }
 
   // Returns a descriptor that becomes readable when next() may have a result.
@@ -79,7 +78,7 @@ class GuardedHooks {
   pid_t guardian_;
   Instant told_until_{};
   std::uint8_t serial_ = 0;                    // the serial number of the latest order
-  std::optional<std::uint8_t> detach_serial_;  // identifies the detach order in force, if any
+  std::optional<std::uint8_t> detach_serial_;  // the serial of the detach order in force, if any
   std::optional<std::uint8_t> copies_serial_;  // identifies this term's latest set_copies order
 };
 

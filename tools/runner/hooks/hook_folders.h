@@ -24,16 +24,16 @@ struct HookFolder {
 
 struct HookFolders {
   std::vector<HookFolder> folders{};
-  std::vector<std::string> warnings{};  // about suspicious files and replaced folders
+  std::vector<std::string> warnings{};  // messages about suspicious files and replaced folders
 
-  // Reads the folders of --hooks. Fails with invalid_argument if a folder is missing or empty, if a
-  // hook is misspelt or not executable, or if a folder replaces another but lacks its hooks.
+  // Reads the folders of --hooks. Fails with invalid_argument if a folder is missing or empty, or
+  // if a hook is misspelt or not executable. It also fails if a later folder replaces an earlier
+  // folder, but lacks the earlier folder's priority-from, on-leader or on-demote.
   static Result<HookFolders> read(const std::vector<std::string>& paths);
 
   // Returns a shell command that runs `hook` of all folders in the right order, or "" if none has
   // it. Use it only for hooks that change the role, and for before-hand-over and set-copies.
   std::string line(std::string_view hook) const;
-  // Returns null if no folder has `hook`.
   const HookFolder* first_with(std::string_view hook) const;
 };
 

@@ -35,9 +35,9 @@ inline bool is_about_copies(election::Report report) {
 struct HookRules {
   Duration ttl{};
   Duration timeout{};           // applies to every hook that has no timeout of its own
-  Duration demotion_timeout{};  // applies to each attempt
+  Duration demotion_timeout{};  // limits each attempt of the demote hook
   bool has_command = false;
-  Duration follow_timeout = timeout;  // applies to each attempt
+  Duration follow_timeout = timeout;  // limits each attempt of the follow hook
 };
 
 struct HookAction {
@@ -53,13 +53,13 @@ struct HookAction {
 // A state machine that decides when to start and stop a candidate's hooks and command. It carries
 // out the orders of candidate/role.h, and gets the time as an argument.
 //
-// Once a promotion starts, a demotion is owed until it succeeds or the election is paused. At the
-// latest, the demotion starts when a command under a lock would get SIGTERM (guardian/deadline.h),
-// and it is killed when the lease could expire. A demotion that starts only after such a command
-// would have got SIGKILL is limited by its timeout alone.
+// Once a promotion starts, the service must be demoted later, unless the election is paused. If the
+// lease is not renewed, the demote hook starts at the SIGTERM deadline of guardian/deadline.h, and
+// is killed when the lease could expire. A demote hook that starts after the SIGKILL deadline is
+// too late for that, so only its own timeout limits it.
 //
-// So after each input, a service that may be promoted is either being stopped, or has a timer for
-// its deadline. A follow or detach hook that is still running when a term begins is terminated.
+// Invariant: a service that may be promoted is either being stopped, or has a timer set for its
+// deadline. A follow or detach hook that is still running when a term begins is terminated.
 class HookMachine {
  public:
   explicit HookMachine(const HookRules& rules) : rules_(rules), margins_(margins_for(rules.ttl)) {}
@@ -71,7 +71,7 @@ class HookMachine {
   void extend(Instant now, Instant valid_until);
   // Call this when the candidate's process is gone.
   void abandon(Instant now);
-  // Call this once per started job. A command has `succeeded` unless it was ended at its deadline.
+  // Call this when a job exits. The command counts as `succeeded` unless its deadline ended it.
   void on_end(Instant now, HookJob job, bool succeeded);
   // Call this when the running hook reports progress. That restarts the hook's timeout, but never
   // extends the lease's deadline.
@@ -129,10 +129,10 @@ class HookMachine {
   std::optional<Running> hook_;
   std::optional<Running> command_;
   bool demotion_due_ = false;
-  // True from a guard order until the next term. Demotions are not reported during that time,
-  // because the candidate expects none, and it could mistake the report for a later order's.
+  // True from an order of the kind `guard` until the next term. Demotions are then not reported,
+  // because the candidate expects no report, and could mistake it for the answer to a later order.
   bool demotes_silently_ = false;
-  int unanswered_waits_ = 0;  // the number of wait orders that still need a report
+  int unanswered_waits_ = 0;  // the number of `wait` orders that are not yet answered
   bool following_due_ = false;
   bool follows_newest_ = false;  // true if the running follow hook is for the current leader
   bool detach_due_ = false;
@@ -143,7 +143,7 @@ class HookMachine {
   Instant retry_at_{};
   Backoff pauses_{std::chrono::milliseconds(200), std::chrono::seconds(5)};
   bool has_failed_ = false;
-  // A repeated failure is reported only once, because a stopped candidate reads no reports.
+  // True once a failure was reported. Repeats are dropped, as a suspended candidate reads nothing.
   bool told_failure_ = false;
 };
 

@@ -11,7 +11,6 @@
 
 namespace conclave::runner {
 
-// Describes the hooks that cannot start.
 struct HookFlaws {
   std::vector<std::string> texts{};
   bool cannot_demote = false;
@@ -20,7 +19,7 @@ struct HookFlaws {
 // Combines the reports of a candidate's hooks, and decides how long each finding remains valid.
 class NoteKeeper {
  public:
-  // The leader is noted as unreachable once `fall` consecutive checks have failed to reach it.
+  // notes() reports the leader as unreachable once `fall` checks in a row have failed to reach it.
   explicit NoteKeeper(int fall) : fall_(fall) {}
 
   // `report` must have an error if and only if the check or the hook failed.
@@ -36,7 +35,7 @@ class NoteKeeper {
   int rounds_without_leader_ = 0;
   bool is_loading_ = false;
   bool is_last_resort_ = false;
-  // The number of checks that still have to pass until one has certainly run after the promotion.
+  // Counts passed checks down from 2 after a promotion, as the first may have begun before it.
   int checks_awaited_ = 0;
   std::int64_t copies_ = 0;  // the last number of copies reported in the current role
   std::string check_error_;

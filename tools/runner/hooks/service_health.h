@@ -27,28 +27,28 @@ class ServiceHealth {
     std::uint64_t serial = 0;   // changes whenever a hook is ordered or has succeeded
   };
 
-  // The inputs of counts_crash_at_once().
   struct CrashRule {
     bool is_fall_given = false;        // true if the user gave --fall
     std::int64_t wanted_copies = 0;    // --copies
-    std::int64_t reported_copies = 0;  // the latest number that a check reported, or 0
+    std::int64_t reported_copies = 0;  // the number of copies that a check last reported, or 0
   };
 
   ServiceHealth(int rise, int fall) : count_(rise, fall), fall_(fall) {}
 
   // Returns false if the order must not reach the hooks. The candidate repeats its follow order
-  // after every recovery, which is unwanted after an excused failure or while the hook is running.
+  // after every recovery. That repeat is dropped if the follow hook is still running, or if the
+  // hook itself may have caused the failure.
   bool on_order(const election::Order& order);
   void on_report(election::Report report);
 
   Expectation expectation() const;
   bool is_healthy() const { return count_.state() == HealthCount::State::healthy; }
-  // Returns whether a crash makes the service unhealthy without waiting for `fall` failed checks. A
-  // leader that restarts in time keeps its unreplicated writes, so this is true only if no write is
-  // at stake. It is always false if the user gave --fall.
+  // Returns whether a crash makes the service unhealthy without waiting for `fall` failed checks.
+  // That holds for a follower, and for a leader whose writes are replicated. Any other leader gets
+  // time to restart, as a failover would lose writes. The result is false if --fall was given.
   bool counts_crash_at_once(const CrashRule& rule) const;
-  // Takes the result of a check that began with the Expectation::serial `serial`. Returns the new
-  // health if it has changed. A failure with `has_crashed` counts as `fall` failures.
+  // Records a check's result, and returns the new health if it has changed. `serial` is the
+  // Expectation::serial at the check's start. A failure with `has_crashed` counts `fall` times.
   std::optional<bool> on_check(Instant now, std::uint64_t serial, bool has_passed,
                                bool has_crashed = false);
 
@@ -71,8 +71,8 @@ class ServiceHealth {
   bool has_passed_as_follower_ = false;  // true if a check has passed since followed_at_
   int repeats_ = 0;                      // how often the follow hook has rerun in quick succession
   bool is_excused_ = false;
-  // An excuse expires, so that a service in the wrong role is eventually corrected. Each excuse
-  // lasts longer than the previous one, so that even the slowest restart eventually fits.
+  // Until this time, failed checks are blamed on the follow hook, which is therefore not rerun. The
+  // period ends so that a wrong role gets corrected. It grows each time, to fit slow restarts.
   std::optional<Instant> excused_until_;
   Backoff excuses_{std::chrono::seconds(30), std::chrono::hours(24)};
 };

@@ -13,8 +13,8 @@
 
 namespace conclave::runner {
 
-// Returns the deadline for confirming a permit before the command starts. It is at least 5 s away,
-// so that the store can confirm the host's permit or record its result even after --timeout.
+// Returns the deadline for confirming a permit before the command starts. It is the time of
+// --timeout, but at least 5 s from now, to leave time for confirming or recording a result.
 inline std::optional<Instant> keeper_deadline(std::optional<Instant> timeout_at) {
   if (!timeout_at) return std::nullopt;
   return std::max<Instant>(*timeout_at, BootClock::now() + std::chrono::seconds(5));

@@ -12,7 +12,7 @@
 
 namespace conclave::runner {
 
-// The pure code of this folder uses these interfaces to reach the host's disk, locks and clock.
+// The state machines use the host's disk, locks and clock only through these interfaces.
 
 // A directory that survives a reboot. Files are replaced atomically, and each change is synced. All
 // methods fail with `io`, and the message names the path.

@@ -49,7 +49,7 @@ class PermitFiles {
                                     " is damaged: delete it to go by the store alone"};
   }
   Result<void> save(const std::string& record) const { return disk_->write(run_name(), record); }
-  // Removes the record first, because a run that had lost only its checkpoint would start over.
+  // Removes both files. The record goes first: without its checkpoint, the run would start over.
   Result<void> remove() const {
     const Result<void> removed = disk_->remove(run_name());
     return removed ? remove_checkpoint() : removed;
@@ -61,8 +61,8 @@ class PermitFiles {
   }
   Result<void> remove_checkpoint() const { return disk_->remove(checkpoint_name()); }
 
-  // STEM.asked exists while the store may have granted a permit that the record does not show yet.
-  // Write errors are ignored: saving the record would then fail too, which gives the permit back.
+  // The file STEM.asked marks that the store may have granted a permit that STEM.run does not show.
+  // Write errors are ignored, because saving STEM.run would fail too, and that releases the permit.
   void open_request() const { static_cast<void>(disk_->write(stem_ + ".asked", "")); }
   void close_request() const { static_cast<void>(disk_->remove(stem_ + ".asked")); }
   bool has_open_request() const {

@@ -61,7 +61,7 @@ class PinKeeper final : public semaphore::PermitKeeper {
   std::optional<std::string> checkpoint_;
   bool maybe_recorded_;
   Snapshot snapshot_{};
-  // The revision at which this keeper wrote the checkpoint, and the revision that it last read.
+  // The checkpoint key's revision when this keeper last wrote it, and when it last read it.
   std::optional<std::int64_t> copied_revision_{};
   std::int64_t checkpoint_revision_ = 0;
   Instant copy_at_{};

@@ -11,8 +11,8 @@
 
 namespace conclave::runner {
 
-// Decides what one process of `semaphore --pinned` does with its permit and its files. Pure. The
-// caller must have locked the run's token in the state directory.
+// Decides what a process of `semaphore --pinned` does with its permit and its local files. It does
+// I/O only through Host. The caller must have locked the permit's token in the state directory.
 //
 // Each of resume(), keep() and finish() returns a keeper. The caller runs the keeper, and passes
 // its facts to on_fact() and its result to on_ended(). Only one thread may call at a time.
@@ -23,18 +23,18 @@ class PinnedHost {
   // `what` is used in messages, as in "the permit of upgrades". `process` describes this process.
   PinnedHost(Host host, PinnedRun run, HolderInfo process, std::string what);
 
-  // Call this first, because another host may have taken over the permit while this host was down.
-  // If the run has already ended, the returned keeper only records the result. Errors: io.
+  // Returns a keeper that confirms the permit, or that records the result if the run has ended.
+  // Call this first, because another host may have taken the permit over meanwhile. Errors: io.
   Result<Keeper> resume();
-  // Returns a keeper that keeps the permit while the command runs and settles.
+  // Returns a keeper that holds the permit during the command, and during --until or --settle.
   Keeper keep();
   // Returns a keeper that records `result`, which must not be a pause. The result is saved on disk
   // first, so that a later process can record it if this process dies.
   Keeper finish(const RunResult& result);
 
   void on_fact(const PinKeeper::Fact& fact);
-  // Returns whether the command may run. Fails with the keeper's error, or with `io`. After
-  // not_held, the host's files are gone, and the caller must send receipt_removal() once.
+  // Returns whether the command may run. Fails with the keeper's error, or with `io`. If the error
+  // is not_held, the local files are deleted, and the caller must send receipt_removal() once.
   Result<bool> on_ended(const Result<void>& ended);
   Txn receipt_removal() const;
 

@@ -16,17 +16,16 @@ struct PinnedRun {
   std::string name{};  // the semaphore's name
   // Only `id` and `pin` are set until the permit has been read from the store.
   semaphore::Holder holder{};
-  std::string limit{};                // the value of the limit's key, as last seen
+  std::string limit{};                // the semaphore's encoded limit, as last read
   std::optional<RunResult> result{};  // set once the run has ended; the store may not know yet
   std::string endpoints{};            // the cluster's endpoints, separated by commas
 
   PermitFiles files(Disk& disk) const;
-  // Finds the saved run with the same name, id and machine id. It must share an endpoint with this
-  // run, or else have the same token. Fails with `io`, or with `corrupt` if a file is damaged.
+  // Finds the saved run that has this run's name, id and machine id, and that also shares an
+  // endpoint or the pin's token with this run. Errors: io, or corrupt if a file is damaged.
   Result<std::optional<PinnedRun>> find_on(Disk& disk) const;
 
   std::string encode() const;
-  // Returns nullopt if the text is damaged.
   static std::optional<PinnedRun> decode(std::string_view text);
 };
 

@@ -44,10 +44,10 @@ struct SemaphoreHostOptions {
 // to the permit and the exit status after the command. Each on_...() method returns the next step.
 // The caller carries that step out, and then calls the method that is listed beside the step.
 //
-// The command of a durable permit runs under a lock on its id (Keys::user_lock()). This class takes
-// that lock instead of the library, because it must hold the lock while it chooses the run. A
-// pinned command outlives its session, so a PinnedHost keeps its permit, and its process also locks
-// the permit's token in the state directory.
+// The command of a durable permit runs under a lock on the permit's id (Keys::user_lock()). This
+// class takes that lock itself, because it must hold the lock while it chooses the run to resume.
+// The command of a pinned permit outlives its session, so a PinnedHost keeps that permit, and the
+// process also locks the permit's token in the state directory.
 class SemaphoreHostMachine {
  public:
   enum class Step : std::uint8_t {
@@ -60,8 +60,8 @@ class SemaphoreHostMachine {
     failed,   // error() says why
   };
   enum class EndStep : std::uint8_t {
-    settle,   // on_settled(): --until or --settle
-    record,   // on_recorded(): record result(), and release the permit if it `frees`
+    settle,   // on_settled(): wait for --until or --settle
+    record,   // on_recorded(): record result(); release the permit if result().frees
     give_up,  // on_given_up(): leave the permit and its run as they were before
     exit,     // exit with outcome()
   };
@@ -72,23 +72,23 @@ class SemaphoreHostMachine {
   SemaphoreHostMachine(Host host, PermitLock& token_lock, SemaphoreHostOptions options,
                        std::string host_name, std::string command, std::uint64_t seed);
 
-  // Begins an attempt with a new session. WaitOptions describes the arguments.
+  // Begins an attempt with a new session. The arguments are the WaitOptions fields of these names.
   Step start(bool after_outage, Instant opened_at);
   Step on_read(const Result<GetResult>& answer, bool has_session);
   Step on_paused(const Result<void>& paused);
   Step on_id_locked(const Result<void>& locked);
-  // On success, `granted` holds the value of Permit::taken_over_from().
+  // On success, `granted` names the process that held this durable permit before, if there was one.
   Step on_permit(const Result<std::optional<HolderInfo>>& granted);
-  // `is_held` is the result of PinnedHost::on_ended().
+  // `is_held` is true if the permit is confirmed and the command may run.
   Step on_confirmed(const Result<bool>& is_held, bool has_session);
 
-  // `outcome` is how this process would exit if only the command's end mattered. `lost` is true if
-  // the permit or the lock on its id is known to be lost.
+  // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
+  // permit or the lock on its id is known to be lost.
   EndStep on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
   EndStep on_settled(Settled settled, int signal);
   EndStep on_recorded(const Result<void>& recorded);
-  // Also call this if the permit is given up before the command starts. An error in `given_up` says
-  // why something was lost, and `is_held` says whether the permit is still held.
+  // Call this whenever the permit is given up, even before the command starts. `given_up` is an
+  // error if the permit or its lock was lost. `is_held` is true if the permit is still held.
   EndStep on_given_up(const Result<void>& given_up, bool is_held);
 
   Duration pause_length() const { return pause_length_; }

@@ -7,10 +7,9 @@
 
 namespace conclave::runner {
 
-// The flags of `conclave semaphore NAME -- COMMAND`.
 struct SemaphoreRunOptions : PermitRunOptions, SemaphoreHostOptions {};
 
-// Carries out the steps of a SemaphoreHostMachine. Call it while the process has one thread.
+// Implements `conclave semaphore NAME -- COMMAND`. Call it while the process has one thread.
 Result<Outcome> run_with_permit(SemaphoreRunOptions options);
 
 // Returns why a contender has to wait for its permit, such as "3 of 3 held, the oldest by

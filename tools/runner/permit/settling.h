@@ -26,15 +26,15 @@ struct PermitRunOptions {
 // --settle, or until the shell command of --until succeeds.
 class Settling {
  public:
-  // Forks the process that runs the shell line, so call it before Supervisor::fork_guardian().
-  // `options` must outlive the result. Errors: io.
+  // Forks the process that runs the command of --until, so call this before
+  // Supervisor::fork_guardian(). `options` must outlive the result. Errors: io.
   static Result<Settling> prepare(const PermitRunOptions& options);
 
   struct End {
     Settled how = Settled::yes;
     int signal = 0;  // the signal that interrupted the wait, or 0
   };
-  // Blocks until the wait is over. If `asked_to_end` is an earlier signal, not 0, it does not wait.
+  // Blocks until the wait is over. Returns at once if `asked_to_end`, a signal number, is not 0.
   End wait(const Supervisor& supervisor, const HeldTurn& turn, int asked_to_end);
   // Runs --until once, and terminates it at `deadline` or at a stop request. Returns why it failed,
   // or "" if it succeeded or was not given.
@@ -43,7 +43,7 @@ class Settling {
 
  private:
   explicit Settling(const PermitRunOptions& options) : options_(&options) {}
-  // Returns early at a stop request. Returns false if the shell command cannot be run.
+  // Repeats --until until it succeeds or `stop` fires. Returns false if it cannot be run at all.
   bool until_check_succeeds(const HeldTurn& turn, const std::stop_token& stop);
 
   const PermitRunOptions* options_;

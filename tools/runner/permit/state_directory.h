@@ -21,7 +21,7 @@ namespace conclave::runner {
 //   namespace-*/                the same for each namespace
 class StateDirectory final : public Disk, public PermitLock {
  public:
-  // Gives access to the files of another process's permit. The object has no machine id or locks.
+  // Gives access to another process's permit files. machine_id() and try_lock() cannot be used.
   explicit StateDirectory(std::filesystem::path path) : path_(std::move(path)) {}
   // Opens the directory, creating it if needed. The default `path` is /var/lib/conclave-pinned for
   // root, and ~/.local/state/conclave-pinned for other users. A namespace gets a subdirectory.

@@ -28,21 +28,21 @@ struct FolderWatch {
 
 // The flags of `conclave elect NAME VALUE`.
 struct ElectionRequest {
-  // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies,
-  // is_asynchronous, heir and service.insists_on_clean_up. The rest follows from the other fields.
+  // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies, heir,
+  // is_asynchronous and service.insists_on_clean_up. candidate_config() fills in the other fields.
   election::CandidateConfig candidate{};
   // The caller sets only the hooks' shell commands and `identity`.
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
   std::optional<std::chrono::milliseconds> follow_timeout{};
-  CheckOptions check{};                  // all but `check.checks` also applies to `priority_from`
+  CheckOptions check{};                  // its pace and timeout also apply to `priority_from`
   std::string priority_from{};           // a shell command; may be empty
   std::optional<std::string> service{};  // the value of --register
   std::vector<FolderWatch> folders{};
   std::vector<HookFile> hook_files{};  // the hooks' programs, where they can be determined
   std::optional<std::string> failsafe_address{};
   bool is_fall_given = false;  // if true, even a crash must fail --fall checks
-  // The number of copies that is in force. It changes if the running candidate inherits a number.
+  // The current value of --copies. It changes if the candidate inherits a value while it runs.
   std::shared_ptr<std::atomic<std::int64_t>> copies = std::make_shared<std::atomic<std::int64_t>>();
 
   bool has_check() const;

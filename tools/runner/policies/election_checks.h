@@ -30,19 +30,19 @@ class ElectionChecks {
     // Reports a round of checks. `serial` is the Expectation::serial with which the round began.
     // `report` has an error if and only if the round failed.
     std::function<void(std::uint64_t serial, const HookReport& report)> on_check;
-    // Reports a position. `serial` comes from the last read_rank_now() before the reading began.
+    // Reports the replication position. `serial` identifies the read_rank_now() that preceded it.
     std::function<void(std::uint64_t serial, const Result<std::int64_t>& number,
                        const HookReport& report)>
         on_rank;
-    // This is called every few seconds, so that a hook can be repaired without a restart.
+    // Reports the hooks that cannot start. It is called every few seconds, so repairs are noticed.
     std::function<void(const HookFlaws& flaws)> on_flaws;
   };
 
   ElectionChecks(const ElectionRequest& request, CandidateProcesses& processes, Listener listener);
 
-  // Sets the role and the leader for the rounds that begin from now on.
+  // Sets the role and the leader that later rounds of checks expect the service to have.
   void expect(ServiceHealth::Expectation expectation);
-  // Abandons a reading of the position that is under way, and begins the next one at once.
+  // Cancels any running query of the replication position, and starts a new query at once.
   void read_rank_now(std::uint64_t serial);
   // Begins an extra round of checks at once. Extra rounds must not speed up --rise or --fall, so
   // the listener is called only if the round reports a crash, or passes with --rise 1.
@@ -64,11 +64,12 @@ class ElectionChecks {
 
   void repeat_question(Watch& watch, const std::stop_token& stop);
   void repeat_check(const std::stop_token& stop);
-  // Runs one check, and adds its result to `report`. Lowers `serial` to the serial that it checked.
+  // Runs one check, and adds its result to `report`. If the check used an Expectation that is older
+  // than `serial`, it lowers `serial` to that Expectation's serial.
   void check(Watch& watch, HookReport& report, std::uint64_t& serial, const std::stop_token& stop);
   void repeat_ranking(ShellLine& line, bool has_monitor, const std::stop_token& stop);
   // Waits for the monitor's answer to a question that was asked after `since` and after the latest
-  // read_rank_now(). Returns nullopt at a stop request, or if an urgent answer is late.
+  // read_rank_now(). Returns nullopt at a stop request. With `is_urgent`, it also times out.
   std::optional<MonitorAnswer> await_answer(std::unique_lock<std::mutex>& lock, Instant since,
                                             bool is_urgent, const std::stop_token& stop);
   Variables variables() const;  // the caller must hold mutex_
@@ -79,7 +80,7 @@ class ElectionChecks {
   std::mutex mutex_;  // guards the next six fields
   ServiceHealth::Expectation expectation_;
   std::uint64_t rank_serial_ = 0;
-  std::stop_source rank_round_;  // ends one reading of the position, and the pause after it
+  std::stop_source rank_round_;  // cancels the current position query and the pause after it
   std::optional<Round> unranked_;
   std::uint64_t check_serial_ = 0;  // counts the calls of check_now()
   std::stop_source check_pause_;    // ends the pause between rounds if there is no monitor

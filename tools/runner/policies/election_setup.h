@@ -14,14 +14,13 @@ namespace conclave::runner {
 // Builds the candidate's configuration. Fails with invalid_argument if --register is invalid.
 Result<election::CandidateConfig> candidate_config(const SupervisorOptions& options,
                                                    const ElectionRequest& request);
-// Applies --timeout to a campaign that begins `now`.
 void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
                   const SupervisorOptions& options, bool has_hook_guardian, Instant now);
 
 // One source of health results: either the --check flags, or one folder's check and monitor.
 struct ServiceWatch {
   std::string prefix{};  // the prefix of this source's error messages
-  CheckRun check{};      // if empty, the health that the monitor reports is ignored
+  CheckRun check{};      // if there is no check, the monitor's health is ignored too
   std::optional<Monitor> monitor{};
   bool gives_position = false;
 };

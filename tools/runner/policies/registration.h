@@ -23,9 +23,9 @@ struct RegistrationRequest {
 Result<Outcome> run_registered(const SupervisorOptions& options,
                                const RegistrationRequest& request);
 
-// Fails with invalid_argument if clients cannot connect to the valid `address`, such as 0.0.0.0:80.
+// Fails with invalid_argument if `address` is well-formed but useless to clients, as 0.0.0.0:80 is.
 Result<void> check_reachable(const std::string& address);
-// Prints the error of check_reachable() on stderr.
+// Prints a warning on stderr if check_reachable() rejects `address`.
 void warn_of_unreachable(const std::string& address);
 
 }  // namespace conclave::runner

@@ -16,11 +16,11 @@ struct RolloutWatchOptions {
   std::chrono::milliseconds exec_timeout{};
   Variables environment{};                                 // extra variables for `exec`
   std::function<std::string(const RolloutEvent&)> text{};  // formats an event, including a newline
-  std::function<int(const RolloutEvent&)> print{};         // returns an exit status
+  std::function<int(const RolloutEvent&)> print{};  // prints an event; returns an exit status
 };
 
-// Prints each event and runs the shell line for it, until a signal comes or printing fails. Call it
-// while the process has one thread.
+// Prints each event of the rollout and runs `options.exec` for it, until a signal arrives or
+// printing fails. Call this while the process has one thread.
 Result<Outcome> watch_rollout(const RolloutWatchOptions& options);
 
 }  // namespace conclave::runner

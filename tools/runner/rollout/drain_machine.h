@@ -28,10 +28,10 @@ namespace conclave::runner {
 // - `put_back` waits for the instances to be up before it ends any drain.
 // - Until the operation ends, a request is always in flight or scheduled.
 //
-// A leader that sees the drain hands over by itself (failover/rules/drain.h). The drain time begins
-// after the hand-over, or once it is clear that there will be none.
+// An election leader that sees the drain hands over by itself (failover/rules/drain.h). The drain
+// time begins after the hand-over, or once it is clear that there will be no hand-over.
 //
-// Only the instances that were up before the drain must be up afterwards, drained or not. They must
+// `put_back` waits only for the instances that were up before the drain, drained or not. They must
 // stay up for a while, because their checks need time to fail. An instance with the metadata
 // standby=true only has to be registered, because another machine may have taken over its work.
 //
@@ -41,7 +41,8 @@ namespace conclave::runner {
 //
 // The operation fails with timed_out if an instance is not up or an election has not settled in
 // time, with `refused` if a hand-over fails or the flags name nothing that exists, and with
-// cancelled after give_up(). It passes on the store's refusals. Outages only delay it.
+// cancelled after give_up(). It retries if the store is unreachable or full. Any other store error
+// is returned.
 class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
@@ -49,7 +50,7 @@ class DrainMachine {
     put_back,  // waits until the instances are up again, and then ends the drain
     undo,      // ends the drain at once, and needs no permit
     keep,      // drains new instances, and rewrites drains that the store has lost; see keeper()
-    // Like put_back, but it needs no permit, and fails at once if an instance is not up.
+    // Ends the drain without a permit. It fails instead of waiting if an instance is not up.
     put_back_now,
   };
   struct Config {
@@ -58,21 +59,23 @@ class DrainMachine {
     std::string host{};  // the machine's name in the instances' addresses, in its canonical form
     Goal goal = Goal::drain;
     Duration drain_time{};
-    // True if the machine has passed a check. `put_back` then also ends the drains that this
-    // rollout left under another id, and the drains of deleted or replaced rollouts.
+    // True if the machine has passed a health check. `put_back` then also ends stale drains: those
+    // that this rollout left under another id, and those of deleted or replaced rollouts.
     bool is_proven = false;
-    bool awaits_hand_over = false;  // if true, the goal `drain` waits for leaders to hand over
-    std::string host_name{};        // used to recognize the machine's candidates
-    bool has_begun = false;         // see DrainSurvey::end_first_pass()
-    bool is_optional = false;       // if true, keys that the user may not read are skipped
-    std::string fingerprint{};      // this process's fingerprint; the permit's may predate a reboot
-    std::function<std::vector<std::string>()> containers{};  // see own_containers(); may be empty
+    // If true, Goal::drain waits until election leaders on this machine hand over leadership.
+    bool awaits_hand_over = false;
+    std::string host_name{};   // used to recognize the machine's candidates
+    bool has_begun = false;    // true if an earlier process started the upgrade
+    bool is_optional = false;  // if true, keys that the user may not read are skipped
+    // The machine's current network fingerprint. The permit's copy may date from before a reboot.
+    std::string fingerprint{};
+    std::function<std::vector<std::string>()> containers{};  // lists local containers; may be null
     std::string script{};                                    // COMMAND
     std::string check{};                                     // --until
     DrainScope scope{};
-    std::vector<std::string> awaited{};    // see RolloutRun::awaited
+    std::vector<std::string> awaited{};    // keys of undrained instances that must come back up
     Duration stay_time{};                  // how long `put_back` must see the instances stay up
-    std::vector<std::string> own_hosts{};  // the machine's addresses, unless the permit has them
+    std::vector<std::string> own_hosts{};  // the machine's addresses; used only if `host` is empty
     bool is_host_foreign = false;
   };
 
@@ -81,7 +84,7 @@ class DrainMachine {
     std::string text;
     bool is_warning = false;
   };
-  // Reported before the drain begins, if no earlier run has left an instance drained.
+  // Says that no earlier run has left an instance drained. It is reported before the drain begins.
   struct FoundInService {};
   using Value = void;
   using Fact = std::variant<Note, FoundInService, machine::Outage, machine::OutageOver,
@@ -90,9 +93,9 @@ class DrainMachine {
 
   explicit DrainMachine(Config config);
 
-  // Returns an operation that maintains the drain during the upgrade. Call this after the goal
-  // `drain` or `keep`. The new operation inherits the instances found so far, because they may not
-  // have registered again after a wipe of the store.
+  // Returns an operation that keeps the machine drained during the upgrade. Call this after the
+  // goal `drain` or `keep`. The new operation remembers the instances found so far, so that it can
+  // drain them again after a wipe of the store, even before they have registered again.
   DrainMachine keeper() const;
 
   void start(machine::Clocks clocks) { proceed(clocks.now); }
@@ -181,27 +184,27 @@ class DrainMachine {
   DrainSurvey survey_;
   std::vector<Source> sources_;
 
-  // These fields track the steps in their order. A step is repeated if it becomes due again.
+  // These fields record the progress of each step, in the order of the steps. Steps may repeat.
   std::optional<std::int64_t> fenced_at_{};  // the receipt's revision, once it has been rewritten
   std::int64_t surveyed_from_ = 0;           // the store's revision before the sources were read
   bool is_surveyed_ = false;                 // true once all sources have been read
   std::size_t inherited_ = 0;  // the number of targets that have inherited other rollouts' drains
   std::size_t awaited_ = 0;    // the number of targets that are up
-  std::size_t edited_ = 0;     // the number of targets whose override has its final value
+  std::size_t edited_ = 0;     // the number of targets whose drain has been written or removed
   std::size_t settled_ = 0;    // the number of targets that need no further hand-over
   std::optional<Instant> settled_by_{};    // the deadline for the hand-overs
   std::optional<Instant> drained_at_{};    // the end of the drain time
-  std::optional<Instant> awaits_until_{};  // the earliest time to give up on the instances
-  // Maps each service to its turnover among the first `awaited_` targets.
+  std::optional<Instant> awaits_until_{};  // `put_back` waits at least until this time
+  // Maps each service to its vanished and new instances, among the targets checked so far.
   std::map<std::string, Turnover> turnover_{};
   bool needs_instance_ = false;          // true if any of the awaited targets must be up
   std::vector<std::string> returned_{};  // the awaited targets that are drained and up
   Instant pass_began_{};                 // when the current pass over the targets began
-  std::optional<Instant> up_since_{};    // since when every pass has found all instances up
+  std::optional<Instant> up_since_{};    // since when all instances have been up without a break
 
   Request pending_ = Request::none;
   std::size_t paged_source_ = 0;  // the index of the source that is being read
-  // The next two fields describe the target that is being edited.
+  // The next two fields describe the target whose drain is being written or removed.
   std::string new_value_{};
   bool has_instance_ = false;
   std::vector<std::string> changed_{};

@@ -21,13 +21,13 @@ struct DrainTarget {
   // True if the upgrade continues even if the user may not drain this target. That applies to a
   // target that appeared during the upgrade, and to a candidate that is not running.
   bool is_optional = false;
-  bool is_denied = false;                        // true if the user may not drain this target
-  bool is_late = false;                          // see rollout::Drain
+  bool is_denied = false;  // true if the user may not drain this target
+  bool is_late = false;    // true if the upgrade need not wait for this target
   std::vector<rollout::Drain> earlier_drains{};  // other runs' drains of this machine
   // True if this instance has no drain to end. It is listed only because it may replace an instance
   // that has vanished.
   bool is_undrained = false;
-  // True if this run has not drained the target yet, and a drained instance of its service is down.
+  // True if this undrained target may be replacing a drained instance of its service that is down.
   bool may_be_successor = false;
   bool is_spared = false;  // true if the target stays in service; see DrainScope
 
@@ -37,8 +37,8 @@ struct DrainTarget {
 // Which of a machine's instances and candidates a drain takes out of service.
 struct DrainScope {
   std::vector<std::string> services{};  // the values of --drain-service; empty means all
-  // If true, a service is not drained if no other machine serves it or stands by, because a drain
-  // would only prolong its outage.
+  // If true, a service stays undrained when no other machine serves it or stands by for it. A drain
+  // would then only prolong the service's outage.
   bool spares_last = false;
   bool is_off = false;
 
@@ -64,7 +64,8 @@ class DrainSurvey {
   DrainSurvey(rollout::Drain drain, rollout::KnownMachine machine, Wanted wanted,
               DrainScope scope = {}, std::vector<std::string> awaited = {});
 
-  // A leader's registry entry moves with the leadership, so is_own_instance() excludes it.
+  // These return whether the registry entry belongs to an ordinary instance, or to a leader, on
+  // this machine. They are separate because a leader's entry moves with the leadership.
   bool is_own_instance(const registry::EntryName& name, const KeyValue& kv) const;
   bool is_own_leader(const registry::EntryName& name, const KeyValue& kv) const;
 
@@ -84,15 +85,15 @@ class DrainSurvey {
   // These return whether any key seen so far mentions the service or election `name`, or `host`.
   bool knows_name(const std::string& name) const { return names_.contains(name); }
   bool knows_host(const std::string& host) const { return hosts_.contains(host); }
-  // Returns the new value of RolloutRun::awaited. Call it after the first pass.
+  // Returns the keys of undrained instances that must come back up. Call end_first_pass() first.
   std::vector<std::string> instances_to_await() const;
-  // Returns the drains that a new `target` may have to inherit, because it may replace an instance
-  // that another rollout has drained. There is one drain for each run of another rollout.
+  // Returns other rollouts' drains that a new `target` may have to inherit, because the target may
+  // replace an instance that they drained. The result has one drain per run of another rollout.
   std::vector<OtherDrain> drains_to_inherit(const DrainTarget& target) const;
   // Returns the services whose election this machine was seen to lead. Their leader entries are not
   // drained, because that would also hide the next leader.
   const std::vector<std::string>& led_services() const { return led_services_; }
-  // Returns the services for which the machine seems to have a candidate, regardless of Wanted.
+  // Returns the services in whose election this machine seems to have a candidate, drained or not.
   const std::set<std::string>& elected_services() const { return elected_services_; }
 
  private:
@@ -111,13 +112,13 @@ class DrainSurvey {
   rollout::KnownMachine machine_;
   Wanted wanted_;
   DrainScope scope_;
-  std::vector<std::string> awaited_;  // see RolloutRun::awaited
+  std::vector<std::string> awaited_;  // the keys of the undrained instances that must come back up
   bool is_late_ = false;
   std::set<std::string> names_{};
   std::set<std::string> hosts_{};
   // The override keys of the instances on other machines that serve or stand by.
   std::set<std::string> substitutes_{};
-  std::map<std::string, DrainTarget> own_drains_{};  // by key
+  std::map<std::string, DrainTarget> own_drains_{};  // indexed by DrainTarget::key
   std::vector<DrainTarget> targets_{};
   std::vector<OtherDrain> other_drains_{};
   // Maps each key of own_drains_ to all drains that are stored in that key.
@@ -125,8 +126,8 @@ class DrainSurvey {
   std::set<std::string> idle_keys_{};  // the keys of the targets that were down in the first pass
   std::vector<std::string> led_services_{};
   std::set<std::string> elected_services_{};
-  // The candidates that match this machine only by host name. They become targets only in elections
-  // in which no candidate's VALUE names the machine.
+  // The candidates that match this machine only by host name. Such a candidate is drained only if
+  // no candidate of the same election has this machine's address as its VALUE.
   std::vector<DrainTarget> namesakes_{};
   std::set<std::string> elections_by_address_{};
 };

@@ -9,13 +9,14 @@
 
 namespace conclave::runner {
 
-// Reads the groups that this machine belongs to, skipping what the user may not read. It blocks,
-// and fails if a read fails. After `registry` has scanned, a larger fleet costs no more requests.
+// Reads the services, elections and cluster that this machine belongs to, skipping what the user
+// may not read. It blocks, and fails if a read fails. Once `registry` has scanned, the number of
+// requests does not depend on the size of the fleet.
 Result<rollout::GroupSurvey> survey_groups(Client& client, const RolloutHostOptions& host,
                                            RegistrySurveyor& registry, bool is_poll,
                                            const std::stop_token& stop);
 
-// Like survey_groups(), but reads only the other plans, and this machine's runs under them.
+// Reads only the other rollouts' plans, and this machine's runs under those plans. It blocks.
 Result<rollout::GroupSurvey> survey_other_plans(Client& client, const RolloutHostOptions& host,
                                                 const std::stop_token& stop);
 

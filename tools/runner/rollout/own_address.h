@@ -23,11 +23,11 @@ std::vector<std::string> with_addresses(const std::string& host);
 // Like with_addresses(), but fails with `io` if no name server responds.
 Result<std::vector<std::string>> look_up_addresses(const std::string& host);
 
-// Returns the addresses of this machine's Docker, Podman and libvirt bridges, if they are defaults
-// that other machines have too. own_hosts() omits these addresses. It does not block.
+// Returns the addresses of this machine's Docker, Podman and libvirt bridges that are defaults, and
+// so are the same on other machines. own_hosts() omits these addresses. It does not block.
 std::vector<std::string> default_bridge_addresses();
-// Returns the value for rollout::LocalFacts::containers. Any other network namespace with a
-// descendant of this machine's processes counts as a container. It reads /proc, and does not block.
+// Returns the addresses and network fingerprints of this machine's containers. It does not block. A
+// container is any other network namespace in which a descendant of a local process runs.
 std::vector<std::string> own_containers();
 // Returns the rollouts in `key_namespace` whose commands started this process. It inspects the
 // ancestors in /proc, so it works even through sudo, which clears the environment. It never blocks.

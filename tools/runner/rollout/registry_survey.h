@@ -16,11 +16,11 @@ namespace conclave::runner {
 
 // Finds a host's names and services in the registry. All functions block.
 //
-// Hosts are admitted one at a time, so an admission must not read a large registry. A host scans
-// the registry once while it waits, and at its admission reads only the first keys of its own
-// services. It rescans if its listening ports or containers change. An admission reads the whole
-// registry if that fits into one page, under --reboot, or if a drain was left on the machine. A
-// refused host polls, and rescans only if one of its machine's keys has changed.
+// Hosts get their permits one at a time, so admitting a host must not read a large registry. A host
+// therefore scans the registry once while it waits, and rescans if its ports or containers change.
+// On admission it reads only the first keys of its own services. It reads the whole registry only
+// if that fits into one page, under --reboot, or if a drain was left on the machine. A host that
+// was refused a permit polls, and rescans only if one of its machine's keys has changed.
 class RegistrySurveyor {
  public:
   // Scans the registry, unless the last scan is still valid. Fails if a read fails. Fails with
@@ -37,10 +37,10 @@ class RegistrySurveyor {
     std::set<std::uint16_t> ports{};
     std::vector<std::string> containers{};
     std::vector<rollout::Drain> own_drains{};
-    std::optional<std::vector<KeyValue>> whole{};  // The registry, if it fits into one page.
+    std::optional<std::vector<KeyValue>> whole{};  // all keys, if they fit into one page
     Instant ended_at{};
-    std::vector<conclave::Compare>
-        unchanged{};  // these compares hold until a key of the machine changes
+    // These comparisons succeed as long as none of the machine's registry keys has changed.
+    std::vector<conclave::Compare> unchanged{};
   };
 
   bool is_scan_enough_for_poll(Store& store) const;

@@ -33,12 +33,12 @@ struct RolloutHostOptions {
   bool drains_own_hosts = false;  // false with --drain=false, or with only --drain-host
   bool has_condition = false;     // true if --only-if is given
   bool reboots_if_needed = false;
-  std::function<std::vector<std::string>()> containers{};  // see own_containers()
+  std::function<std::vector<std::string>()> containers{};  // lists the machine's containers
   std::string script{};                                    // COMMAND, joined into one string
   std::string check{};                                     // the text of --until
   DrainScope drain_scope{};
-  std::chrono::milliseconds stay_time{0};  // see DrainMachine::Config
-  std::vector<std::string> own_hosts{};    // the result of own_hosts(), unless `request` has it
+  std::chrono::milliseconds stay_time{0};  // how long instances must stay up after the work
+  std::vector<std::string> own_hosts{};    // the machine's addresses; empty if moved to `request`
 };
 
 // A state machine that decides each step of one `rollout run` process. Each on_...() method returns
@@ -65,8 +65,8 @@ struct RolloutHostOptions {
 // --only-if, `ask_condition` comes before `acquire`, and again before the work. With
 // --reboot-if-needed, `reboot` follows the command's success.
 //
-// A standing plan may have no more work for a host that has failed and stays drained. To end that
-// drain after an operator's `retry`, `record` leads to `recheck`, and then to `undo_drain`.
+// A host that has failed stays drained, and a standing plan (a plan without a version) may have no
+// more work for it. After an operator's `retry`, `recheck` and `undo_drain` end that drain.
 class RolloutHostMachine {
  public:
   enum class Step : std::uint8_t {
@@ -74,7 +74,7 @@ class RolloutHostMachine {
     confirm,         // on_confirmed(): run keeper() with the goal `confirm`
     drain,           // on_drained(): run drainer(), while a keeper keeps the permit
     run_command,     // on_command_end(): run COMMAND, while a keeper keeps the permit
-    settle,          // on_settled(): --until or --settle, while a keeper keeps the permit
+    settle,          // on_settled(): wait for --until or --settle, while keeping the permit
     put_back,        // on_put_back(): run drainer(), while a keeper keeps the permit
     undo_drain,      // on_drain_undone(): run drainer()
     recheck,         // on_rechecked(): run --until once
@@ -97,16 +97,15 @@ class RolloutHostMachine {
   Step start(const std::optional<RolloutRun>& saved);
   Step on_admission(const Result<RolloutAdmission>& answer, int signal);
   Step on_confirmed(const Result<void>& held, int signal);
-  // Use this instead of on_confirmed() if the permit is held and needs_survey(). If another plan
-  // would refuse the reboot now, or the survey has failed, the run gives its permit back.
+  // Call this instead of on_confirmed() if the permit is held and needs_survey() is true. The run
+  // releases its permit if another plan forbids the reboot, or if the survey has failed.
   Step on_surveyed(const Result<rollout::GroupSurvey>& survey);
   // Use this instead of on_confirmed() if --timeout passes while must_await() is true.
   Step on_blocked();
-  // Call this with each fact that a drainer() reports.
   void on_drain_fact(const DrainMachine::Fact& fact);
   Step on_drained(const Result<void>& drained, int signal, bool lost);
-  // `outcome` is how this process would exit if only the command's end mattered. `lost` is true if
-  // the keeper has found that the permit was revoked.
+  // `outcome` is the exit status that follows from the command's end alone. `lost` is true if the
+  // keeper has found that the permit was revoked.
   Step on_command_end(const CommandEnd& end, const Outcome& outcome, bool lost);
   Step on_settled(Settled settled, int signal, bool lost);
   Step on_put_back(const Result<void>& done, int signal, bool lost);
@@ -122,8 +121,8 @@ class RolloutHostMachine {
   // An overdue or failed run resumes without a new admission, although another plan may have begun
   // to repair the machine. The next three methods keep the run from disturbing such a repair.
   //
-  // Returns true if the other plans must be read again. That applies to a routine reboot for which
-  // an earlier process was admitted, because such a run loses nothing by queueing again.
+  // Returns true if the other plans must be read again. That is the case if an earlier process got
+  // the permit for a standing plan's reboot, because such a run loses nothing by queueing again.
   bool needs_survey() const;
   // Returns whether the step `confirm` must wait for `other`, a local run under another plan.
   bool must_await(const RolloutRun& other, bool runs_command) const;
@@ -133,17 +132,17 @@ class RolloutHostMachine {
   // Call this with each returned step, before carrying the step out.
   void check_invariants(Step next) const;
 
-  // These create the operation for a step. This class keeps it, and reads it when the step ends.
+  // These methods create a step's operation. This class reads the operation's state after the step.
   std::shared_ptr<rollout::RolloutKeeper> keeper(rollout::RolloutKeeper::Goal goal);
   std::shared_ptr<DrainMachine> drainer(DrainMachine::Goal goal);
-  // Returns the operation that keeps the drain during `run_command` and `settle`, or null if none.
+  // Returns the operation that keeps the host drained during `run_command` and `settle`, or null.
   std::shared_ptr<DrainMachine> drain_keeper();
   const RolloutRequest& request() const { return options_.request; }
-  // Returns whether --timeout applies. It stops applying once this process has drained or worked.
+  // Returns whether --timeout applies, which it does until this process drains or starts the work.
   bool is_timed() const { return !has_worked_ && !has_drained_; }
   // Returns the address to drain, or "" if the host drains nothing. The run must have a permit.
   std::string drain_host() const;
-  // Returns why the host has declined its turn in this process, or "" if it has not declined.
+  // Returns why the host has declined to upgrade in this process, or "" if it has not declined.
   const std::string& declined() const { return declined_; }
   // Returns whether the step `recheck` would end a drain that an earlier run has left.
   bool rechecks_left_drain() const { return recheck_ticket_ == 0; }
@@ -184,7 +183,7 @@ class RolloutHostMachine {
   PermitFiles files_;
   RolloutRun run_{};
   rollout::StoredPlan plan_{};  // the plan at the time when the permit was granted or confirmed
-  std::string stop_{};          // RolloutKeeper::stop() when the permit was confirmed
+  std::string stop_{};          // why the upgrade should not begin, or "" if it may
   std::shared_ptr<rollout::RolloutKeeper> keeper_{};
   std::shared_ptr<DrainMachine> drainer_{};
   std::int64_t recheck_ticket_ = 0;
@@ -197,14 +196,14 @@ class RolloutHostMachine {
   bool is_permit_confirmed_ = false;
   bool has_drained_ = false;
   bool has_spared_all_ = false;  // true if the step `drain` took nothing out of service
-  bool was_in_service_ = false;  // RolloutRun::may_undo_drain before the command started
+  bool was_in_service_ = false;  // true if the drain could be undone before the command started
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;
   bool ends_left_drain_ = false;  // true if the current `undo_drain` ends an earlier run's drain
   bool has_put_back_ = false;
   bool has_worked_ = false;
   bool was_lost_ = false;  // true if the permit was lost during the work
-  // Once this is set, the process exits after it has recorded the result.
+  // How the process will exit. Once this is set, the process only records the result, and exits.
   std::optional<Result<Outcome>> outcome_{};
 };
 

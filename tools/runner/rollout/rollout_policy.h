@@ -15,7 +15,7 @@ struct RolloutRunOptions : PermitRunOptions {
   std::chrono::milliseconds every{};  // how often the host promises to run, or 0 for no promise
 };
 
-// Carries out the steps of a RolloutHostMachine. Call it while the process has one thread.
+// Implements `conclave rollout run`. Call it while the process has one thread.
 Result<Outcome> run_rollout_host(RolloutRunOptions options);
 
 }  // namespace conclave::runner

@@ -37,27 +37,27 @@ struct RolloutRun {
     ending,     // the run is over, but the store may not have `result` yet
     ended,      // the store has `result`; the record is kept in case the store is restored
   };
-  std::string permit{};   // RolloutPermit::saved
-  std::string version{};  // empty for a standing plan
+  std::string permit{};   // the encoded permit, from RolloutPermit::saved
+  std::string version{};  // the version to install; empty if the plan has no version
   std::string machine_id{};
   bool needs_reboot = false;  // true until the host has rebooted
   bool has_booted = false;  // true if the host rebooted in this run, or in the run that it resumes
   std::int64_t starts = 0;  // how often the command has started under this permit
   Phase phase = Phase::working;
   Boot boot{};  // when the command last started or ended; the id is empty before its first start
-  // The run's result. In the phase `rebooting`, it applies only if the host does not reboot.
+  // The run's result. In the phase `rebooting`, it is the result to record if no reboot follows.
   RolloutResult result{};
-  // True if this run has drained a host that was in service, and no command has changed it since.
+  // True if the drain may end without a check, because no command has changed the drained host.
   bool may_undo_drain = false;
   // True if the run has failed before, and continues only because an operator used `retry`.
   bool is_retry = false;
   std::vector<std::string> warnings{};  // shown to the operator together with a success
   bool reboots_if_needed = false;  // if true, Conclave reboots the host after the command succeeds
-  std::int64_t not_now_ms = 0;     // see rollout::GroupSurvey
+  std::int64_t not_now_ms = 0;     // when the command last said "not now" on the drained host
   // True if this run or an earlier run has drained the host, and the drain has not been ended.
   bool is_drained = false;
-  // The override keys of the undrained instances that were up before the command. For a drained
-  // instance, the drain records that. The list is cleared on success, or if the host is unchanged.
+  // The override keys of the undrained instances that were up before the command, and so must be up
+  // after it. The list is cleared on success, or if the host is unchanged.
   std::vector<std::string> awaited{};
 
   // Returns whether the command ended so recently that the host may still be about to shut down.
@@ -68,7 +68,7 @@ struct RolloutRun {
   // Call this when a new process has loaded the run. It advances the phase if the host rebooted.
   void resume(const Boot& now, bool has_checkpoint);
   void begin_command(const Boot& now);
-  // Advances the phase. An interrupted command leaves the run in the phase `working`.
+  // Call this when the command has ended. If it was interrupted, the phase remains `working`.
   void end_command(const CommandEnd& end, const Boot& now);
   // Call this if the command failed under --reboot, but the shutdown may have caused the failure.
   void blame_shutdown();
@@ -79,18 +79,16 @@ struct RolloutRun {
   void break_off(std::string why);
   // Adds a warning. `text` is displayed after the words "HOST warns that".
   void warn(const std::string& text);
-  // Call this once the store has recorded the result.
   void recorded();
 
   // Returns whether the next run, which installs `next_version`, may use this run's checkpoint.
   bool leaves_checkpoint_for(const std::string& next_version) const;
-  // Returns the run for the next permit. It starts in the phase `ending` if the store has merely
-  // lost this run's success. Set `has_checkpoint` if this run has left it a checkpoint.
+  // Returns the run for the next permit. If the store has merely lost this run's success, the new
+  // run starts in the phase `ending`. Set `has_checkpoint` if it inherits this run's checkpoint.
   RolloutRun successor(const RolloutPermit& given, const std::string& on_host, bool reboots,
                        bool has_checkpoint) const;
 
   std::string encode() const;
-  // Returns nullopt if the text is damaged.
   static std::optional<RolloutRun> decode(std::string_view text);
 };
 

@@ -52,7 +52,6 @@ struct WaitOptions {
 
   // Sleeps for `length`. Fails with cancelled, would_block or timed_out if the wait must end first.
   Result<void> pause(Duration length) const;
-  // Returns the options for waiting in the queue of the lock `name`.
   AcquireOptions queue_options(const std::string& name) const;
 };
 
@@ -61,26 +60,26 @@ struct HeldTurn {
   std::string what{};  // a name for messages, such as "the lock deploy"
   // The guardian ends COMMAND before this time. The default sets no deadline.
   std::function<Instant()> valid_until = [] { return Instant::max(); };
-  std::stop_token lost{};        // when this fires, COMMAND is killed at once
-  std::stop_token asked_back{};  // when this fires, COMMAND is terminated for a hand-over
-  Variables environment{};       // extra variables for COMMAND
-  // If this is not 0, a loss first sends SIGTERM to COMMAND's process group, and SIGKILL follows
-  // after this time. Use it only if the turn protects no data.
+  std::stop_token lost{};  // when this fires, COMMAND gets SIGKILL at once
+  // Fires for a hand-over. COMMAND then gets SIGTERM, and SIGKILL after its grace period.
+  std::stop_token asked_back{};
+  Variables environment{};  // extra variables for COMMAND
+  // If this is not 0 and `lost` fires, COMMAND's process group gets SIGTERM, and SIGKILL only after
+  // this time. Use it only if no data is at risk when COMMAND outlives the lock or permit.
   Duration grace_after_loss{0};
 };
 
-// One run of COMMAND under a turn. `command` and `turn` must outlive this object. No method blocks.
+// One run of COMMAND under a HeldTurn. Both arguments must outlive this object. No method blocks.
 class RunningCommand {
  public:
   RunningCommand(GuardedCommand& command, const HeldTurn& turn, Duration ttl);
 
-  // Checks whether the command has exited, and updates end().
   void poll();
   const std::optional<CommandEnd>& end() const { return end_; }
   // Forwards `signal`. A termination signal is recorded in end() even if the command has just
   // exited, because a shutdown signals all processes at once, and the command may react first.
   void pass_signal(int signal);
-  // Tells the guardian of a renewal, a loss or a hand-over.
+  // Tells the guardian if the HeldTurn has been renewed, lost or asked back since the last call.
   void follow_turn();
   bool has_seen_loss() const { return lost_at_.has_value(); }
 
@@ -98,11 +97,11 @@ class RunningCommand {
 // handle of the lock or permit that it acquires.
 struct TurnPolicy {
   std::string what;  // a name for messages, such as "the lock deploy"
-  // Blocks until the turn is acquired. After an outage it is called again with a new session.
+  // Blocks until the lock or permit is held. After an outage it is called again with a new session.
   std::function<Result<HeldTurn>(Session&, const WaitOptions&)> acquire;
   // After a failed wait, returns a text such as "the lock deploy is held by …", or "" if unknown.
   std::function<std::string()> obstacle;
-  // Gives up a turn that was acquired, but will not be used.
+  // Releases a lock or permit that was acquired, but will not be used.
   std::function<void()> give_up;
 };
 
@@ -124,9 +123,9 @@ class Supervisor {
   explicit Supervisor(SupervisorOptions options) : options_(std::move(options)) {}
 
   // Forks a guardian for COMMAND, if there is a COMMAND. Call this once per concurrent run, while
-  // the process has one thread. Prepare all shell commands first: a process that is forked later
-  // would keep the guardian from noticing at once that this process was killed. GuardOptions
-  // describes `before_exec`. Errors: io.
+  // the process has one thread. Fork all other processes first, because a later child would keep
+  // the guardian from noticing at once that this process was killed. For `before_exec`, see
+  // GuardOptions. Errors: io.
   Result<void> fork_guardian(decltype(GuardOptions::before_exec) before_exec = nullptr);
   // Connects, calls `policy`, and closes the session and the client. If the outcome is a signal,
   // this process then dies by that signal. Fails if connecting or the policy fails.
@@ -136,10 +135,10 @@ class Supervisor {
   Client& client() { return client_.value(); }
   // Returns the options for each session that COMMAND depends on.
   SessionOptions session_options() const;
-  // Calls remark(), unless --quiet is set.
+  // Prints "conclave: " and `text` on stderr, unless --quiet is set.
   void tell(const std::string& text) const;
 
-  // Waits until the turn is held, and enough of its lease is left to start COMMAND. If the wait
+  // Waits until the lock or permit is held, with enough lease left to start COMMAND. If the wait
   // fails or a signal interrupts it, the error is the Outcome with which this process must exit.
   Result<HeldTurn, Outcome> acquire(const TurnPolicy& policy);
 
@@ -147,7 +146,7 @@ class Supervisor {
 
   struct Waited {
     Result<void> acquired{};
-    int signal = 0;  // the termination signal that arrived, or 0; the turn may still be acquired
+    int signal = 0;  // the termination signal that arrived, or 0; `acquired` may still be a success
   };
   using Attempt = std::function<Result<void>(Session&, const WaitOptions&)>;
   // Opens a session and calls `attempt`, and retries as WaitMachine decides, until --timeout or
@@ -157,7 +156,7 @@ class Supervisor {
               std::optional<Duration> longest = std::nullopt);
   // Returns the options for a wait that begins now, with the deadline and the state of `machine`.
   WaitOptions wait_options(const WaitMachine& machine, std::stop_token stop) const;
-  // Prints why a wait has failed, and returns the exit status. TurnPolicy describes `obstacle`.
+  // Prints why a wait has failed, and returns the exit status. `obstacle` names the current holder.
   Outcome wait_failed(const std::string& what, const Error& error,
                       const std::function<std::string()>& obstacle) const;
 
@@ -166,7 +165,7 @@ class Supervisor {
   // Returns how this process must exit after COMMAND. If the exit status alone does not explain
   // what happened, it also prints the reason to stderr.
   Outcome outcome_of(const CommandEnd& end, const HeldTurn& turn = {}) const;
-  // Blocks until a signal arrives or the turn is asked back. Fails with not_held if it is lost.
+  // Blocks until a signal or a hand-over request arrives. Fails with not_held if `turn` is lost.
   Result<void> hold_until_signal(const HeldTurn& turn);
 
   // Calls `work` with a token that fires when a termination signal arrives or when `also` fires.

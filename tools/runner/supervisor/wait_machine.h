@@ -9,7 +9,7 @@
 
 namespace conclave::runner {
 
-// Returns session::requeue_delay(), but at most half of `left`, the time until --timeout.
+// Returns the pause before queueing again after a lost session. It is at most half of `left`.
 Duration requeue_delay(Duration ttl, Duration left = Duration::max());
 
 // Decides how a wait for a lock, a leadership or a permit continues while the store is unreachable
@@ -26,14 +26,14 @@ class WaitMachine {
   // `what` is for messages, such as "the lock deploy". A `timeout` of 0 allows only one attempt.
   WaitMachine(std::string what, Duration ttl, Instant now, std::optional<Duration> timeout);
 
-  // Call this when a session has been opened. The process may queue after the returned pause.
+  // Call this when a session has been opened. Wait for the returned pause before joining the queue.
   Step on_session(Instant now);
   // Call this if opening a session has failed. After the returned pause, open another session.
   Step on_no_session(Instant now, Error error);
   // Call this if the attempt in the queue has failed. After the returned pause, open a new session.
   Step on_no_turn(Instant now, Error error);
 
-  // Returns the timeout for opening the next session: `usual`, or less if open_by() is near.
+  // Returns the timeout for opening the next session: `usual`, shortened if the deadline is near.
   std::chrono::milliseconds open_timeout(Instant now, std::chrono::milliseconds usual) const;
   bool is_over(Instant now) const { return deadline_ && now >= *deadline_; }
   bool tries_once() const { return tries_once_; }

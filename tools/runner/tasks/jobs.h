@@ -28,14 +28,14 @@ class Jobs {
   // Errors: io.
   Result<void> run(const std::function<void(std::size_t)>& work);
 
-  // Runs the job's command, and blocks until it exits. Meanwhile it calls `accompany` with a token
-  // that fires at the exit. Returns nullopt if a signal arrived before the command could start.
+  // Runs the job's command, and blocks until it exits. Meanwhile it calls `accompany`, whose token
+  // fires when the command exits. Returns nullopt if a signal came before the command could start.
   std::optional<CommandEnd> run_command(std::size_t job, const HeldTurn& turn,
                                         const std::function<void(std::stop_token)>& accompany);
 
   // Returns a token that fires when the jobs must stop taking new tasks.
   std::stop_token closed() const { return closed_.get_token(); }
-  // Fires closed(). Returns false if it had already fired.
+  // Stops the jobs from taking new tasks. Returns false if they were already stopped.
   bool close() { return closed_.request_stop(); }
   // Returns a token that fires at the first termination signal. No command starts after that.
   std::stop_token signalled() const { return signalled_.get_token(); }
@@ -62,7 +62,7 @@ class Jobs {
 
   Supervisor& supervisor_;
   bool finishes_on_stop_;
-  std::optional<Instant> spared_at_;  // when the first signal arrived, if it was not forwarded
+  std::optional<Instant> spared_at_;  // when a stop signal was withheld from the commands
   std::stop_source closed_;
   std::stop_source signalled_;
   std::stop_source stopped_;

@@ -9,7 +9,7 @@
 
 namespace conclave::runner {
 
-// Replaces each `placeholder` in the command's arguments with `id`. The id itself is not expanded.
+// Replaces each `placeholder` in the command's arguments with `id`. The id is inserted literally.
 void put_id(std::vector<std::string>& command, std::string_view placeholder, std::string_view id);
 
 // Validates `tasks work -I`. `placeholder` is nullopt if -I is not given. Fails with

@@ -19,7 +19,7 @@
 
 namespace conclave::catalog {
 
-// Identifies a check's definition. Registering the check with new settings changes the number.
+// Identifies a check's probe. `number` changes when the check is registered with new settings.
 struct ProbeId {
   std::string check_id{};
   std::uint64_t number = 0;
@@ -33,7 +33,6 @@ class AgentPorts {
   virtual void withdraw(const std::string& service, const std::string& id) = 0;
   // Runs the probe once, and passes the result to Agent::on_probed().
   virtual void probe(const ProbeId& id, const ProbeTarget& target, Duration timeout) = 0;
-  // Releases the probe's resources. The Agent will not run this probe again.
   virtual void forget_probe(const ProbeId& id) = 0;
   virtual void warn(const std::string& line) = 0;
 
@@ -42,7 +41,7 @@ class AgentPorts {
 };
 
 struct AgentConfig {
-  // The host for services that register without an address. If empty, they are refused.
+  // The host to use for a service that has no address. If empty, such services are refused.
   std::string host{};
   std::string boot_id{};
   std::string machine{};              // identifies this machine; a clone has another value
@@ -65,16 +64,16 @@ struct AgentConfig {
 //   otherwise                        up
 //
 // A restarted agent may have been down for a long time, so it announces a service only after the
-// service's probes have run. But if the registry still has the previous process's key, the agent
-// takes that key over at once, because the key's lease could expire during a slow probe. A TTL
-// check gets a full TTL again, because the application could not send heartbeats while the agent
-// was down. After a reboot, a TTL check is critical.
+// service's probes have run. But an instance that is still in the registry is announced at once,
+// because its old lease could expire during a slow probe. A TTL check gets a full TTL again,
+// because the application could not send heartbeats while the agent was down. After a reboot, a TTL
+// check is critical.
 //
 // An application that crashes does not deregister, and its checks would pass again if another
-// application reused its port. So when a new service registers, the agent suspects the older
-// services at the same address if their probes recently could not connect, or if the machine has
-// just rebooted. A suspected service stays down until it registers again, unless one of its checks
-// asks for it by name. If it has the new service's name and tags, it is deregistered.
+// application reused its port. So when a new service registers, the agent suspects each older
+// service at that address whose probes recently failed to connect, or that predates a recent
+// reboot. A suspect with the new service's name and tags is deregistered. Any other suspect stays
+// down until it registers again, unless a check's URL path or host contains the suspect's name.
 //
 // The agent's directory may have been copied from another machine, or this machine may have lost an
 // address. If a restored service's address may belong to another machine, the service is dormant:
@@ -84,7 +83,7 @@ struct AgentConfig {
 class Agent {
  public:
   struct Check {
-    CheckDefinition definition;  // its `status` is kept up to date
+    CheckDefinition definition;  // definition.status holds the check's current status
     std::string output{};
     ProbeId probe{};
     HealthCount count{1, 1};
@@ -92,9 +91,9 @@ class Agent {
     bool is_known = true;        // false after a restart, until the first probe has ended
     Instant critical_since{};
     Instant explained_at = Instant::min();  // when a failure's output was last published
-    // Registering the service again proves that it is alive, and so resets the next two fields.
+    // The next two fields detect that the application has stopped. Registering again resets both.
     bool has_connected = false;
-    std::optional<Instant> vanished_at{};  // when a probe last found that the listener was gone
+    std::optional<Instant> vanished_at{};  // when a probe last failed to reconnect
     Instant due = Instant::max();          // when the next probe starts, or the TTL expires
   };
   struct Service {
@@ -102,7 +101,7 @@ class Agent {
     std::vector<Check> checks{};
     std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
     std::string file{};
-    std::string host{};  // used if the definition has no address
+    std::string host{};  // the host to use if definition.address is empty
     bool was_up = false;
     bool is_of_former_boot = false;  // true if the service has not registered since the last reboot
     Origin origin{};
@@ -110,7 +109,7 @@ class Agent {
     std::string successor{};  // the id of a service that may have taken over this service's port
     std::optional<Instance> announced{};
   };
-  // Holds the updated instance if a call changed it, and nullopt otherwise.
+  // The registry instance that an Agent call changed, or nullopt if the call changed none.
   using Change = std::optional<Instance>;
 
   Agent(AgentConfig config, runner::Disk& disk, AgentPorts& ports)
@@ -119,12 +118,12 @@ class Agent {
   // Restores the services from their files, and reports and skips bad files. Errors: io.
   Result<void> start(Instant now);
 
-  // Both calls change nothing if they fail. Errors: invalid_argument, which names the field; io.
+  // If registration fails, nothing changes. Errors: invalid_argument, which names the field; io.
   Result<Change> register_service(Instant now, ServiceRegistration registration,
                                   bool replaces_checks);
   Result<Change> register_check(Instant now, CheckRegistration registration);
-  // The next three calls fail with not_found for an unknown id. After an io error, the change
-  // applies but is not saved.
+  // The next three calls fail with not_found for an unknown id. After an io error, the change has
+  // taken effect in memory but is not on disk yet.
   Result<Change> deregister_service(Instant now, const std::string& id);
   Result<Change> deregister_check(Instant now, const std::string& id);
   Result<Change> set_maintenance(Instant now, const std::string& id,
@@ -136,7 +135,8 @@ class Agent {
   void on_addresses(Instant now, std::string host, std::set<std::string> own_hosts);
   // Returns the restored instances that cannot be announced until their first probes have run.
   std::vector<Instance> unprobed_instances() const;
-  // Tells the agent that its previous process left `listed` in the registry, to be taken over.
+  // Reports that `listed` is still in the registry from before the agent's restart. The agent then
+  // announces it without waiting for probes, if its status matches the saved status.
   void on_still_listed(Instant now, const Instance& listed);
   void on_probed(Instant now, const ProbeId& id, const Result<void>& result);
   void on_timer(Instant now);
@@ -151,11 +151,10 @@ class Agent {
   Check new_check(Instant now, CheckDefinition definition);
   void put_check(Instant now, Service& service, CheckDefinition definition);
   Result<void> validate(const Service& service) const;
-  // Validates and saves the service, and then installs it.
   Result<Change> accept(Instant now, Service service);
   // Stores the service in memory, replacing any with the same id, and publishes its instance.
   Change install(Instant now, Service service);
-  // Cancels the service's check timers, and releases the probes that `successor` does not use.
+  // Cancels `service`'s timers, and releases the probes that its replacement `successor` lacks.
   void unlist_checks(const Service& service, const Service& successor);
   std::pair<Service*, Check*> find_check(const std::string& id);
   void schedule(Check& check, Instant due);
@@ -174,7 +173,7 @@ class Agent {
   Change retire(Instant now, Instance instance);
 
   std::string record_of(const Service& service) const;
-  // Writes service `id` to `file`, or removes `file` if it is obsolete. Failures are retried.
+  // Writes service `id` to `file`, or removes an obsolete `file`. on_timer() retries a failure.
   Result<void> save(Instant now, const std::string& file, const std::string& id);
 
   AgentConfig config_;
@@ -185,7 +184,8 @@ class Agent {
   std::set<std::pair<Instant, std::string>> due_;  // each check's due time and id
   std::map<InstanceName, Instant> draining_;       // when to withdraw each deregistered instance
   std::map<std::string, std::string> unsaved_;  // maps a file that awaits saving to its service id
-  Instant withdraws_at_ = Instant::max();       // no later than the earliest time in draining_
+  // When to next check draining_ for instances to withdraw. It may be early, but never late.
+  Instant withdraws_at_ = Instant::max();
   Instant saves_at_ = Instant::max();
   std::uint64_t last_file_ = 0;
   std::uint64_t last_probe_ = 0;

@@ -11,8 +11,8 @@
 #include "conclave/base/result.h"
 #include "conclave/runner/health/probe.h"
 
-// The services and checks that applications register with Consul's agent, and their JSON. This code
-// is pure.
+// Defines the services and checks that applications register with Consul's agent, and converts them
+// to and from JSON. This code does no I/O.
 //
 // As in Consul, field names ignore letter case and underscores. An unsupported field is refused,
 // unless it is empty, because clients send many empty fields. A few harmless fields, such as
@@ -80,7 +80,7 @@ Result<CheckUpdate> read_check_update(std::string_view body);
 // Returns the body of the response to GET agent/service/ID.
 std::string service_json(const ServiceDefinition& service);
 
-// The machine on which a service was registered. Release 0.4 did not record this.
+// Identifies the machine on which a service was registered. Files of release 0.4 lack this data.
 struct Origin {
   std::string machine{};
   bool had_own_address = false;  // true if the service's address belonged to that machine
@@ -91,7 +91,7 @@ struct ServiceRecord {
   ServiceRegistration registration{};
   std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
   std::string boot_id{};                     // the machine's boot id when the record was written
-  std::string host{};                        // the host that was used if the service has no address
+  std::string host{};                        // the host to use if the service has no address
   Origin origin{};
   std::string successor{};  // the id of a service that may have taken over this service's port
   bool was_up = false;

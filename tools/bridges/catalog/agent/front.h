@@ -16,9 +16,9 @@ namespace conclave::catalog {
 
 // Passes HTTP requests to the agent, and decides when to send the responses.
 //
-// The response to a change is delayed until this catalog shows the change. That way a client can
-// read its own writes, and does not shut down before gateways can learn of it. The delay is at most
-// 2 s, and is skipped during an outage.
+// The response to a write waits until the bridge's view of the registry includes the write. So a
+// client can read its own writes, and does not exit before gateways can see that it deregistered.
+// The wait lasts at most 2 s, and is skipped while the cluster is unreachable.
 //
 // Use it only on the server's thread. To shut down, stop the server, destroy the driver, and then
 // destroy the server.
@@ -49,7 +49,7 @@ class AgentFront {
   AgentOptions options_;
   const http::OperatorLog& log_;
   http::RefusalLog refusals_{log_.warn};
-  std::set<std::string> own_services_;         // local services with no weight warning so far
+  std::set<std::string> own_services_;         // local services to check for mixed weights
   std::shared_ptr<const DirectoryView> view_;  // null until the registry has been read
   bool is_cut_off_ = true;
   std::map<std::uint64_t, Waiter> waiters_;

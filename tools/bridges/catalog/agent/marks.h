@@ -7,7 +7,7 @@
 namespace conclave::catalog::marks {
 
 inline constexpr std::string_view kPrefix = "consul.";
-// Holds the service's id in Consul, which unlike the instance's id is unique only on one machine.
+// Holds the service's Consul id. That id is unique only per machine, unlike the instance's id.
 inline constexpr char kId[] = "consul.id";
 inline constexpr char kTaggedAddresses[] = "consul.tagged_addresses";  // holds a JSON object
 inline constexpr char kMaintenance[] = "consul.maintenance";  // holds the maintenance reason

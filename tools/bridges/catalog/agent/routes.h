@@ -16,7 +16,8 @@ struct AgentAnswer {
 };
 
 bool is_agent_path(std::string_view path);
-// Returns 403 if the request lacks `token`. If `token` is empty, only web pages are refused.
+// Returns a 403 response if the request lacks `token`, and nullopt if it is allowed. If `token` is
+// empty, only requests from web pages, which have an Origin header, are refused.
 std::optional<http::Response> refuse_stranger(const http::Request& request, std::string_view token);
 AgentAnswer answer_agent(Agent& agent, Instant now, const http::Request& request);
 

@@ -18,7 +18,7 @@ namespace conclave::render {
 
 struct SourceOptions {
   std::vector<std::string> services{};  // if empty, all services are rendered
-  // directory.publish_interval also sets how long changes to the keys are batched.
+  // Changes to the keys are batched for directory.publish_interval, like changes to the services.
   DirectoryOptions directory{};
   std::string selection{};  // see RenderInput::selection
   std::optional<std::string> prefix{};
