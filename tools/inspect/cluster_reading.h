@@ -26,23 +26,23 @@ struct MemberState {
   std::uint64_t lag = 0;  // the number of Raft log entries that the member has not applied
   std::int64_t size_bytes = 0;
   std::int64_t used_bytes = 0;
-  std::int64_t quota_bytes = 0;               // 0 if the member reports no quota
-  std::vector<client::MemberError> errors{};  // its alarms, and whether it is stalled
-  std::vector<std::string> warnings{};        // for example, that its certificate expires soon
+  std::int64_t quota_bytes = 0;               // the storage quota, or 0 if none is reported
+  std::vector<client::MemberError> errors{};  // the alarms or stall that the member reports
+  std::vector<std::string> warnings{};        // notices, such as of an expiring certificate
   bool knows_leader = true;
   bool is_etcd = false;
-  std::string wrong_address{};     // the error, if another server responds at `address`
+  std::string wrong_address{};     // an error message if another server responds at `address`
   bool is_absent_founder = false;  // true for an initial member that has never joined
   // `split` is set if the member's data has a different history than the cluster that lists it.
   struct Split {
-    std::int64_t own_revision = 0;  // 0 if this user may not read the member's revision
+    std::int64_t own_revision = 0;  // the member's revision, or 0 if this user may not read it
     std::int64_t cluster_revision = 0;
 
     friend bool operator==(const Split&, const Split&) = default;
   };
   std::optional<Split> split{};
   std::size_t lacking_revocations = 0;  // how many of the cluster's revocations the member lacks
-  bool enforces_revocations = true;     // false if the member's release is too old
+  bool enforces_revocations = true;     // false if the member is too old to check revocations
 
   friend bool operator==(const MemberState&, const MemberState&) = default;
 };
@@ -52,7 +52,7 @@ inline std::string_view name_of(MemberState::Role role) {
 }
 
 struct ClusterState {
-  std::vector<MemberState> members{};  // sorted by name
+  std::vector<MemberState> members{};  // the cluster's members, sorted by name
   std::int64_t revision = 0;
   bool has_leader = false;  // true if any member reports a Raft leader
   // `own_endpoint` is the first endpoint that responded as this cluster. `foreign_endpoints`
@@ -61,7 +61,7 @@ struct ClusterState {
   std::vector<std::string> foreign_endpoints{};
   // Endpoints that do not respond although every member does, so they are probably outdated.
   std::vector<std::string> stale_endpoints{};
-  std::string certificate_warning{};  // set if the client's own certificate expires soon
+  std::string certificate_warning{};  // a warning if the client's certificate expires soon, or ""
   // `was_never_compacted` is true if revision 1 can still be read. `has_long_history` is true if
   // the store keeps at least half of its revisions, or at least the last 200,000.
   bool was_never_compacted = false;

@@ -73,7 +73,7 @@ class MemberLink {
   CallOptions options_;
   std::optional<Result<void>> located_;
   std::string alternative_;
-  std::optional<Client> own_client_;  // set if a new connection was needed to reach the member
+  std::optional<Client> own_client_;  // a separate connection, if the member needed its own
 };
 
 }  // namespace conclave::inspect

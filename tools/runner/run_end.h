@@ -48,7 +48,7 @@ enum class Settled : std::uint8_t {
 };
 
 struct RunEnding {
-  CommandEnd end{};  // `end.signal` is also set if the runner itself was signalled meanwhile
+  CommandEnd end{};  // how the command ended; `end.signal` also records a signal to conclave
   bool durable = false;
   Settled settled = Settled::yes;
 };

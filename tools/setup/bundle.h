@@ -42,7 +42,7 @@ struct Member {
 
 // The description of a cluster that is stored in the CA's directory.
 struct Site {
-  std::vector<Member> members{};  // sorted by name
+  std::vector<Member> members{};  // the current members, sorted by name
   // True if `setup` created the CA. No earlier client can then depend on authentication being off,
   // so `setup` may turn it on without --enable-auth.
   bool has_own_authority = false;
@@ -71,11 +71,11 @@ struct Bundle {
   Site site{};
   std::string authority{};
   KeyPair own{};
-  std::vector<Right> rights{};  // the rights that `setup install` tests
+  std::vector<Right> rights{};  // the client's permissions, which `setup install` verifies
   // True if decode() found a private key among the CA's certificates, and dropped it. Release 0.5
   // copied the user's ca.pem into bundles unfiltered, so its bundles may contain the CA's key.
   bool had_authority_key = false;
-  tls::RevocationList revocations{};  // set only in a member's bundle
+  tls::RevocationList revocations{};  // the revoked certificates; only a member's bundle has them
   // The namespace of a client. If it is nullopt, the machine keeps its current namespace. The keys
   // in `rights` already include the namespace.
   std::optional<std::string> key_namespace{};

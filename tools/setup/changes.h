@@ -22,7 +22,7 @@ struct WriteFile {
   std::filesystem::path path;
   std::string text;
   unsigned mode = kPublic;
-  std::string group{};  // if empty, the file gets this process's group
+  std::string group{};  // the file's Unix group, or empty for this process's group
   // If true and `path` is a symbolic link, the link is replaced and its target stays untouched. Set
   // this when removing a private key from a file, because the target may be the key's only copy.
   bool replaces_link = false;

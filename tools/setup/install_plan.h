@@ -26,7 +26,8 @@ struct MachineFacts {
     stopped,  // the store has files, and systemd is neither running nor starting its server
   };
 
-  std::filesystem::path root = "/";  // if this is not "/", `setup` only writes files
+  // The directory that stands for the machine's root. If it is not "/", `setup` only writes files.
+  std::filesystem::path root = "/";
   std::time_t now = 0;
   std::string host_name{};
   bool has_member_address = false;  // true if the bundle's member address belongs to this machine

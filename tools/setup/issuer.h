@@ -78,7 +78,8 @@ class Issuer {
 
   std::filesystem::path directory{};
   KeyPair authority{};
-  Site site{};  // if the directory records no cluster, this has no members until connect() has run
+  // The cluster's description. If the directory records no cluster, connect() fills in the members.
+  Site site{};
   tls::RevocationList revocations{};
   std::size_t withdrawn_count = 0;
   // All known certificates: those in `issued/`, and those that 0.5 left in bundles or root.pem.

@@ -16,7 +16,7 @@ struct IssuingOptions {
   std::filesystem::path directory{};  // the CA's directory; if empty, ~/conclave-ca is used
   std::int64_t days = 0;
   bool is_dry_run = false;
-  bool enables_authentication = false;  // turn authentication on even if the user supplied the CA
+  bool enables_authentication = false;  // if true, turn authentication on even with the user's CA
   // The endpoints and the login in these options are used only if the directory records no cluster.
   ClientOptions connection{};
   // If true, a certificate is renewed only if it is missing, wrong, revoked or about to expire.

@@ -13,7 +13,7 @@ namespace conclave::setup {
 
 struct ListedMember {
   std::uint64_t id = 0;
-  std::string name{};  // empty if the member has never started
+  std::string name{};  // the member's name, or empty if the member has never started
   std::vector<std::string> peer_urls{};
   std::vector<std::string> client_urls{};
 };

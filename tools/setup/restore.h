@@ -9,8 +9,9 @@ namespace conclave::setup {
 
 struct RestoreOptions {
   std::string snapshot_path{};
-  std::string bundle_path{};  // if empty, the machine keeps its certificate and its settings
-  std::string id{};           // if empty, restore() only checks, and prints a command with a new id
+  std::string bundle_path{};  // a bundle to install, or empty to keep the certificate and settings
+  // The restore's id. If it is empty, restore() only checks, and prints a command with a new id.
+  std::string id{};
   std::filesystem::path root = "/";
   bool is_forced = false;
   bool is_dry_run = false;

@@ -25,7 +25,7 @@ namespace conclave::setup {
 
 // The member as it will be after the restore.
 struct RestoreTarget {
-  MachineFacts machine{};       // includes the new server settings
+  MachineFacts machine{};       // the machine's state, with the new server settings applied
   std::vector<Change> files{};  // the changes that install the bundle's files
   server::NodeOptions member{};
   bool has_bundle = false;
@@ -38,7 +38,8 @@ struct RestoreTarget {
   std::string members() const;
 };
 
-// `bundle` may be null. Fails with `refused` if the bundle or the settings cannot be used.
+// Describes the restored member from `bundle`, or from the machine's settings if `bundle` is null.
+// Fails with `refused` if the bundle or the settings cannot be used.
 Result<RestoreTarget> restore_target(const Bundle* bundle, const MachineFacts& machine,
                                      bool is_forced);
 
@@ -78,7 +79,7 @@ std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now);
 struct RestorePlan {
   // True if an earlier run has finished this restore, so the snapshot must not be unpacked again.
   bool is_finished = false;
-  std::vector<std::string> warnings{};  // includes the risks that --force has overridden
+  std::vector<std::string> warnings{};  // messages for the user, such as risks that --force accepts
   // The changes that stop the server. Apply them once the snapshot is in RestoreTarget::unpacked().
   std::vector<Change> stop{};
   // The changes that swap the data. A running server may add files, so plan again after `stop`.

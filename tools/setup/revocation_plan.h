@@ -26,7 +26,7 @@ struct RevocationRequest {
 };
 
 struct RevocationPlan {
-  tls::RevocationList revocations{};  // includes the earlier revocations
+  tls::RevocationList revocations{};  // the complete list, with both earlier and new revocations
   std::vector<std::string> remarks{};
 };
 

@@ -16,7 +16,7 @@ struct ServeOptions {
   http::ServerOptions listener{};
   DirectoryOptions directory{};
   http::OperatorLog log{};
-  std::optional<AgentOptions> agent{};  // if nullopt, the catalog is read-only
+  std::optional<AgentOptions> agent{};  // the agent's settings, or nullopt for a read-only catalog
 };
 
 // Runs the bridge until it is stopped, or its server, DirectorySource or AgentDriver fails.

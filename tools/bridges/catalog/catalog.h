@@ -49,7 +49,7 @@ class Catalog {
     // The instance's JSON for each route, with a leading comma. Each entry is built on first use.
     std::array<std::string, kInstanceRoutes> entries{};
   };
-  using Rows = std::vector<std::shared_ptr<Row>>;  // sorted by instance id
+  using Rows = std::vector<std::shared_ptr<Row>>;  // a service's instances, sorted by id
   // A cache of the response bodies for the last few distinct queries.
   using Bodies = std::vector<std::pair<Query, std::shared_ptr<const http::Body>>>;
   struct Service {
@@ -75,7 +75,7 @@ class Catalog {
   Bodies bodies_;  // cached responses to queries about all services
   std::uint64_t index_ = 0;
   std::uint64_t instances_index_ = 0;
-  std::uint64_t removal_index_ = 0;  // the index that is reported for any absent service
+  std::uint64_t removal_index_ = 0;  // the X-Consul-Index for a service that has no instances
 };
 
 }  // namespace conclave::catalog

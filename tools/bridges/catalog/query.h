@@ -35,12 +35,12 @@ enum class State : std::uint8_t { any, passing, critical, warning };
 
 struct Query {
   Route route = Route::services;
-  std::optional<std::string> service{};  // nullopt selects all services
+  std::optional<std::string> service{};  // the service to list, or nullopt for all services
   State state = State::any;
   InstanceSelector selector{};
   std::string node{};
 
-  std::uint64_t index = 0;  // the index of the response that the client already has, or 0
+  std::uint64_t index = 0;  // the X-Consul-Index of the client's previous response, or 0
   Duration wait = std::chrono::minutes(5);
 
   bool lists_nodes() const { return route == Route::nodes || route == Route::node; }

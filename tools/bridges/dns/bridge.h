@@ -10,7 +10,7 @@
 namespace conclave::dns {
 
 struct ServeOptions {
-  DnsOptions zone{};  // serve() sets zone.own_addresses from `listen`
+  DnsOptions zone{};  // the DNS zone's settings; serve() fills in own_addresses from `listen`
   HostPort listen{};
   std::optional<Url> metrics_url{};
   DirectoryOptions directory{};

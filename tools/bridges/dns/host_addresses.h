@@ -32,7 +32,7 @@ class HostAddresses {
     int instances = 0;
     std::string address{};
     bool has_failed = false;
-    Instant due = Instant::min();  // when to resolve the name next; max() during a lookup
+    Instant due = Instant::min();  // when the next lookup is due, or max() while one is running
   };
 
   std::map<std::string, Host> hosts_;

@@ -20,13 +20,13 @@ struct Record {
   enum class Type : std::uint8_t { a, aaaa, srv, cname };
 
   Type type = Type::a;
-  bool is_far = false;     // true if the instance is outside the preferred zone
+  bool is_far = false;     // true if the instance is not in the preferred availability zone
   std::uint32_t rank = 0;  // the record's position on the hash ring; see RecordRing
-  // The instance's host name. In the SRV record of an instance with an IP address, its DNS label.
+  // The instance's host name. If the instance has an IP address, its SRV record has its DNS label.
   std::string target{};
   std::uint16_t port = 0;
   std::uint16_t weight = 0;
-  std::string address{};  // 4 or 16 bytes; empty if the instance has a host name
+  std::string address{};  // the IP address as 4 or 16 bytes, or empty if the host is a name
 
   friend auto operator<=>(const Record&, const Record&) = default;
 };
@@ -67,7 +67,7 @@ class RecordRing {
 // listed it.
 class ServiceRecords {
  public:
-  // `zone` is the preferred zone, or empty if there is no preference.
+  // `zone` is the availability zone whose instances are listed first, or empty for no preference.
   ServiceRecords(std::string zone, Duration grace) : zone_(std::move(zone)), grace_(grace) {}
 
   // Updates the records of the instances that have changed. Call this before each reply.
@@ -88,7 +88,7 @@ class ServiceRecords {
 
  private:
   struct Named {
-    const KnownInstance* known = nullptr;  // points into view_
+    const KnownInstance* known = nullptr;  // the instance, which view_ owns
     Instant grace_end{};
   };
   struct Tag {
@@ -108,7 +108,7 @@ class ServiceRecords {
   std::shared_ptr<const ServiceView> view_ = std::make_shared<const ServiceView>();
   RecordRing available_;
   std::multimap<std::string, Named> by_label_;
-  std::map<std::string, Tag> tags_;  // keyed by DNS label
+  std::map<std::string, Tag> tags_;  // maps a tag's DNS label to its instances' records
   std::int64_t weight_unit_ = 0;
   int draining_ = 0;
   Instant grace_end_{};  // when the last of the instances' grace periods ends

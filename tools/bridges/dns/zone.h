@@ -20,9 +20,9 @@
 namespace conclave::dns {
 
 struct DnsOptions {
-  std::string domain{};  // such as "example.internal"
+  std::string domain{};  // the domain to serve, such as "example.internal"
   std::uint32_t ttl_seconds = 2;
-  // If this is set, SRV records give priority 0 to the instances in this zone and 1 to the others.
+  // The availability zone whose instances get SRV priority 0 instead of 1, or empty for none.
   std::string zone{};
   // No UDP reply is larger than this. The default is the most that HAProxy accepts.
   std::int64_t udp_bytes_max = 8192;
@@ -83,8 +83,8 @@ class DnsZone {
 
  private:
   struct Service {
-    std::set<std::string> names;  // different names can share a label, as "my_app" and "my-app" do
-    ServiceRecords records;       // updated only when a query needs them
+    std::set<std::string> names;  // the service names with this label, such as "my_app", "my-app"
+    ServiceRecords records;       // the DNS records, which are updated only when a query needs them
   };
   class Reply;
 
@@ -104,7 +104,7 @@ class DnsZone {
   Random random_;
   Instant now_{};
   std::shared_ptr<const DirectoryView> view_;
-  std::map<std::string, Service, std::less<>> services_;  // keyed by DNS label
+  std::map<std::string, Service, std::less<>> services_;  // maps a DNS label to its service
 };
 
 }  // namespace conclave::dns

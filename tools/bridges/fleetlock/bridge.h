@@ -16,10 +16,10 @@ namespace conclave::fleetlock {
 inline constexpr std::chrono::seconds kLongPollMax(20);
 
 struct ServeOptions {
-  std::vector<std::string> groups{};  // requests for any other group are refused
+  std::vector<std::string> groups{};  // the reboot groups to serve; other groups are refused
   Duration long_poll = kLongPollMax;
   http::ServerOptions listener{};
-  http::OperatorLog log{};  // gets a line for each permit that is granted or released
+  http::OperatorLog log{};  // the log of each permit that is granted or released
 };
 
 // Returns true for a valid FleetLock group name, which consists of letters, digits, "." and "-".

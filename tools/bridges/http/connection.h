@@ -106,10 +106,11 @@ struct Connection : std::enable_shared_from_this<Connection> {
   }
 
   std::unique_ptr<Socket> socket;
-  std::unique_ptr<tls::RevocationGate::Pass> pass;  // may be null; must not outlive `socket`
+  // Tells whether the client's certificate is revoked. It may be null; destroy it before `socket`.
+  std::unique_ptr<tls::RevocationGate::Pass> pass;
   std::string peer_ip;
-  SSL* ssl = nullptr;  // owned by `socket`
-  Descriptor events;   // borrows the descriptor of `socket`
+  SSL* ssl = nullptr;  // the TLS state, which `socket` owns, or nullptr without TLS
+  Descriptor events;   // waits for I/O on the file descriptor that `socket` owns
   Timer timer;
   RequestReader reader;
   State state = State::reading;
@@ -117,7 +118,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::uint64_t wait_epoch = 0;
   std::uint64_t timer_epoch = 0;
   Steady::time_point progress_at = Steady::now();
-  std::size_t charged_bytes = 0;  // `reader`'s bytes that count toward the memory limit
+  std::size_t charged_bytes = 0;  // how many bytes in `reader` count toward the memory limit
 
   std::uint64_t request = 0;
   Framing framing;
@@ -125,7 +126,7 @@ struct Connection : std::enable_shared_from_this<Connection> {
   std::function<void()> gone;
   std::function<void()> half_closed;
 
-  std::string unsent;  // kept after a short write, because TLS must retry with the same bytes
+  std::string unsent;  // the bytes to write next; TLS needs the same bytes after a short write
   std::shared_ptr<const Body> body;
   std::size_t piece = 0;
   std::size_t piece_offset = 0;

@@ -14,10 +14,10 @@ namespace conclave::http {
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
 struct Request {
-  std::string method{};  // HEAD arrives as GET, and the server omits the response's body
-  std::string path{};    // percent-decoded, so it may contain any bytes, including ".."
-  Fields query{};        // percent-decoded; "?stale" has an empty value
-  Fields headers{};      // the names are in lower case
+  std::string method{};  // the HTTP method; the server presents a HEAD request as GET
+  std::string path{};    // the percent-decoded path, which may contain any bytes, even ".."
+  Fields query{};        // the percent-decoded query parameters; "?stale" has an empty value
+  Fields headers{};      // the HTTP headers, with their names in lower case
   std::string body{};
   std::string peer_ip{};  // the IP address of the client, or of its proxy
 
@@ -52,7 +52,7 @@ struct Response {
   int status = 200;
   // The server adds Content-Length and Connection. Control characters in headers become spaces.
   Fields headers{};
-  std::shared_ptr<const Body> body{};  // nullptr for an empty body
+  std::shared_ptr<const Body> body{};  // the content to send, or nullptr for an empty body
   bool closes_connection = false;
 
   Response with_header(std::string name, std::string value) && {

@@ -18,7 +18,7 @@ struct Health {
   // True if clients should use this bridge. It stays true while the bridge serves its last view
   // during an outage of the store. Otherwise a load balancer would remove all bridges at once.
   bool serves = true;
-  std::string reason{};    // describes any problem, even if `serves` is true
+  std::string reason{};    // a description of any problem; it can be set while `serves` is true
   bool is_current = true;  // false if another bridge may have newer data
 };
 

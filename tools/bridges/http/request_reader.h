@@ -20,7 +20,7 @@ struct Framing {
 class RequestReader {
  public:
   struct NeedsMore {
-    bool awaits_continue = false;  // the client sends its body only after "100 Continue"
+    bool awaits_continue = false;  // true if the client waits for "100 Continue" to send its body
   };
   struct Complete {
     Request request;
@@ -52,7 +52,7 @@ class RequestReader {
   const std::size_t body_bytes_max_;
   std::string input_;
   std::size_t parsed_bytes_ = 0;
-  std::unique_ptr<Parser> parser_;  // non-null only while a request is incomplete
+  std::unique_ptr<Parser> parser_;  // the incomplete request's parser, or null if there is none
 };
 
 std::string head_of(const Response& response, Framing framing);

@@ -27,20 +27,21 @@ struct Limits {
   // new connection evicts the one that has been idle longest. Waiting requests may use only nine
   // tenths of the connections. Beyond that, a request that would have to wait gets status 503.
   std::size_t connections_max = 20'000;
-  std::size_t head_bytes_max = std::size_t{16} << 10;  // longer headers get status 431
-  std::size_t body_bytes_max = std::size_t{64} << 10;  // a longer body gets status 413
+  // The size limits for a request's headers and body. A larger request gets status 431 or 413.
+  std::size_t head_bytes_max = std::size_t{16} << 10;
+  std::size_t body_bytes_max = std::size_t{64} << 10;
   // The memory limit for incomplete requests and unsent responses. A shared body counts once. Above
   // the limit, the server closes connections that hold such memory, the longest idle first.
   std::size_t memory_bytes_max = std::size_t{256} << 20;
   // The time limit for receiving a request. A slower request gets status 408. For a connection's
   // first request, the time starts when the client connects.
   std::chrono::milliseconds request_timeout{10'000};
-  std::chrono::milliseconds write_timeout{10'000};  // the limit for a client that stops reading
-  std::chrono::milliseconds idle_timeout{120'000};  // the longest pause between requests
+  std::chrono::milliseconds write_timeout{10'000};  // how long a client may stop reading a reply
+  std::chrono::milliseconds idle_timeout{120'000};  // how long an idle connection stays open
 };
 
 struct ServerOptions {
-  Url url{"http", "127.0.0.1", 0};  // the scheme is ignored; setting `tls` selects HTTPS
+  Url url{"http", "127.0.0.1", 0};  // where to listen; `tls`, not the scheme, selects HTTPS
   // The TLS files are reloaded when they change. With TLS, the process must ignore SIGPIPE.
   std::optional<tls::Files> tls{};
   Limits limits{};

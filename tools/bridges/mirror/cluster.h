@@ -14,12 +14,12 @@ namespace conclave::mirror {
 struct Options {
   std::string prefix{};                        // the prefix to copy from the source
   std::string dest_prefix{};                   // the prefix of the copy, if the target is a cluster
-  Duration timeout = std::chrono::seconds(5);  // the timeout of a small request
+  Duration timeout = std::chrono::seconds(5);  // how long to wait for a small request
   // If true, the mirror copies once and exits. It fails if a cluster is unreachable for `timeout`.
   bool once = false;
   // If true (--replace), the mirror may overwrite or delete keys that others wrote to the copy.
   bool replaces = false;
-  std::string key_namespace{};  // the namespace of both prefixes, in both clusters
+  std::string key_namespace{};  // the key namespace that is used in both clusters
 };
 
 Error interrupted();

@@ -55,7 +55,7 @@ class Copier {
     std::string name{};
     std::optional<SourceKey> wanted{};
     bool was_deleted = false;
-    bool is_event = false;  // if true, even an unchanged value is written, so that watchers see it
+    bool is_event = false;  // true for a watch event, which is copied even if the value is equal
   };
 
   Result<void> compare();

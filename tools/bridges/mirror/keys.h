@@ -23,7 +23,7 @@ struct SourceKey {
   std::int64_t version = 0;
   LeaseId lease = 0;
   Digest digest = 0;                           // the digest of the value
-  std::shared_ptr<const std::string> value{};  // dropped once the value has been copied
+  std::shared_ptr<const std::string> value{};  // the key's value, or null once it has been copied
 };
 SourceKey source_key_of(KeyValue kv);
 using SourceKeys = std::map<std::string, SourceKey>;
@@ -59,15 +59,15 @@ class Snapshot {
 // Says who wrote a key in the copy.
 enum class Author : std::uint8_t {
   mirror,
-  probably_mirror,  // an older release's mirror wrote it, but others may have overwritten it
+  probably_mirror,  // an older mirror wrote the key, but others may have overwritten it since
   unknown,
   other,
-  unmanaged,  // a file that the mirror does not track; even --replace leaves it alone
+  unmanaged,  // the file is not tracked by the mirror, so even --replace leaves it alone
 };
 
 struct CopiedKey {
   Digest digest = 0;          // the digest of the value
-  std::int64_t revision = 0;  // the target's revision of the last write; 0 for a file
+  std::int64_t revision = 0;  // the key's mod revision in the target cluster, or 0 for a file
   Author author = Author::unknown;
   bool is_leased = false;
 };
@@ -94,8 +94,9 @@ class Manifest {
   CopiedKeys keys_{};
   Digest own_sum_ = 0;
   std::set<Digest> foreign_{};
-  std::shared_ptr<const std::set<Digest>> foreign_list_{};  // a shareable copy of foreign_
-  bool foreign_changed_ = false;                            // true if foreign_list_ is out of date
+  // A copy of foreign_ that MirrorStates share. It is null unless foreign_ is long.
+  std::shared_ptr<const std::set<Digest>> foreign_list_{};
+  bool foreign_changed_ = false;  // true if foreign_list_ is out of date
 };
 
 // Returns true if the key's name has a form that recipes use only for leased keys, such as locks.

@@ -15,8 +15,8 @@ namespace conclave::mirror {
 // Says how certain the mirror is that the source has not been wiped or restored since the copy.
 enum class History : std::uint8_t {
   unbroken,   // the source can still be read at the copied revision, and its keys match
-  witnessed,  // the copied revision is compacted, but a Witness key rules out a wipe
-  unknown,    // nothing was copied yet, or the copied revision is compacted and nothing is proven
+  witnessed,  // the copied revision is compacted, but a surviving Witness key rules out a wipe
+  unknown,    // nothing was copied yet, or compaction has left no proof against a wipe
 };
 
 // Checks whether the source was wiped or restored since the copy was made. `past` is the source at
@@ -60,18 +60,18 @@ void attribute(CopiedKeys& copy, const MirrorState& state, const Snapshot& now,
 struct KeyCase {
   bool in_source = false;
   bool in_copy = false;
-  bool is_same = false;      // the source and the copy have the same value
-  bool is_own = false;       // a mirror wrote the copy's value
-  bool was_deleted = false;  // the source is known to have deleted the key, not lost it
-  bool replaces = false;     // the operator gave --replace
+  bool is_same = false;      // true if the source and the copy have the same value
+  bool is_own = false;       // true if a mirror wrote the copy's value
+  bool was_deleted = false;  // true if the source deleted the key, as opposed to losing it
+  bool replaces = false;     // true if the operator gave --replace
 };
 
 enum class Action : std::uint8_t {
   none,
   put,
   erase,
-  keep,   // the source has lost the key, so the copy may be the only one left
-  leave,  // someone else wrote the key, so the mirror does not touch it
+  keep,   // keep the key, because the source lost it and no other copy may exist
+  leave,  // do not touch the key, because someone else wrote it
 };
 
 // Decides what to do with one key. "Own" means that a mirror wrote the copy's value.

@@ -23,8 +23,8 @@ inline std::string foreign_lists_prefix() {
 
 // Identifies the cluster and the prefix from which the target was copied.
 struct MirrorOrigin {
-  std::uint64_t cluster_id = 0;         // 0 if unknown
-  std::optional<std::string> prefix{};  // includes the namespace; nullopt if unknown
+  std::uint64_t cluster_id = 0;         // the source cluster's id, or 0 if unknown
+  std::optional<std::string> prefix{};  // the prefix with its namespace, or nullopt if unknown
 };
 
 // A source key that is recorded to detect a wipe or restore. If the source still has this key with
@@ -37,7 +37,7 @@ struct Witness {
 // A revision of the source, with evidence that identifies the source's history. The evidence
 // reveals a wiped or restored store, even if its cluster id and revision numbers are the same.
 struct SourcePoint {
-  std::int64_t revision = 0;            // 0 if nothing has been copied
+  std::int64_t revision = 0;            // the source's revision, or 0 if nothing has been copied
   std::optional<Digest> fingerprint{};  // a hash of all keys' names, revisions and values
   // The most recently created keys that have no lease, newest first.
   std::vector<Witness> witnesses{};
@@ -49,10 +49,12 @@ struct SourcePoint {
 // and the writer, and ignore the other fields.
 struct MirrorState {
   MirrorOrigin origin{};
-  SourcePoint point{};       // the mirror has handled the source's deletions up to this point
+  SourcePoint point{};       // the point up to which the source's deletions have been handled
   bool is_complete = false;  // true if all puts up to `point` have been copied too
-  bool has_kept = false;     // true if the copy has keys that the source lost without a deletion
-  std::set<Digest> kept{};   // the lost keys' name digests; empty if too many or unrecorded
+  bool has_kept = false;     // true if the copy keeps keys that the source lost, as in a restore
+  // Digests of the names of the keys that the source lost and the copy kept. The set is empty if
+  // there are too many such keys, or if their names were not recorded.
+  std::set<Digest> kept{};
 
   // `own_sum` is a checksum of what mirrors wrote. `foreign` names the keys that others wrote.
   std::optional<Digest> own_sum{};
@@ -69,13 +71,14 @@ struct MirrorState {
   // The target's revision at the previous mirror's last write. It is used if `own_sum` is absent.
   std::int64_t written_at = 0;
 
-  std::string writer{};         // the writing mirror's nonce and transaction number
-  bool follows = false;         // true if the writing mirror runs without --once
-  std::set<Digest> upstream{};  // the nonces of the mirrors that feed the writing mirror's source
+  std::string writer{};         // the id of this write, as "<mirror's nonce>-<transaction number>"
+  bool follows = false;         // true if the mirror that wrote this state runs without --once
+  std::set<Digest> upstream{};  // the nonces of the mirrors that copy into this mirror's source
 
   std::uint64_t nonce() const;
   bool is_foreign(std::string_view name) const;
-  // Adds `names` to `kept` and sets `has_kept`. More than `names_max` names leave `kept` empty.
+  // Records that the copy keeps the keys `names`, which the source lost. If there are more than
+  // `names_max`, `kept` is emptied. `forgets_earlier` first discards the keys recorded so far.
   void record_kept(const std::set<std::string>& names, std::size_t names_max, bool forgets_earlier);
   std::string encode() const;
   // Parses the result of encode(). Returns an empty state if the text is malformed.

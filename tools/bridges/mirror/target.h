@@ -20,21 +20,21 @@ namespace conclave::mirror {
 
 struct Change {
   std::string name{};
-  std::shared_ptr<const std::string> value{};  // nullptr deletes the key
+  std::shared_ptr<const std::string> value{};  // the new value, or nullptr to delete the key
   std::chrono::seconds ttl{};                  // the TTL of the key's lease, or 0 for no lease
-  std::optional<CopiedKey> expected{};  // the key as last seen in the copy; nullopt if absent
+  std::optional<CopiedKey> expected{};  // the key's state in the copy, or nullopt if it is absent
 };
 
 struct WriteResult {
   enum class Outcome : std::uint8_t {
     done,
     // The remaining outcomes mean that nothing was written.
-    unexpected,  // `found` lists the keys that differ from Change::expected
+    unexpected,  // some keys differ from Change::expected, and `found` lists them
     too_many,    // the batch has more changes than the target accepts
     too_large,   // the batch has more bytes than the target accepts
   };
   Outcome outcome = Outcome::done;
-  std::int64_t revision = 0;  // the write's revision, to be stored in CopiedKey::revision
+  std::int64_t revision = 0;  // the target's revision after the write, or 0 for a directory
   std::map<std::string, std::optional<CopiedKey>> found{};
 };
 
@@ -56,7 +56,7 @@ class MirrorTarget {
   virtual std::int64_t listed_at() const { return 0; }
   // Applies the changes and stores the state, provided that every key matches Change::expected.
   virtual Result<WriteResult> write(std::span<const Change> changes, const MirrorState& state) = 0;
-  // Fails if others have changed the stored state or, if `counts` is true, the number of keys.
+  // Fails if others changed the stored state. If `counts` is true, checks the number of keys too.
   virtual Result<void> check(bool counts) = 0;
 
   virtual std::size_t changes_max() const = 0;

@@ -30,7 +30,7 @@ class Caches {
   };
   struct Followed {
     KeyCache cache;
-    std::map<std::int64_t, Sent> sent{};  // recent views, keyed by their first reply's version
+    std::map<std::int64_t, Sent> sent{};  // maps the version of a view's first reply to that view
   };
 
   void await_change(const Call& call, const std::string& name, const KeyView& seen,
@@ -40,7 +40,7 @@ class Caches {
   void answer(const Call& call, const std::string& name, const std::optional<KeyView>& seen);
 
   Calls& calls_;
-  std::map<std::string, Followed> followed_;  // keyed by the name that the program chose
+  std::map<std::string, Followed> followed_;  // the open caches, by the program's name for each
 };
 
 }  // namespace conclave::pipe_bridge

@@ -22,7 +22,7 @@ struct Call {
   RequestId id = 0;
   std::string op{};
   std::string name{};      // the name of the lock, election, semaphore or service
-  std::stop_token stop{};  // fires when the program cancels the request, or the input ends
+  std::stop_token stop{};  // signals that the program cancelled the request or closed the input
 };
 
 Json json_of(const Error& error);
@@ -49,7 +49,7 @@ class Calls {
   // Call this regularly, so that reader() follows membership changes. If client() knows members
   // that reader() does not, reader() is given the endpoint that client() is connected to.
   void guide_reader();
-  ClientCounters counters() const;  // returns the sums for client() and reader()
+  ClientCounters counters() const;  // adds up the counters of client() and reader()
   Executor& executor() const { return client_.store().executor(); }
   Output& output() const { return output_; }
   Instant request_deadline() const { return executor().now() + options_.client.request_timeout; }
@@ -77,7 +77,7 @@ class Calls {
 
  private:
   struct Worker {
-    std::unique_ptr<WorkThread> thread;  // started when it is first needed
+    std::unique_ptr<WorkThread> thread;  // the worker's thread, or null until it is first needed
     int jobs = 0;
   };
 

@@ -46,7 +46,7 @@ class Holds {
   const Leadership* term(RequestId id) const {
     return std::get_if<Leadership>(held_.at(id).handle.get());
   }
-  // Releases hold `id`. `outcome` comes from the request, and matters only for runs and tasks.
+  // Releases hold `id`. For a permit's run or a task, `outcome` is the result, such as "failed".
   void release(const Call& call, RequestId id, const std::string& outcome, std::string reason);
   // Returns a transaction guarded by hold `id`. Errors: not_held; refused during a downgrade.
   Result<GuardedTxn> txn(RequestId id) const;
@@ -57,7 +57,8 @@ class Holds {
   void note_write(const std::string& key, bool is_attached);
   // Opens the session if needed, and passes its lease id, or the error, to `done`.
   void await_lease(const Call& call, const Handler<LeaseId>& done);
-  Session& session() const { return *session_; }  // valid only inside await_lease()'s `done`
+  // Returns the open session. Call this only from the `done` callback of await_lease().
+  Session& session() const { return *session_; }
   // Sends the event `lost` for each lost hold. Returns the time until which the others are valid.
   std::int64_t valid_until_ns();
   // If the cluster is refusing to renew the session, returns the cluster's error.
@@ -77,9 +78,9 @@ class Holds {
     std::shared_ptr<Handle> handle;
     std::string what;  // describes the hold in messages, such as "the lock deploy"
     std::optional<Duration> heartbeat{};
-    std::vector<std::string> run_keys{};  // the keys of the hold's run and checkpoint, if any
-    std::shared_future<void> last_use{};  // ready when the latest use_hold() has finished
-    std::uint64_t mark = 0;               // the result of mark_subprocesses(), or 0
+    std::vector<std::string> run_keys{};  // for a permit with a run id, the run and checkpoint keys
+    std::shared_future<void> last_use{};  // becomes ready when the last use_hold() call ends
+    std::uint64_t mark = 0;               // the mark on subprocesses started under the hold, or 0
   };
 
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
@@ -103,7 +104,7 @@ class Holds {
   Calls& calls_;
   std::shared_ptr<Session> session_;
   LeaseId former_lease_ = 0;
-  pid_t guarded_ = 0;  // if this program dies, its subprocesses are terminated; 0 for none
+  pid_t guarded_ = 0;  // the process whose subprocesses are terminated if it dies, or 0 for none
   // Maps a recently used name to the leased key under it, or to "" if it names a lock or election.
   std::map<std::string, std::string> names_;
   bool is_opening_ = false;

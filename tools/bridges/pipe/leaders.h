@@ -28,7 +28,7 @@ class LeaderViews {
   struct Followed {
     std::optional<LeaderCache> cache;
     bool is_loaded = false;
-    LeaderView inherited;  // the view that the program passed on from an earlier pipe process
+    LeaderView inherited;  // the last view of an earlier pipe process, for use during an outage
     std::string copy_name;
     Json copied;
   };

@@ -41,8 +41,8 @@ class Output {
   int former_flags_;
   UniqueFd backlog_began_;
   mutable std::mutex mutex_;
-  std::deque<std::string> backlog_;  // mutex_ guards this and the next two members
-  std::size_t written_bytes_ = 0;    // how much of the first line has been written
+  std::deque<std::string> backlog_;  // the buffered lines; mutex_ guards them and both counts below
+  std::size_t written_bytes_ = 0;    // how many bytes of the first buffered line have been written
   std::size_t backlog_bytes_ = 0;
 };
 

@@ -30,7 +30,7 @@ class Registrations {
  private:
   struct Announced {
     Registration registration;
-    std::optional<RegistrationState> reported{};  // nullopt until `register` has been answered
+    std::optional<RegistrationState> reported{};  // the state last sent to the program, if any
   };
 
   void answer_when_stored(const Call& call, RequestId id);

@@ -29,17 +29,17 @@ class Request {
   bool has_op(const char* op) const;
 
   std::optional<std::string> text(const char* field);
-  std::optional<std::int64_t> number(const char* field);  // a negative number is invalid
-  std::optional<Duration> duration(const char* field);    // the field is in milliseconds
+  std::optional<std::int64_t> number(const char* field);  // reads a non-negative integer
+  std::optional<Duration> duration(const char* field);    // reads a number of milliseconds
   bool flag(const char* field);
   std::vector<std::string> texts(const char* field);
   std::map<std::string, std::string> named_texts(const char* field);
   // Returns each object in the list `field` as a Request. Call check() on each after reading it.
   std::vector<Request> objects(const char* field);
 
-  std::string needed_text(const char* field);  // the text must not be empty
+  std::string needed_text(const char* field);  // reads a required, non-empty string
   std::int64_t needed_number(const char* field);
-  std::string needed_bytes(const char* field);  // decodes the field from base64
+  std::string needed_bytes(const char* field);  // reads a required field and decodes its base64
 
   // Call this after reading the last field. Returns invalid_argument if a field is invalid, missing
   // or unknown, so that a mistyped timeout or guard is not silently ignored.

@@ -13,7 +13,7 @@ namespace conclave::pipe_bridge {
 struct ServeOptions {
   ClientOptions client{};
   std::chrono::seconds ttl{10};
-  std::string release{};  // the version of this program
+  std::string release{};  // the version of Conclave
   // Validates a name, such as a lock's. Fails if that name would not give mutual exclusion.
   std::function<Result<void>(const std::string& name)> check_name{};
   // Adds advice to an error of the operation `op` on the lock, election or service `name`.

@@ -35,12 +35,13 @@ class Services {
   struct Followed {
     DirectoryOptions options;
     std::optional<Directory> directory;
-    std::shared_ptr<const ServiceView> inherited;  // the view from an earlier pipe process
+    std::shared_ptr<const ServiceView> inherited;  // the instances that an earlier pipe process saw
     bool is_opening = false;
     std::stop_source closed;
-    std::vector<std::function<void(const Result<void>&)>> waiting;  // run once `directory` opens
-    std::shared_ptr<const DirectoryView> view;                      // the view that was sent last
-    std::string version = "inherited";                              // the version of `view`
+    // The callbacks to run when the attempt to open `directory` has succeeded or failed.
+    std::vector<std::function<void(const Result<void>&)>> waiting;
+    std::shared_ptr<const DirectoryView> view;  // the view that was sent last
+    std::string version = "inherited";          // the version of `view`
     std::string copy_name;
     std::shared_ptr<const ServiceView> copied;
     Instant next_copy_at;
@@ -52,7 +53,8 @@ class Services {
 
   Pointer find_or_add(const DirectoryOptions& options);
   // Calls `use` with the latest instances or, during an outage, with those from an earlier pipe
-  // process. If `seen` is set, the call waits for an unreachable cluster instead of failing.
+  // process. `seen` is the version that the program already has. If `seen` is set, the call waits
+  // for an unreachable cluster instead of failing.
   void with_service(const Call& call, const Pointer& followed,
                     const std::optional<std::string>& seen, const Use& use);
   void await_first_view(const Call& call, const Pointer& followed,
@@ -63,7 +65,7 @@ class Services {
   void send_copy(Followed& followed);
 
   Calls& calls_;
-  std::map<std::string, Pointer> followed_;  // keyed by service name and options
+  std::map<std::string, Pointer> followed_;  // the followed services, by name and options
   // A service that could not be read, or null. While this is set, the cluster counts as
   // unreachable, so requests get Followed::inherited at once instead of waiting for a timeout.
   Pointer unreachable_;

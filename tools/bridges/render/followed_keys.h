@@ -15,10 +15,11 @@ namespace conclave::render {
 // that `values` stays constant while a template is rendered. This code is pure.
 struct FollowedKeys {
   std::string prefix{};
-  Values values{};                 // keyed by the key without the prefix
-  std::optional<Error> problem{};  // set while the store cannot be read
+  Values values{};                 // maps each key, without the prefix, to its value
+  std::optional<Error> problem{};  // the error while the store cannot be read, or nullopt
   bool replaces_all = false;
-  std::map<std::string, std::optional<std::string>> changes{};  // nullopt means deleted
+  // Maps each key that changed since apply() to its new value, or to nullopt if it was deleted.
+  std::map<std::string, std::optional<std::string>> changes{};
 
   bool has_changes() const { return replaces_all || !changes.empty(); }
 

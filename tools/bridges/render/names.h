@@ -50,7 +50,7 @@ enum class Type : std::uint8_t {
   instance,
   keys,
   key,
-  service_by_name,  // like tag_by_name, this must be followed by ".<name>" in a template
+  service_by_name,  // the `service` in service.<name>, which a template cannot use alone
   tag_by_name,
   tags,
   tag,
@@ -61,11 +61,11 @@ struct Value {
   Type type = Type::absent;
   // Depending on `type`: the text, a service's or key's name, or an object's member name prefix.
   std::string text{};
-  const Values* values = nullptr;  // the map that an object or a text comes from
+  const Values* values = nullptr;  // the map of keys, metadata or --set values that has this value
   std::span<const InstancePointer> instances{};
   const KnownInstance* known = nullptr;
   const std::string* value = nullptr;  // the key's value, if `type` is Type::key
-  bool is_unset = false;  // true for an empty zone or version, whose section is skipped
+  bool is_unset = false;  // true if this is an empty zone or version, so a section on it is skipped
   // The remaining fields apply only to list items.
   bool is_first = true;
   bool is_last = true;

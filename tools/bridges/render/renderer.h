@@ -66,12 +66,12 @@ struct RendererOptions {
   Values values{};  // the values given with --set
   bool once = false;
   bool quiet = false;
-  bool allows_missing = false;  // if true, check_values() and check_lists() are skipped
+  bool allows_missing = false;  // if true, write the file even if a key or service seems mistyped
 };
 
 struct Round {
-  Result<void> outcome{};            // an error if the file is out of date or not loaded
-  std::vector<std::string> lines{};  // messages to log; with --once, `outcome` is not among them
+  Result<void> outcome{};            // success, or why the file is out of date or not loaded
+  std::vector<std::string> lines{};  // the messages to log; with --once, they omit the error
   Duration next_within{};            // the longest time to wait before the next round
   bool repeats_reload = false;       // true if --exec must run again, even with --once
 };
@@ -118,7 +118,7 @@ class Renderer {
 
   // The remaining members describe the current round.
   std::set<std::string> warnings_{};
-  std::shared_ptr<const DirectoryView> found_{};  // the view before LastInstances added to it
+  std::shared_ptr<const DirectoryView> found_{};  // the registry's view, without retained instances
   bool is_new_ = false;
 };
 

@@ -22,7 +22,7 @@ struct Record {
   // The digests of the file's last two contents. A crash can leave either content in place, because
   // the record is written before the file.
   std::set<Digest> digests{};
-  std::set<std::string> present_keys{};  // see Filled::present_keys
+  std::set<std::string> present_keys{};  // the keys whose values the template inserted
   std::set<std::string> missing_keys{};
   std::map<std::string, bool> lists{};
 
@@ -85,7 +85,7 @@ bool needs_backup(const std::string& text, const std::optional<std::string>& old
 // older file. To correct that, the next successful --exec is run a second time.
 struct Reload {
   bool is_done = false;      // true if the gateway has loaded the current file
-  bool may_be_late = false;  // true if the request of an earlier --exec may still be pending
+  bool may_be_late = false;  // true if the gateway may yet act on an earlier, terminated --exec
 
   bool operator==(const Reload&) const = default;
 };

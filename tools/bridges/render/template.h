@@ -63,9 +63,11 @@ class Template {
   // The cached output of one section for one service.
   struct Fragment {
     std::shared_ptr<const ServiceView> service{};
-    unsigned context_bits = 0;  // a bit for each flag that affects `text`, such as `first`
+    unsigned context_bits = 0;  // the flags that `text` was rendered with, such as `first`, as bits
     std::string text{};
-    std::optional<std::size_t> last_line{};  // the offset of the last line, if it starts in `text`
+    // The offset in `text` at which the output's current line begins, or nullopt if that line began
+    // before this fragment.
+    std::optional<std::size_t> last_line{};
   };
   struct Fragments {
     std::map<std::pair<const Part*, std::string>, Fragment> of_service{};

@@ -14,10 +14,10 @@ namespace conclave::render {
 struct Template::Part {
   enum class Kind : std::uint8_t { text, line_end, variable, section, inverted };
   Kind kind = Kind::text;
-  std::string text{};  // the literal text, or the name in a tag
+  std::string text{};  // the literal text, or the name inside a {{tag}}
   int line = 0;
-  std::vector<const Field*> fields{};  // the fields that the name's first part may refer to
-  std::string member{};                // the name after its first dot
+  std::vector<const Field*> fields{};  // the fields that the name before any dot may refer to
+  std::string member{};                // the rest of a dotted name, such as "a.b" in value.a.b
   std::vector<Part> parts{};
   bool is_json = false;
   // True if this section may use a name that is neither a field of its item nor a --set value.

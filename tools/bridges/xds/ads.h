@@ -30,7 +30,7 @@ using StreamId = std::uint64_t;
 
 struct AdsLimits {
   std::size_t streams = 20'000;
-  std::size_t names = 50'000;  // the limit on resource names in one request
+  std::size_t names = 50'000;  // the most resource names that one request may list
   std::size_t name_bytes = 1024;
   // If all subscriptions together use more memory than this, the stream that uses most is closed.
   std::size_t subscription_bytes = std::size_t{512} << 20;
@@ -43,9 +43,9 @@ struct AdsLimits {
 
 struct AdsCounts {
   std::size_t streams = 0;
-  std::array<std::uint64_t, kTypes.size()> responses{};  // indexed by Type
+  std::array<std::uint64_t, kTypes.size()> responses{};  // the responses sent, counted by Type
   std::array<std::uint64_t, kTypes.size()> rejections{};
-  std::uint64_t ended = 0;  // streams closed because of a client's error or a limit
+  std::uint64_t ended = 0;  // the number of streams closed for a client's error or a limit
 };
 
 // Implements the aggregated discovery service (ADS) of xDS, in its state-of-the-world variant. It
@@ -116,7 +116,7 @@ class Ads {
   using Names = std::set<std::string>;
   struct Subscription {
     bool is_begun = false;
-    bool has_named = false;  // once true, an empty list of names means "none" instead of "all"
+    bool has_named = false;  // true once a request had names; an empty list then means "none"
     bool wants_all = false;
     Names names{};
     Digest names_digest = 0;  // a hash of `names`, to recognize an ACK without sorting its names
@@ -125,8 +125,10 @@ class Ads {
     bool is_due = false;
     Names unsent{};  // the changed assignments or routes that have yet to be sent
     std::string nonce{};
-    std::string kept_version{};  // the proxy's own version, kept during a store outage
-    std::string rejection{};     // the last rejection that was logged
+    // The version that the proxy reported during a store outage, or empty. Responses repeat this
+    // version and have no resources, so that the proxy keeps its configuration.
+    std::string kept_version{};
+    std::string rejection{};  // the last NACK's warning, kept so that it is logged only once
   };
   struct Stream {
     std::string peer{};
@@ -140,7 +142,7 @@ class Ads {
     bool has_asked = false;
     bool has_asked_unknown = false;
     Instant opened_at{};
-    Instant waits_since{};         // when the wait for the first request or a write began
+    Instant waits_since{};         // when the stream was opened, or its last response was started
     std::size_t unread_bytes = 0;  // the size of the response in flight
     std::size_t memory_bytes = 0;  // the memory used by the subscriptions
     // Maps each service to the endpoints that the proxy has, or to null if they are unknown.
@@ -182,11 +184,12 @@ class Ads {
   bool is_cut_off_ = false;
   Assignments assignments_;
   std::unordered_map<StreamId, Stream> streams_;
-  std::unordered_map<std::string, std::set<StreamId>> subscribers_;  // keyed by service
+  // Maps each service to the streams that subscribe to its endpoints.
+  std::unordered_map<std::string, std::set<StreamId>> subscribers_;
   Clusters clusters_;
   std::size_t memory_bytes_ = 0;  // the memory used by all subscriptions
   std::size_t unread_bytes_ = 0;
-  std::deque<StreamId> waiting_;  // streams queued for a large response; some may be closed
+  std::deque<StreamId> waiting_;  // the streams that await a large response, even closed ones
   AdsCounts counts_;
 
   std::set<StreamId> due_;

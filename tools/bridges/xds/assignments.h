@@ -18,7 +18,7 @@ namespace conclave::xds {
 
 struct Lookup {
   std::string host;
-  bool is_first = false;  // true for a name's first lookup, which clients may be waiting for
+  bool is_first = false;  // true if this is the host's first lookup, so clients may be waiting
 };
 
 // Builds the endpoint assignments of the services that clients subscribe to. A client rejects a
@@ -74,7 +74,8 @@ class Assignments {
     std::map<std::tuple<std::string, Endpoints, bool>, Encoded> with_leaving{};
   };
   struct Host {
-    std::optional<std::string> ip{};  // nullopt until the first lookup ends; empty if it failed
+    // The host's IP address. It is nullopt before the first lookup ends, and "" if none was found.
+    std::optional<std::string> ip{};
     std::set<std::string> services{};
     Instant due{};
   };
@@ -83,7 +84,7 @@ class Assignments {
   std::vector<Endpoint> addresses_of(const ServiceView& view) const;
 
   std::map<std::string, Service> services_;
-  std::map<std::string, Host> hosts_;  // each host is in new_hosts_, in due_, or being resolved
+  std::map<std::string, Host> hosts_;
   std::vector<std::string> new_hosts_;
   std::set<std::pair<Instant, std::string>> due_;
   std::vector<std::string> warnings_;

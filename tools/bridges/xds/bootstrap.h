@@ -8,10 +8,10 @@
 namespace conclave::xds {
 
 struct BootstrapOptions {
-  std::vector<HostPort> bridges{};         // where the client finds the bridges; at least one
-  HostPort listener{"127.0.0.1", 10'000};  // where Envoy listens; the host must be an IP
+  std::vector<HostPort> bridges{};         // the addresses of the bridges; must not be empty
+  HostPort listener{"127.0.0.1", 10'000};  // the IP address and port on which Envoy listens
   std::string node{};
-  std::string zone{};  // the client's zone, or empty
+  std::string zone{};  // the client's availability zone, or empty if it has none
   bool has_tls = false;
   // These are paths on the client's host. Without `ca_file`, the client trusts the system's CAs.
   std::string ca_file{};

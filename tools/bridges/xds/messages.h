@@ -32,9 +32,9 @@ std::optional<Type> type_of(std::string_view url);
 struct Endpoint {
   std::string ip{};
   std::uint16_t port = 0;
-  std::uint32_t weight = 0;  // must be above 0
-  std::string zone{};        // must be valid UTF-8
-  std::string metadata{};    // the result of encode_metadata()
+  std::uint32_t weight = 0;  // the load balancing weight, which must be above 0
+  std::string zone{};        // the availability zone, which must be valid UTF-8
+  std::string metadata{};    // the version, tags and metadata, serialized by encode_metadata()
 
   friend auto operator<=>(const Endpoint&, const Endpoint&) = default;
 };
@@ -65,12 +65,13 @@ std::string encode_envoy_cluster(const std::string& service, bool is_http2);
 std::string encode_host_routes(const std::map<std::string, std::string>& services);
 
 struct Assignment {
-  std::span<const Endpoint> endpoints{};  // an address must not repeat here or in `leaving`
-  // The preferred zone. Endpoints in other zones get requests only while no endpoint in this zone
-  // works. The value must be empty or the zone of one of the endpoints.
+  // The endpoints that get requests. An address may occur only once in this list and `leaving`.
+  std::span<const Endpoint> endpoints{};
+  // The client's availability zone. Endpoints in other zones get requests only while no endpoint in
+  // this zone works. The value must be empty or the zone of one of the endpoints.
   std::string_view near_zone{};
   bool has_metadata = false;
-  std::span<const Endpoint> leaving{};  // these are marked as unhealthy, and get no requests
+  std::span<const Endpoint> leaving{};  // removed endpoints, which are sent as unhealthy
   // If true, Envoy sends requests only to `near_zone`, even if most endpoints there are unhealthy.
   // The clusters that the bridge defines need this, because they eject failing endpoints. A cluster
   // that the user defines keeps Envoy's default, which shifts some requests to other zones.

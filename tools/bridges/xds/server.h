@@ -9,7 +9,7 @@
 namespace conclave::xds {
 
 struct ServeOptions {
-  http::ServerOptions listener{};  // listener.limits is ignored
+  http::ServerOptions listener{};  // the address and TLS files to use; its `limits` are ignored
   std::optional<Url> metrics_url{};
   DirectoryOptions directory{};
   http::OperatorLog log{};

@@ -48,7 +48,7 @@ class UnfinishedRequests {
     std::set<std::uint64_t> streams{};
     Instant checked_at{};
     std::uint64_t received_bytes = 0;   // the total bytes received by `checked_at`
-    std::uint64_t explained_bytes = 0;  // the bytes of complete requests since `checked_at`
+    std::uint64_t explained_bytes = 0;  // the size of the requests completed since `checked_at`
     std::uint64_t unfinished_bytes = 0;
   };
 

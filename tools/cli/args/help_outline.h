@@ -10,13 +10,14 @@ namespace conclave::cli {
 struct HelpOutline {
   struct Section {
     std::string_view title;
-    std::string_view names;  // if empty, the section gets all names that no other section lists
+    // The names in this section. If empty, the section gets all names that no other section lists.
+    std::string_view names;
   };
 
   std::string_view command;
   std::string_view common;          // the names that the short help (-h) shows
-  std::vector<Section> sections{};  // if empty, the help has a single list
-  std::string_view summary{};       // set only for a group of commands
+  std::vector<Section> sections{};  // the parts of the full help; empty for a single list
+  std::string_view summary{};       // a group's description; empty for other commands
 };
 
 const std::vector<HelpOutline>& help_outlines();

@@ -28,7 +28,7 @@ struct EndpointHash {
 };
 
 struct MemberChange {
-  std::string_view what;  // "removed from", "updated in" or "promoted in"
+  std::string_view what;  // the change: "removed from", "updated in" or "promoted in"
   std::uint64_t member = 0;
   // The responses to all three calls have the same fields: a header and the resulting members.
   etcdserverpb::MemberListResponse reply{};

@@ -16,7 +16,7 @@ namespace conclave::cli {
 class Json {
  public:
   // NOLINTBEGIN(google-explicit-constructor)
-  Json() = default;  // null
+  Json() = default;  // constructs the JSON value null
   Json(std::string_view text);
   Json(const std::string& text) : Json(std::string_view(text)) {}
   Json(const char* text) : Json(std::string_view(text)) {}

@@ -14,7 +14,7 @@ struct Progress {
   std::int64_t done = 0;
   std::int64_t failed = 0;
   std::int64_t running = 0;
-  std::int64_t total = 1;  // must be at least 1, and at least done + failed + running
+  std::int64_t total = 1;  // the number of items; at least 1, and at least done + failed + running
 
   // Returns a bar such as "[####!>>....] ", where # is done, ! is failed and > is running.
   std::string bar(std::int64_t width = kWidth) const {

@@ -10,10 +10,10 @@
 namespace conclave::cli {
 
 struct HostsFile {
-  using Host = RolloutPlan::Host;  // a host's zone is empty if the file gives none
+  using Host = RolloutPlan::Host;  // a host's id and zone; the zone is empty if the file gives none
 
-  std::vector<Host> hosts{};            // in file order; never empty, and without duplicate ids
-  std::vector<std::string> warnings{};  // each warning begins with "line N: "
+  std::vector<Host> hosts{};            // the hosts in file order: at least one, with unique ids
+  std::vector<std::string> warnings{};  // messages for the user, each beginning with "line N: "
   // Explains why the zones may have been misread ("line N: ..."), or is empty. Wrong zones matter
   // only with --zone-limit, so the caller decides whether this is an error or a warning.
   std::string doubt_about_zones{};

@@ -8,7 +8,7 @@
 namespace conclave::cli {
 
 struct ZoneColumn {
-  bool has_heading = false;  // true if the file has a header, which says where the zones are
+  bool has_heading = false;  // true if the file has a header line that names its columns
   // True if the line of some host without a zone has no column separator. A spreadsheet would have
   // written a separator, so the missing zones cannot be the result of merged cells.
   bool lacks_cells = false;

@@ -12,7 +12,7 @@ namespace conclave::cli {
 struct SemaphoreFlags {
   enum class Action : std::uint8_t {
     run,
-    list,  // --status without a NAME
+    list,  // lists all semaphores, for --status without a NAME
     status,
     watch,
     set_limit,
@@ -23,12 +23,13 @@ struct SemaphoreFlags {
     remove,
   };
   Action action = Action::run;
-  runner::SemaphoreRunOptions options{};  // actions other than `run` use only the name and limit
-  std::string value{};                    // the id to release or forget, or the reason to freeze
+  // The options for `run`. The other actions use only the semaphore's name and limit.
+  runner::SemaphoreRunOptions options{};
+  std::string value{};  // the id to release or forget, or the reason to freeze
   bool json = false;
 };
 
-// Fails with invalid_argument, naming the flag, if the command line is invalid.
+// Parses the command line of `conclave semaphore`. Errors: invalid_argument, naming the flag.
 Result<SemaphoreFlags> semaphore_flags(const Arguments& arguments);
 
 int run_semaphore(const Arguments& arguments);

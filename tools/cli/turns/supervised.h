@@ -53,7 +53,7 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
 // Errors: invalid_argument, naming the flag.
 Result<void> take_permit_flags(const Arguments& arguments, runner::PermitRunOptions& options);
 
-// Prints the error of a supervised verb, if it has one, and returns the exit status.
+// Prints the error in `outcome`, if there is an error, and returns the exit status.
 int finish(const Arguments& arguments, const Result<runner::Outcome>& outcome);
 
 }  // namespace conclave::cli

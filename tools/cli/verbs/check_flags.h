@@ -48,7 +48,7 @@ inline constexpr Flag kCheckFlags[] = {
     {kCheckKeyFlag, {.help = "PEM file: the key of --check-cert", .needs = "check-cert"}},
 };
 
-// Fails with invalid_argument, naming the flag, if a flag of the health check is invalid.
+// Parses the health check's flags. Fails with invalid_argument, naming the invalid flag.
 Result<runner::CheckOptions> check_options(const Arguments& arguments);
 
 }  // namespace conclave::cli

@@ -33,8 +33,8 @@ inline constexpr TextFlag kListenMetricsFlag{"listen-metrics", ValueKind::word};
 inline constexpr Flag kListenMetricsRow{kListenMetricsFlag,
                                         {.help = "HOST:PORT for /health and /metrics"}};
 
-// Reads --listen and the three TLS flags. ":PORT" means all addresses, and port 0 lets the system
-// choose a port. Errors: invalid_argument, naming the flag.
+// Reads --listen and the three TLS flags. ":PORT" means all IPv4 addresses, and port 0 lets the
+// system choose a port. Errors: invalid_argument, naming the flag.
 Result<http::ServerOptions> listener_options(const Arguments& arguments);
 // These functions parse --listen and --listen-metrics. Errors: invalid_argument.
 Result<Url> listen_url(const Arguments& arguments, TextFlag flag = kListenFlag);

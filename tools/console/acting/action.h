@@ -48,10 +48,10 @@ struct Action {
   // The id of the permit, run, task, host or instance to act on. In a hand-over, this is the value
   // of the candidate that is to become leader.
   std::string target{};
-  std::string key{};    // the key of the silence, or of the holder or leader shown on the page
+  std::string key{};    // the store key of the silence, lock holder or leader to act on
   std::string value{};  // the new limit or weight, or the silence's duration
   std::string reason{};
-  std::vector<std::int64_t> seen{};  // the result of seen_in() when the page was rendered
+  std::vector<std::int64_t> seen{};  // the revisions that the page showed; see seen_in()
 
   bool is_about_host() const { return kind == Kind::drain_host || kind == Kind::clear_host; }
   bool is_about_silence() const { return kind >= Kind::silence; }

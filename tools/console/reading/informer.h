@@ -62,9 +62,9 @@ class Informer {
   const InformerOptions options_;
   std::atomic<bool> must_reload_ = false;
   std::atomic<Instant> names_wanted_until_ = Instant::min();
-  mutable std::mutex mutex_;
+  mutable std::mutex mutex_;  // protects model_
   mutable std::condition_variable_any changed_;
-  Model model_;  // protected by mutex_
+  Model model_;
   std::jthread following_;
   std::jthread polling_;
 };

@@ -30,7 +30,7 @@ struct KeyCache {
   std::map<std::string, KeyValue, std::less<>> values{};
   std::uint64_t cluster_id = 0;  // the cluster that the keys were read from
   Visibility visibility{};
-  std::vector<std::string> namespaces{};  // the namespaces that had recipe keys at load time
+  std::vector<std::string> namespaces{};  // the key namespaces in which recipes were found
 
   // Returns the cached key. An absent key has an empty value and revisions of 0.
   const KeyValue& entry(std::string_view key) const;

@@ -49,9 +49,9 @@ struct Model {
   // True if authentication is on and the client has no user, or its password is no longer valid.
   // The cache is then empty.
   bool needs_login = false;
-  std::deque<Sample> samples{};  // covers the last hour
+  std::deque<Sample> samples{};  // the store's statistics over the last hour
   KeyNames names{};
-  std::uint64_t names_generation = 0;  // increases when names are added or removed
+  std::uint64_t names_generation = 0;  // a counter that grows when `names` gains or loses a key
 };
 
 }  // namespace conclave::console

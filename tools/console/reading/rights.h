@@ -35,7 +35,7 @@ struct Scope {
 // The keys that a reader can see. For any other key, the reader cannot even tell whether it exists.
 struct Visibility {
   KeyRanges reads = all_keys();
-  KeyRanges scope = all_keys();  // the keys that --prefixes allows; a superset of `reads`
+  KeyRanges scope = all_keys();  // the keys that --prefixes allows, whatever the user may read
 
   bool shows(const std::string& prefix) const { return covers(reads, KeyRange::of_prefix(prefix)); }
   // Explains why a prefix is hidden, such as "this user may not read '+svc/web/'".

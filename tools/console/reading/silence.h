@@ -34,9 +34,11 @@ std::optional<Section> section_named(std::string_view word);
 struct Silence {
   std::string author{};
   std::string reason{};
-  std::vector<std::string> subjects{};  // what the problem affected, such as hosts; sorted
+  std::vector<std::string> subjects{};  // the sorted names of the affected things, such as hosts
   std::int64_t until_ms = 0;            // when the silence expires, by the author's clock
-  summary::Extent extent{};             // the silenced origins and levels; empty if written by 0.9
+  // Maps each silenced origin of the problem, such as a host, to the highest severity that is
+  // silenced. The map is empty if release 0.9 wrote the silence.
+  summary::Extent extent{};
   std::int64_t revision = 0;
 
   std::string encode() const;

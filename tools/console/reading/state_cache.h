@@ -81,11 +81,11 @@ class StateCache {
 
   Names expected_;
   KeyCache keys_;
-  std::int64_t loaded_revision_ = 0;  // the revision of load(); later changes came as events
+  std::int64_t loaded_revision_ = 0;  // the store revision of the keys last passed to load()
   std::unique_ptr<registry::DirectoryState> directory_;
   StoreState state_;
   LostInstances lost_instances_;
-  std::set<std::string> withdrawn_;  // services whose last instance drained before it left
+  std::set<std::string> withdrawn_;  // services whose last instance was drained, not lost
   std::vector<Finding> findings_;
   // Maps each item that must be decoded again to the time when that is due. 0 means immediately.
   std::map<std::pair<Section, std::string>, std::int64_t> due_ms_;

@@ -44,11 +44,11 @@ struct Finding : summary::Finding {
   static constexpr char kUnreadable[] = "unreadable";  // the item's keys cannot be decoded
 
   Section section = Section::cluster;
-  std::string name{};  // the member, rollout or other item; empty for the whole section
+  std::string name{};  // the affected item's name, or empty if the whole section is affected
   // apply_silences() sets the next three fields.
   std::optional<Silence> silence{};  // the silence that downgraded this problem to a note
-  std::string not_silenced{};        // the first subject, such as a host, that the silence misses
-  std::size_t subjects_digest = 0;   // a digest of what a new silence would cover
+  std::string not_silenced{};  // an affected host or other origin that the silence does not cover
+  std::size_t subjects_digest = 0;  // a hash of what the problem affects, to detect a change
 
   ProblemId id() const { return {section, name, kind}; }
 };
@@ -62,10 +62,10 @@ struct StoreState {
   std::map<std::pair<Section, std::string>, summary::Finding> unknown{};
   // Findings that involve several recipes, such as an instance that a rollout left drained.
   std::vector<Finding> left_drains{};
-  Names vanished{};  // items that are gone, but appear in the store's history
+  Names vanished{};  // the elections and services that exist only in the store's history
   registry::BridgeReport bridges{};
   Silences silences{};
-  std::vector<std::string> namespaces{};  // other clients' namespaces, whose items are not read
+  std::vector<std::string> namespaces{};  // the key namespaces whose items are not shown
   // The error, if the store cannot be read. The other fields then hold the last known state.
   std::optional<Error> error{};
   std::int64_t error_since_ms = 0;

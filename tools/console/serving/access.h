@@ -19,7 +19,7 @@ struct AccessRules {
   bool listens_on_loopback = true;
   bool admits_network = false;  // if true, other machines may view the console without a login
   bool read_only = false;
-  bool allows_anonymous = false;  // allows actions without a login, even on a non-loopback address
+  bool allows_anonymous = false;  // if true, actions need no login even on a non-loopback address
 };
 
 // Returns the origin of a URL, such as "https://ops.example". Errors: invalid_argument.

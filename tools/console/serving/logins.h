@@ -57,7 +57,7 @@ class Logins {
     Instant scraped_at = Instant::min();
   };
 
-  std::map<std::string, Use, std::less<>> sessions_;  // keyed by the hash of the token
+  std::map<std::string, Use, std::less<>> sessions_;  // maps a token's hash to its session
   std::vector<Use> viewers_;
 };
 

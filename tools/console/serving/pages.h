@@ -17,11 +17,11 @@ namespace conclave::console {
 
 struct PageQuery {
   enum class Page : std::uint8_t { of_section, rollout, service, host };
-  Section section = Section::cluster;  // the section whose changes update the page
+  Section section = Section::cluster;  // the section of the model that the page is built from
   Page page = Page::of_section;
-  std::string name{};    // the item to show, or the folder on the page of keys
-  std::string filter{};  // only names that contain this text are shown
-  std::string chosen{};  // the selected host of a rollout, or the selected key
+  std::string name{};    // the name of the item to show or, in the key browser, of the folder
+  std::string filter{};  // the text that a name must contain to be shown
+  std::string chosen{};  // the host, instance or key that the visitor has selected, if any
   std::size_t limit = 0;
 
   // Parses the request's parameters. Returns nullopt if they name no valid page.

@@ -12,15 +12,15 @@
 namespace conclave::console {
 
 struct SiteOptions {
-  ClientOptions store{};  // store.user is ignored, because visitors log in themselves
+  ClientOptions store{};  // how to connect; `user` is ignored, as visitors log in themselves
   AccessRules access{};
-  InformerOptions source{};  // the site sets is_anonymous and on_change for each viewer
+  InformerOptions source{};  // what to read; the site overrides is_anonymous and on_change
   std::string title{};
   std::string color{};
   // Formats the arguments of `conclave` as a command line that the user can paste into a shell.
   std::function<std::string(const std::vector<std::string>& words, const std::string& user)>
       command_line{};
-  std::function<void(const std::string& line)> log{};  // logs each action; runs on any thread
+  std::function<void(const std::string& line)> log{};  // logs each action, from any thread
   // Until this returns true, visitors get only an outage page, because the console cannot yet tell
   // whether their certificates are revoked.
   std::function<bool()> knows_revocations = [] { return true; };

@@ -27,7 +27,8 @@ class OutputPipes {
   // `job` is the process group that gets the terminal's signals. `supervisor` belongs to it.
   OutputPipes(pid_t supervisor, pid_t job);
 
-  // Call this at a keypress, before signalling COMMAND. `is_new` is false for a repeated report.
+  // Call this at a keypress such as Ctrl-C, before signalling COMMAND. `is_new` is false if the
+  // same keypress may already have been reported.
   void on_key(bool is_new);
   // Appends the descriptors that attend() reads from.
   void add_sources(std::vector<pollfd>& sources) const;

@@ -72,7 +72,7 @@ class SharedTerminal {
   // Returns the pid of the listener, which is a child of this process, or 0 if there is none.
   pid_t listener() const { return listener_; }
   int fd() const { return connection_.get(); }
-  // Call this when fd() is readable.
+  // Reads the signals that the listener process has reported. Call this when fd() is readable.
   void hear_listener();
   void on_listener_status(int wait_status);
 
@@ -119,8 +119,8 @@ class SharedTerminal {
   Instant tell_wait_at_ = Instant::max();
   Instant refused_at_{};
   Instant keep_running_until_{};
-  signalfd_siginfo last_request_{};  // the latest kTerminalRequest
-  signalfd_siginfo last_end_{};      // the latest termination signal
+  signalfd_siginfo last_request_{};  // the latest kTerminalRequest signal received
+  signalfd_siginfo last_end_{};      // the latest termination signal received
   bool is_last_end_new_ = false;
   int key_ = 0;
   int new_key_ = 0;

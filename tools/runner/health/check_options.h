@@ -29,7 +29,7 @@ struct CheckOptions {
   Pace pace{};
   std::chrono::milliseconds timeout{2000};
   bool prints_errors_once = false;
-  bool takes_reports = false;  // if true, shell commands get CONCLAVE_REPORT
+  bool takes_reports = false;  // if true, shell commands get a report file in CONCLAVE_REPORT
 
   bool has_check() const { return !checks.empty(); }
 };

@@ -27,7 +27,7 @@ struct HookReport {
   bool has_progress = false;
   bool is_last_resort = false;
   std::optional<std::int64_t> acknowledgers{};
-  std::int64_t copies = 0;   // 0 if the hook did not report it
+  std::int64_t copies = 0;   // how many servers hold each acknowledged write; 0 if not reported
   bool has_crashed = false;  // true if the service crashed; ignored if the hook succeeds
   pid_t watched_pid = 0;     // the service's main process, or 0 if the hook did not report it
   // The remaining fields describe the replication position that the hook prints on stdout.

@@ -22,7 +22,8 @@ namespace conclave::runner {
 struct MonitorAnswer {
   enum class Health : std::uint8_t { ok, fail, check };
   Health health = Health::check;
-  std::optional<std::int64_t> position{};  // if nullopt, the hook priority-from must be run
+  // The service's replication position, or nullopt if the hook `priority-from` must supply it.
+  std::optional<std::int64_t> position{};
   HookReport report{};
 
   // Parses an answer such as "ok 4711". Returns false, and changes nothing, for any other line.
@@ -37,7 +38,7 @@ class Monitor {
   using Environment = ReportFile::Environment;
 
   // Forks, so the process must be single-threaded. The shell command `line` starts at the first
-  // ask(). `name` is used in messages. Fails with `io` if a system call fails.
+  // ask(). Messages call the monitor `name`. Fails with `io` if a system call fails.
   static Result<Monitor> prepare(const std::string& line, std::string name, Environment environment,
                                  std::span<char> command_line);
 

@@ -33,13 +33,13 @@ struct ProbeTarget {
   std::string path{};  // the HTTP path and query, or the gRPC service ("" for the whole server)
   // Header names are in lower case. A "host" header does not affect TLS; see `server_name`.
   std::vector<std::pair<std::string, std::string>> headers{};
-  Statuses statuses = Statuses(1, {200, 399});  // redirections are not followed
+  Statuses statuses = Statuses(1, {200, 399});  // healthy statuses; redirects are not followed
   std::string method = "GET";
   std::string body{};
 
   // The TLS files are reread for each check, so they can be renewed without a restart.
   std::string server_name{};  // the name that the certificate must have; defaults to `host`
-  std::string trusted_ca{};   // if empty, the system's CAs are used
+  std::string trusted_ca{};   // the path of the CA file, or empty to use the system's CAs
   std::string certificate{};
   std::string private_key{};
   bool trusts_any = false;
@@ -74,7 +74,7 @@ class Probe {
 
   ProbeTarget target_;
   std::shared_ptr<HostLookups> lookups_;
-  std::shared_ptr<x509_store_st> system_cas_;  // cached, because loading the CAs is slow
+  std::shared_ptr<x509_store_st> system_cas_;  // the system's CAs, cached because loading is slow
 };
 
 }  // namespace conclave

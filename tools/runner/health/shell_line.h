@@ -21,7 +21,7 @@ class ShellLine {
     bool captures_output = false;
     // If true, a run's stderr is printed only if it differs from the previous run's stderr.
     bool prints_errors_once = false;
-    bool takes_reports = false;  // if true, the command gets CONCLAVE_REPORT
+    bool takes_reports = false;  // if true, the command gets a report file in CONCLAVE_REPORT
   };
 
   // Forks a guardian, so the process must be single-threaded. Fails with `io` on a system error.
@@ -48,8 +48,8 @@ class ShellLine {
   void print_new_errors();
 
   GuardedCommand line_;
-  UniqueFd output_;  // invalid if stdout is not captured
-  UniqueFd errors_;  // an in-memory file; invalid if stderr is not captured
+  UniqueFd output_;  // receives the command's stdout; invalid if stdout is not captured
+  UniqueFd errors_;  // an in-memory file for the command's stderr; invalid if it is not captured
   std::optional<ReportFile> reports_;
   HookReport report_;
   std::string last_errors_;

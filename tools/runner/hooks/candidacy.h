@@ -13,7 +13,7 @@ namespace conclave::runner {
 
 // The facts that determine how a candidate's process exits.
 struct CandidacyEnding {
-  std::optional<election::StopReason> last_term{};  // nullopt if the candidate has never led
+  std::optional<election::StopReason> last_term{};  // why the last term ended, if one began
   bool owes_demotion = false;                       // true if --on-demote still has to succeed
   bool guardian_failed = false;
   bool stays = false;
@@ -25,8 +25,8 @@ struct CandidacyEnding {
 
 struct CandidacyEnd {
   enum class Kind : std::uint8_t {
-    plain,        // no further message is needed
-    undemoted,    // the service may still act as the leader
+    plain,        // the process exits without a further message
+    undemoted,    // no demotion has succeeded, so the service may still act as the leader
     gave_up,      // the candidate gave up; its last term's StopReason says why
     wait_failed,  // the error of the failed wait determines the outcome
     of_command,   // COMMAND's exit determines the outcome
@@ -68,7 +68,7 @@ class Candidacy {
     bool stays = false;
     bool has_command = false;
     bool has_demote_hook = false;
-    int rise = 1;  // the value of --rise
+    int rise = 1;  // how many checks in a row must pass before the service is healthy
     int fall = 1;
   };
   Candidacy(CandidacyPort& port, Config config)
@@ -77,7 +77,7 @@ class Candidacy {
   // Call this if an earlier process has left a demotion unfinished.
   void inherit_demotion();
   void on_order(const election::Order& order);
-  // `command` says how COMMAND ended in this term, if it has ended.
+  // Handles a hook guardian's report. `command` says how COMMAND ended in this term, if it did.
   void on_report(election::Report report, const CommandEnd& command);
   // Returns false if no guardian is left to demote the service. The process must then exit without
   // revoking its lease. The lease blocks other candidates while a restarted process demotes.
@@ -97,7 +97,8 @@ class Candidacy {
   CandidacyEnding ending_;
   // The order that demotes the service after the latest term.
   election::Order clean_up_{.kind = election::Order::Kind::clean_up};
-  std::optional<election::Report> follow_report_;  // the follow hook's result since the last order
+  // The result that the follow hook has reported since the last order, if any.
+  std::optional<election::Report> follow_report_;
   CommandEnd command_end_;
   bool told_stop_ = false;
   bool is_unguarded_ = false;  // true if the hook guardian was killed and no spare is left

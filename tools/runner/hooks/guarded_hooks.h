@@ -26,9 +26,9 @@ struct HookSetting {
   std::string on_demote{};
   std::string on_detach{};
   std::string before_hand_over{};
-  std::string set_copies{};            // unlike the other hooks, this one fails if it is empty
-  std::vector<std::string> command{};  // runs between promotion and demotion; may be empty
-  GuardOptions guard{};                // applies to `command`
+  std::string set_copies{};            // unlike the other hooks, set-copies fails if empty
+  std::vector<std::string> command{};  // the leader's COMMAND, run after promotion; may be empty
+  GuardOptions guard{};                // how the guardian supervises `command`
   HookRules rules{};
   // Identifies the candidate on this machine across restarts; see demotion_socket.h.
   std::string identity{};
@@ -43,13 +43,13 @@ class GuardedHooks {
   using Environment = std::vector<std::pair<std::string, std::string>>;
   struct Message {
     election::Report report;
-    CommandEnd command;  // how the command ended in this term, if it has ended
+    CommandEnd command;  // how COMMAND ended in this term, if it has ended
   };
   // Reports that a hook has exited. It arrives before any Message that the exit causes. The
   // guardian drops a HookEnd if it equals the previous HookEnd, or if many messages are unread.
   struct HookEnd {
     HookJob job;
-    HookReport report;  // has an error if and only if the hook failed
+    HookReport report;  // what the hook reported; it has an error if and only if the hook failed
   };
 
   // Forks the guardian, so the process must be single-threaded. For `command_line`, see
@@ -78,8 +78,9 @@ class GuardedHooks {
   pid_t guardian_;
   Instant told_until_{};
   std::uint8_t serial_ = 0;                    // the serial number of the latest order
-  std::optional<std::uint8_t> detach_serial_;  // the serial of the detach order in force, if any
-  std::optional<std::uint8_t> copies_serial_;  // identifies this term's latest set_copies order
+  std::optional<std::uint8_t> detach_serial_;  // the serial number of the active detach order
+  // The serial number of the latest set_copies order in this term, if any.
+  std::optional<std::uint8_t> copies_serial_;
 };
 
 }  // namespace conclave::runner

@@ -8,7 +8,7 @@ namespace conclave::runner {
 
 struct HookFile {
   std::string hook{};  // the hook's name, such as "on-demote"
-  std::string path{};  // a path without a slash is looked up in PATH
+  std::string path{};  // the hook's program, which is looked up in PATH if it has no slash
 };
 
 // Returns the program that a command such as "./demote.sh now" runs, or nullopt if that is unclear.

@@ -13,9 +13,9 @@ namespace conclave::runner {
 struct HookFolder {
   std::string given{};                                      // the path as given on the command line
   std::string name{};                                       // the last component of the path
-  std::map<std::string, std::string, std::less<>> files{};  // the absolute path of each hook
+  std::map<std::string, std::string, std::less<>> files{};  // maps a hook's name to its full path
 
-  bool keeps_check = false;  // if true, --check runs in addition to the folder's check, not instead
+  bool keeps_check = false;  // if true, a --check flag does not replace this folder's check
 
   bool has(std::string_view hook) const { return files.contains(hook); }
   // Returns the shell command that runs `hook`, or "" if the folder has no such hook.

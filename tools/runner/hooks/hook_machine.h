@@ -34,10 +34,10 @@ inline bool is_about_copies(election::Report report) {
 // Each timeout counts from the hook's start, or from the hook's latest report of progress.
 struct HookRules {
   Duration ttl{};
-  Duration timeout{};           // applies to every hook that has no timeout of its own
-  Duration demotion_timeout{};  // limits each attempt of the demote hook
+  Duration timeout{};           // the time limit of every hook that has no limit of its own
+  Duration demotion_timeout{};  // the time limit for each attempt of the demote hook
   bool has_command = false;
-  Duration follow_timeout = timeout;  // limits each attempt of the follow hook
+  Duration follow_timeout = timeout;  // the time limit for each attempt of the follow hook
 };
 
 struct HookAction {
@@ -92,7 +92,7 @@ class HookMachine {
   enum class Urgency : std::uint8_t { patient, orderly, urgent, lost };
   struct Running {
     HookJob job;
-    Instant limit = Instant::max();  // enforced only for hooks, not for the command
+    Instant limit = Instant::max();  // when a hook times out; COMMAND has no timeout
     bool has_deadline = false;
     bool has_timed_out = false;
     HookAction::Kind force = HookAction::Kind::start;  // the most severe action taken so far

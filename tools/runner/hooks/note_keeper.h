@@ -41,7 +41,7 @@ class NoteKeeper {
   std::string check_error_;
   HookReport of_hook_;
   std::string hook_error_;
-  HookJob failed_job_ = HookJob::promote;  // meaningful only while hook_error_ is set
+  HookJob failed_job_ = HookJob::promote;  // the hook that caused hook_error_, if that is set
   std::string refusal_;
   HookFlaws flaws_;
 };

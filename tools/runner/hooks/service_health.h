@@ -22,14 +22,14 @@ class ServiceHealth {
  public:
   // The values that are passed to a run of the check.
   struct Expectation {
-    const char* role = "none";  // CONCLAVE_ROLE
-    std::string leader{};       // CONCLAVE_LEADER
-    std::uint64_t serial = 0;   // changes whenever a hook is ordered or has succeeded
+    const char* role = "none";  // the role to expect, passed as CONCLAVE_ROLE
+    std::string leader{};       // the leader to follow, passed as CONCLAVE_LEADER
+    std::uint64_t serial = 0;   // a counter that grows whenever a hook is ordered or succeeds
   };
 
   struct CrashRule {
     bool is_fall_given = false;        // true if the user gave --fall
-    std::int64_t wanted_copies = 0;    // --copies
+    std::int64_t wanted_copies = 0;    // the number of copies that --copies asks for
     std::int64_t reported_copies = 0;  // the number of copies that a check last reported, or 0
   };
 
@@ -53,7 +53,7 @@ class ServiceHealth {
                                bool has_crashed = false);
 
  private:
-  // In the phases `promoting` and `following`, the hook is about to run or is running.
+  // `promoting` and `following` mean that the promote or follow hook is about to run or is running.
   enum class Phase : std::uint8_t { idle, promoting, leader, following, follower };
 
   void enter(Phase phase);
@@ -63,7 +63,7 @@ class ServiceHealth {
   HealthCount count_;
   int fall_;
   Phase phase_ = Phase::idle;
-  election::Order order_;  // the latest order
+  election::Order order_;  // the latest order from the candidate's state machine
   std::uint64_t serial_ = 0;
   bool is_failing_ = false;  // true from the first failure until the service is healthy again
 

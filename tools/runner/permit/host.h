@@ -22,10 +22,10 @@ class Disk {
 
   virtual std::filesystem::path path_of(const std::string& name) const = 0;
   virtual Result<std::vector<std::string>> list() const = 0;
-  // Returns nullopt if there is no such file.
+  // Returns the file's content, or nullopt if there is no such file.
   virtual Result<std::optional<std::string>> read(const std::string& name) const = 0;
   virtual Result<void> write(const std::string& name, std::string_view bytes) = 0;
-  // Succeeds if the file does not exist.
+  // Deletes the file. A missing file is not an error.
   virtual Result<void> remove(const std::string& name) = 0;
 };
 
@@ -53,7 +53,7 @@ inline bool is_same_but_for_host_name(std::string_view one, std::string_view oth
 
 struct Host {
   Disk& disk;
-  Executor& executor;  // the client's executor; its now() is the time since boot
+  Executor& executor;  // the client's executor, whose now() returns the time since boot
   // Both functions write a line to stderr. --quiet silences `tell`, but not `warn`.
   std::function<void(const std::string&)> tell;
   std::function<void(const std::string&)> warn;

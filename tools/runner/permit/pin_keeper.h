@@ -15,9 +15,9 @@ namespace conclave::runner {
 // Keeps a pinned permit of a semaphore, copies its checkpoint to the store, and records its result.
 class PinKeeper final : public semaphore::PermitKeeper {
  public:
-  // `process` describes this process, and `checkpoint` is the host's local checkpoint. For
-  // Goal::record, `run` must have a result that is not a pause. Set `maybe_recorded` if an earlier
-  // process may already have recorded that result.
+  // `process` identifies this process as the permit's holder. `checkpoint` is the content of the
+  // local checkpoint file. For Goal::record, `run` must have a result that is not a pause. Set
+  // `maybe_recorded` if an earlier process may already have written that result to the store.
   PinKeeper(PinnedRun run, HolderInfo process, std::optional<std::string> checkpoint, Goal goal,
             bool maybe_recorded);
 
@@ -29,7 +29,7 @@ class PinKeeper final : public semaphore::PermitKeeper {
     std::optional<KeyValue> limit{};
     std::optional<KeyValue> checkpoint{};
     std::optional<semaphore::Run> run{};
-    std::optional<semaphore::Holder> holder{};  // the holder with this run's id, on any host
+    std::optional<semaphore::Holder> holder{};  // the permit stored under this run's id, if any
     std::int64_t run_revision = 0;
     bool receipt = false;
     std::int64_t latest_pin_ms = 0;

@@ -20,7 +20,8 @@ class PinnedHost {
  public:
   using Keeper = std::shared_ptr<PinKeeper>;
 
-  // `what` is used in messages, as in "the permit of upgrades". `process` describes this process.
+  // `what` names the permit in messages, such as "the permit of upgrades". `process` identifies
+  // this process as the permit's holder.
   PinnedHost(Host host, PinnedRun run, HolderInfo process, std::string what);
 
   // Returns a keeper that confirms the permit, or that records the result if the run has ended.

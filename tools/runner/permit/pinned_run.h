@@ -17,7 +17,7 @@ struct PinnedRun {
   // Only `id` and `pin` are set until the permit has been read from the store.
   semaphore::Holder holder{};
   std::string limit{};                // the semaphore's encoded limit, as last read
-  std::optional<RunResult> result{};  // set once the run has ended; the store may not know yet
+  std::optional<RunResult> result{};  // how the run ended, which the store may not know yet
   std::string endpoints{};            // the cluster's endpoints, separated by commas
 
   PermitFiles files(Disk& disk) const;

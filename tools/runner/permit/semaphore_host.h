@@ -15,7 +15,7 @@ namespace conclave::runner {
 // The fields of a semaphore's limit that were given on the command line.
 struct LimitFields {
   std::optional<Share> total{};
-  std::optional<std::optional<Share>> zone{};  // an empty inner value removes the zone limit
+  std::optional<std::optional<Share>> zone{};  // the limit per zone; an inner nullopt removes it
   std::optional<std::int64_t> fleet{};
   std::optional<std::int64_t> failure_budget{};
 
@@ -31,11 +31,11 @@ struct LimitFields {
 struct SemaphoreHostOptions {
   std::string name{};
   std::string label{};
-  PermitOptions permit{};  // with --pinned, this includes the state directory's machine id
+  PermitOptions permit{};  // the permit to request; with --pinned, it includes the machine id
   LimitFields limit{};
   bool pinned = false;
-  bool resume_only = false;       // --resume
-  std::string endpoints{};        // separated by commas
+  bool resume_only = false;       // if true (--resume), no new permit is requested
+  std::string endpoints{};        // the cluster's endpoints, separated by commas
   bool limit_is_initial = false;  // if true, a limit in the store overrides `limit`
   bool transient = false;
 };
@@ -57,7 +57,7 @@ class SemaphoreHostMachine {
     request,  // on_permit(): ask the semaphore with permit_options() and first_limit()
     confirm,  // on_confirmed(): resume run() with a PinnedHost
     held,     // the command may start
-    failed,   // error() says why
+    failed,   // the permit was not acquired, and error() says why
   };
   enum class EndStep : std::uint8_t {
     settle,   // on_settled(): wait for --until or --settle
@@ -68,11 +68,13 @@ class SemaphoreHostMachine {
   // What blocked the latest attempt to get the permit.
   enum class Obstacle : std::uint8_t { semaphore, id_lock, own_process, nothing_to_resume };
 
-  // `host_name` and `command` are used in messages. `seed` generates the tokens of new pins.
+  // `host_name` is this machine's name, and `command` names COMMAND in messages. `seed` initializes
+  // the random generator for the tokens of new pinned permits.
   SemaphoreHostMachine(Host host, PermitLock& token_lock, SemaphoreHostOptions options,
                        std::string host_name, std::string command, std::uint64_t seed);
 
-  // Begins an attempt with a new session. The arguments are the WaitOptions fields of these names.
+  // Begins an attempt with a new session. `after_outage` is true if an outage or a lost session
+  // preceded the attempt. `opened_at` is when the new session was opened.
   Step start(bool after_outage, Instant opened_at);
   Step on_read(const Result<GetResult>& answer, bool has_session);
   Step on_paused(const Result<void>& paused);

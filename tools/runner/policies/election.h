@@ -31,17 +31,19 @@ struct ElectionRequest {
   // The caller sets name, value, rank, preempts, lifetime, never_leads, max_lag, copies, heir,
   // is_asynchronous and service.insists_on_clean_up. candidate_config() fills in the other fields.
   election::CandidateConfig candidate{};
-  // The caller sets only the hooks' shell commands and `identity`.
+  // The candidate's hooks. The caller sets only their shell commands and `identity`.
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
   std::optional<std::chrono::milliseconds> follow_timeout{};
-  CheckOptions check{};                  // its pace and timeout also apply to `priority_from`
-  std::string priority_from{};           // a shell command; may be empty
-  std::optional<std::string> service{};  // the value of --register
+  // The health check. Its pace and timeout also apply to `priority_from`.
+  CheckOptions check{};
+  std::string priority_from{};           // a shell command that prints the priority, or empty
+  std::optional<std::string> service{};  // the service in which to register (--register)
   std::vector<FolderWatch> folders{};
-  std::vector<HookFile> hook_files{};  // the hooks' programs, where they can be determined
+  std::vector<HookFile> hook_files{};  // the hooks' programs, to be checked for flaws
   std::optional<std::string> failsafe_address{};
-  bool is_fall_given = false;  // if true, even a crash must fail --fall checks
+  // True if the user gave --fall. A crash then counts as only one failed check.
+  bool is_fall_given = false;
   // The current value of --copies. It changes if the candidate inherits a value while it runs.
   std::shared_ptr<std::atomic<std::int64_t>> copies = std::make_shared<std::atomic<std::int64_t>>();
 
@@ -54,7 +56,8 @@ struct ElectionRequest {
 // printing worked. It may be called on another thread.
 using PrintLeader = std::function<int(Client&, const Leader&)>;
 
-// Implements `conclave elect NAME VALUE`: campaigns until the candidacy is over.
+// Implements `conclave elect NAME VALUE`. It campaigns, leads if elected, and returns when this
+// process has left the election.
 Result<Outcome> run_candidate(const SupervisorOptions& options, const ElectionRequest& request,
                               const PrintLeader& print);
 

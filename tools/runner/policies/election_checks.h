@@ -58,7 +58,7 @@ class ElectionChecks {
   };
   struct Watch {
     ServiceWatch& processes;
-    std::optional<Round> unjudged{};  // the latest round not yet evaluated; guarded by mutex_
+    std::optional<Round> unjudged{};  // the latest unevaluated answer; guarded by mutex_
     std::stop_source pause{};         // ends the wait for the next question; guarded by mutex_
   };
 

@@ -20,7 +20,7 @@ void set_deadline(election::CandidateConfig& config, SessionOptions& sessions,
 // One source of health results: either the --check flags, or one folder's check and monitor.
 struct ServiceWatch {
   std::string prefix{};  // the prefix of this source's error messages
-  CheckRun check{};      // if there is no check, the monitor's health is ignored too
+  CheckRun check{};      // the health check; if empty, the monitor's health is ignored too
   std::optional<Monitor> monitor{};
   bool gives_position = false;
 };
@@ -29,8 +29,8 @@ struct ServiceWatch {
 struct CandidateProcesses {
   std::vector<ServiceWatch> watches{};
   std::optional<ShellLine> priority{};
-  std::optional<GuardedHooks> hooks{};  // nullopt if no flag needs a hook guardian
-  std::optional<GuardedHooks> spare{};  // demotes if the other guardian is killed
+  std::optional<GuardedHooks> hooks{};  // the hook guardian, or nullopt if none is needed
+  std::optional<GuardedHooks> spare{};  // a second guardian, which demotes if `hooks` is killed
 };
 Result<CandidateProcesses> fork_for_candidate(const SupervisorOptions& options,
                                               const ElectionRequest& request);

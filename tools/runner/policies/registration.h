@@ -11,11 +11,11 @@
 namespace conclave::runner {
 
 struct RegistrationRequest {
-  Instance instance{};  // must be valid
+  Instance instance{};  // the instance to register, which the caller must have validated
   OtherForms forms{};
   CheckOptions check{};
   std::chrono::milliseconds drain{3000};
-  bool checks_address = false;  // if true, the default check of address_check.h is used
+  bool checks_address = false;  // if true, the health check probes the instance's own address
 };
 
 // Implements `conclave register`: announces the instance until COMMAND exits or, without COMMAND,

@@ -46,7 +46,7 @@ namespace conclave::runner {
 class DrainMachine {
  public:
   enum class Goal : std::uint8_t {
-    drain,     // ends when the instances have been out of service for the drain time
+    drain,     // takes the instances out of service, and then waits for the drain time
     put_back,  // waits until the instances are up again, and then ends the drain
     undo,      // ends the drain at once, and needs no permit
     keep,      // drains new instances, and rewrites drains that the store has lost; see keeper()
@@ -64,14 +64,14 @@ class DrainMachine {
     bool is_proven = false;
     // If true, Goal::drain waits until election leaders on this machine hand over leadership.
     bool awaits_hand_over = false;
-    std::string host_name{};   // used to recognize the machine's candidates
+    std::string host_name{};   // the host name by which local candidates are recognized
     bool has_begun = false;    // true if an earlier process started the upgrade
     bool is_optional = false;  // if true, keys that the user may not read are skipped
     // The machine's current network fingerprint. The permit's copy may date from before a reboot.
     std::string fingerprint{};
     std::function<std::vector<std::string>()> containers{};  // lists local containers; may be null
-    std::string script{};                                    // COMMAND
-    std::string check{};                                     // --until
+    std::string script{};                                    // the text of COMMAND
+    std::string check{};                                     // the text of --until
     DrainScope scope{};
     std::vector<std::string> awaited{};    // keys of undrained instances that must come back up
     Duration stay_time{};                  // how long `put_back` must see the instances stay up
@@ -131,7 +131,7 @@ class DrainMachine {
     leaders,
     permit
   };
-  // A key prefix that is read and watched to find targets.
+  // A key prefix that is read and watched to find the instances and candidates to drain.
   struct Source {
     std::string prefix{};
     std::string unread_from{};  // the first key of the next page, or empty once all keys are read
@@ -189,7 +189,7 @@ class DrainMachine {
   std::int64_t surveyed_from_ = 0;           // the store's revision before the sources were read
   bool is_surveyed_ = false;                 // true once all sources have been read
   std::size_t inherited_ = 0;  // the number of targets that have inherited other rollouts' drains
-  std::size_t awaited_ = 0;    // the number of targets that are up
+  std::size_t awaited_ = 0;    // the number of targets that `put_back` has finished waiting for
   std::size_t edited_ = 0;     // the number of targets whose drain has been written or removed
   std::size_t settled_ = 0;    // the number of targets that need no further hand-over
   std::optional<Instant> settled_by_{};    // the deadline for the hand-overs
@@ -198,7 +198,7 @@ class DrainMachine {
   // Maps each service to its vanished and new instances, among the targets checked so far.
   std::map<std::string, Turnover> turnover_{};
   bool needs_instance_ = false;          // true if any of the awaited targets must be up
-  std::vector<std::string> returned_{};  // the awaited targets that are drained and up
+  std::vector<std::string> returned_{};  // the keys of the drained instances that are up again
   Instant pass_began_{};                 // when the current pass over the targets began
   std::optional<Instant> up_since_{};    // since when all instances have been up without a break
 

@@ -17,7 +17,8 @@ namespace conclave::runner {
 struct DrainTarget {
   std::string key{};  // the key in which the drain is stored
   registry::EntryName instance{};
-  std::string election{};  // empty for an instance
+  // The name of the candidate's election, or empty if the target is a service instance.
+  std::string election{};
   // True if the upgrade continues even if the user may not drain this target. That applies to a
   // target that appeared during the upgrade, and to a candidate that is not running.
   bool is_optional = false;
@@ -36,7 +37,7 @@ struct DrainTarget {
 
 // Which of a machine's instances and candidates a drain takes out of service.
 struct DrainScope {
-  std::vector<std::string> services{};  // the values of --drain-service; empty means all
+  std::vector<std::string> services{};  // the services to drain (--drain-service); empty means all
   // If true, a service stays undrained when no other machine serves it or stands by for it. A drain
   // would then only prolong the service's outage.
   bool spares_last = false;
@@ -56,7 +57,7 @@ struct OtherDrain {
 class DrainSurvey {
  public:
   enum class Wanted : std::uint8_t {
-    in_service,  // the machine's targets, including the replica that a leader will become
+    in_service,  // the machine's instances and candidates, and each leader's future replica entry
     own_drains,  // the targets that this run has drained
     all_drains,  // the targets that any run has drained on the machine, and its other instances
   };
@@ -118,7 +119,7 @@ class DrainSurvey {
   std::set<std::string> hosts_{};
   // The override keys of the instances on other machines that serve or stand by.
   std::set<std::string> substitutes_{};
-  std::map<std::string, DrainTarget> own_drains_{};  // indexed by DrainTarget::key
+  std::map<std::string, DrainTarget> own_drains_{};  // this run's drained targets, by their key
   std::vector<DrainTarget> targets_{};
   std::vector<OtherDrain> other_drains_{};
   // Maps each key of own_drains_ to all drains that are stored in that key.

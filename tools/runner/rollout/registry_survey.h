@@ -37,7 +37,7 @@ class RegistrySurveyor {
     std::set<std::uint16_t> ports{};
     std::vector<std::string> containers{};
     std::vector<rollout::Drain> own_drains{};
-    std::optional<std::vector<KeyValue>> whole{};  // all keys, if they fit into one page
+    std::optional<std::vector<KeyValue>> whole{};  // the whole registry, if it fits into one page
     Instant ended_at{};
     // These comparisons succeed as long as none of the machine's registry keys has changed.
     std::vector<conclave::Compare> unchanged{};

@@ -21,8 +21,8 @@ namespace conclave::runner {
 struct RolloutHostOptions {
   std::string rollout{};
   RolloutRequest request{};
-  bool reboots = false;      // --reboot
-  bool resume_only = false;  // --resume
+  bool reboots = false;      // true if --reboot is given
+  bool resume_only = false;  // true if --resume is given
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   std::chrono::milliseconds drain_time{0};
   bool has_check = false;              // true if --until is given
@@ -30,15 +30,17 @@ struct RolloutHostOptions {
   bool is_id_host_name = false;        // true if no --id is given
   bool is_drain_host_foreign = false;  // true if --drain-host is not an address of this machine
   std::string host_name{};
-  bool drains_own_hosts = false;  // false with --drain=false, or with only --drain-host
-  bool has_condition = false;     // true if --only-if is given
+  // True if the drain covers all addresses of this machine, and not only that of --drain-host.
+  bool drains_own_hosts = false;
+  bool has_condition = false;  // true if --only-if is given
   bool reboots_if_needed = false;
   std::function<std::vector<std::string>()> containers{};  // lists the machine's containers
   std::string script{};                                    // COMMAND, joined into one string
   std::string check{};                                     // the text of --until
   DrainScope drain_scope{};
   std::chrono::milliseconds stay_time{0};  // how long instances must stay up after the work
-  std::vector<std::string> own_hosts{};    // the machine's addresses; empty if moved to `request`
+  // The machine's addresses. With `drains_own_hosts`, they are in request.drain_aliases instead.
+  std::vector<std::string> own_hosts{};
 };
 
 // A state machine that decides each step of one `rollout run` process. Each on_...() method returns
@@ -110,7 +112,7 @@ class RolloutHostMachine {
   Step on_settled(Settled settled, int signal, bool lost);
   Step on_put_back(const Result<void>& done, int signal, bool lost);
   Step on_drain_undone(const Result<void>& done, int signal);
-  // `failure` is empty if the check has passed.
+  // `failure` says why --until or --only-if has failed, and is empty if that command has passed.
   Step on_rechecked(std::string failure, int signal);
   Step on_condition(const std::string& failure, int signal);
   enum class Reboot : std::uint8_t { begun, not_needed, failed, interrupted };
@@ -196,7 +198,7 @@ class RolloutHostMachine {
   bool is_permit_confirmed_ = false;
   bool has_drained_ = false;
   bool has_spared_all_ = false;  // true if the step `drain` took nothing out of service
-  bool was_in_service_ = false;  // true if the drain could be undone before the command started
+  bool was_in_service_ = false;  // the value of run_.may_undo_drain before the command started
   bool has_tried_undo_ = false;
   bool has_checked_left_drain_ = false;
   bool ends_left_drain_ = false;  // true if the current `undo_drain` ends an earlier run's drain

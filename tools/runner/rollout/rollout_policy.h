@@ -9,10 +9,11 @@
 namespace conclave::runner {
 
 struct RolloutRunOptions : PermitRunOptions {
-  RolloutHostOptions host{};  // the machine id is filled in from the state directory
+  RolloutHostOptions host{};  // the host's options; run_rollout_host() fills in the machine id
   std::string boot_id_file{};
-  std::string only_if{};              // the shell command of --only-if, or empty
-  std::chrono::milliseconds every{};  // how often the host promises to run, or 0 for no promise
+  std::string only_if{};  // the shell command of --only-if, or empty
+  // The interval of --every, within which the host promises to run again, or 0 without the flag.
+  std::chrono::milliseconds every{};
 };
 
 // Implements `conclave rollout run`. Call it while the process has one thread.

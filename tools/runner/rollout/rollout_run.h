@@ -40,7 +40,7 @@ struct RolloutRun {
   std::string permit{};   // the encoded permit, from RolloutPermit::saved
   std::string version{};  // the version to install; empty if the plan has no version
   std::string machine_id{};
-  bool needs_reboot = false;  // true until the host has rebooted
+  bool needs_reboot = false;  // true while the run still requires a reboot
   bool has_booted = false;  // true if the host rebooted in this run, or in the run that it resumes
   std::int64_t starts = 0;  // how often the command has started under this permit
   Phase phase = Phase::working;
@@ -51,9 +51,9 @@ struct RolloutRun {
   bool may_undo_drain = false;
   // True if the run has failed before, and continues only because an operator used `retry`.
   bool is_retry = false;
-  std::vector<std::string> warnings{};  // shown to the operator together with a success
+  std::vector<std::string> warnings{};  // messages that the operator sees if the run succeeds
   bool reboots_if_needed = false;  // if true, Conclave reboots the host after the command succeeds
-  std::int64_t not_now_ms = 0;     // when the command last said "not now" on the drained host
+  std::int64_t not_now_ms = 0;     // when the command last exited with 75 on the drained host
   // True if this run or an earlier run has drained the host, and the drain has not been ended.
   bool is_drained = false;
   // The override keys of the undrained instances that were up before the command, and so must be up

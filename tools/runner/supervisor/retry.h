@@ -16,11 +16,11 @@ void retry(const std::stop_token& stop, Instant deadline,
            const std::function<std::optional<Duration>()>& attempt);
 
 struct PollOptions {
-  // A name for messages, such as "the rollout". If it is empty, not_found is an error. Otherwise
+  // Names what is polled, such as "the rollout". If it is empty, not_found is an error. Otherwise
   // polling continues after not_found, because hosts rewrite their keys after a wipe or a restore.
   std::string subject{};
   Instant deadline = Instant::max();
-  std::function<void(const std::string&)> say{};  // prints one message per outage
+  std::function<void(const std::string&)> say{};  // prints a notice; it is called once per outage
 };
 
 // Calls `poll`, which reads the store, about once a second until it returns an exit status. Outages

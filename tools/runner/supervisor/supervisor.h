@@ -30,11 +30,11 @@ struct SupervisorOptions {
   // have been forked, so that they do not inherit the password.
   std::function<Result<ClientOptions>()> client_options{};
   std::span<char> command_line{};      // the bytes of argv, where a guardian writes its name
-  std::vector<std::string> command{};  // COMMAND; may be empty
+  std::vector<std::string> command{};  // the words of COMMAND, or empty if there is none
   GuardOptions guard{};
   std::chrono::seconds ttl{10};
-  std::chrono::milliseconds request_timeout{5000};     // --command-timeout
-  std::optional<std::chrono::milliseconds> timeout{};  // limits the wait; 0 means a single try
+  std::chrono::milliseconds request_timeout{5000};     // the value of --command-timeout
+  std::optional<std::chrono::milliseconds> timeout{};  // how long to wait; 0 means a single try
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   bool quiet = false;
 };
@@ -47,7 +47,7 @@ struct WaitOptions {
   // Prints `text` to stderr, unless a text for the same `place` in the queue was printed within the
   // last minute. The function is empty with --quiet.
   std::function<void(const std::string& place, const std::string& text)> tell{};
-  bool after_outage = false;  // true after an outage, or after losing the place in the queue
+  bool after_outage = false;  // true if an outage or a lost session preceded this attempt
   Instant opened_at{};        // when the session was opened
 
   // Sleeps for `length`. Fails with cancelled, would_block or timed_out if the wait must end first.
@@ -133,7 +133,6 @@ class Supervisor {
 
   const SupervisorOptions& options() const { return options_; }
   Client& client() { return client_.value(); }
-  // Returns the options for each session that COMMAND depends on.
   SessionOptions session_options() const;
   // Prints "conclave: " and `text` on stderr, unless --quiet is set.
   void tell(const std::string& text) const;
@@ -198,7 +197,7 @@ class Supervisor {
   LeaseId lost_lease_ = 0;
 };
 
-// Calls Supervisor::fork_guardian(), and then Supervisor::run().
+// Runs `policy` under a new Supervisor, by calling its fork_guardian() and then its run().
 Result<Outcome> supervise(const SupervisorOptions& options, const Supervisor::Policy& policy);
 
 // Returns whether COMMAND may start now. If too little of the lease is left, it waits until the

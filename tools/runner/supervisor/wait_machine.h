@@ -9,7 +9,8 @@
 
 namespace conclave::runner {
 
-// Returns the pause before queueing again after a lost session. It is at most half of `left`.
+// Returns the pause before queueing again after a lost session. The pause is at most half of
+// `left`, the time that remains until the wait times out.
 Duration requeue_delay(Duration ttl, Duration left = Duration::max());
 
 // Decides how a wait for a lock, a leadership or a permit continues while the store is unreachable
@@ -23,7 +24,7 @@ class WaitMachine {
     std::string notice{};             // a message for stderr; may be empty
   };
 
-  // `what` is for messages, such as "the lock deploy". A `timeout` of 0 allows only one attempt.
+  // `what` names the awaited lock in messages. A `timeout` of 0 allows only one attempt.
   WaitMachine(std::string what, Duration ttl, Instant now, std::optional<Duration> timeout);
 
   // Call this when a session has been opened. Wait for the returned pause before joining the queue.
@@ -50,7 +51,7 @@ class WaitMachine {
   bool tries_once_;
   std::optional<Instant> deadline_;
   std::optional<Instant> open_by_;
-  std::optional<Error> full_;  // set if the store's last response was "store full"
+  std::optional<Error> full_;  // the error, if the store's last response was that it is full
   bool is_after_outage_ = false;
   bool has_lost_place_ = false;
   bool told_unreachable_ = false;

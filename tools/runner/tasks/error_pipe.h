@@ -17,7 +17,7 @@ struct ErrorPipe {
   std::string copy_until(const std::stop_token& ended) const;
 
   UniqueFd read_end;
-  UniqueFd write_end;  // close this end once the guardian has been forked
+  UniqueFd write_end;  // the commands' stderr; close it once the guardian has been forked
 };
 
 }  // namespace conclave::runner

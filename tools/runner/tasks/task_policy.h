@@ -20,7 +20,7 @@ struct WorkRequest {
   Variables environment{};  // extra variables for COMMAND, besides those of its task
   // The number of tasks to run at once. If it is set, COMMAND gets CONCLAVE_TASK_SLOT.
   std::optional<std::int64_t> jobs{};
-  std::string placeholder{};  // the value of -I, or empty; see placeholder.h
+  std::string placeholder{};  // the text in COMMAND that the task's id replaces (-I), or empty
   bool finishes_on_stop = false;
   bool keeps_errors = false;
   // The worker exits after this many tasks in a row have failed their first attempt. 0 means never.

@@ -44,7 +44,7 @@ struct AgentConfig {
   // The host to use for a service that has no address. If empty, such services are refused.
   std::string host{};
   std::string boot_id{};
-  std::string machine{};              // identifies this machine; a clone has another value
+  std::string machine{};              // this machine's identity, which a clone does not share
   std::set<std::string> own_hosts{};  // this machine's addresses and names, in canonical form
   // How long a deregistered instance stays listed as draining.
   Duration draining_time = std::chrono::seconds(3);
@@ -88,18 +88,18 @@ class Agent {
     ProbeId probe{};
     HealthCount count{1, 1};
     std::uint64_t failures = 0;  // the number of consecutive failed probes
-    bool is_known = true;        // false after a restart, until the first probe has ended
+    bool is_known = true;        // false while a restored check awaits its first probe result
     Instant critical_since{};
     Instant explained_at = Instant::min();  // when a failure's output was last published
-    // The next two fields detect that the application has stopped. Registering again resets both.
+    // The application is gone if probes could connect after its last registration, but then cannot.
     bool has_connected = false;
-    std::optional<Instant> vanished_at{};  // when a probe last failed to reconnect
+    std::optional<Instant> vanished_at{};  // when a probe last found the application gone
     Instant due = Instant::max();          // when the next probe starts, or the TTL expires
   };
   struct Service {
     ServiceDefinition definition{};
     std::vector<Check> checks{};
-    std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
+    std::optional<std::string> maintenance{};  // the reason for maintenance, or nullopt if none
     std::string file{};
     std::string host{};  // the host to use if definition.address is empty
     bool was_up = false;
@@ -154,7 +154,7 @@ class Agent {
   Result<Change> accept(Instant now, Service service);
   // Stores the service in memory, replacing any with the same id, and publishes its instance.
   Change install(Instant now, Service service);
-  // Cancels `service`'s timers, and releases the probes that its replacement `successor` lacks.
+  // Cancels the timers of `service`, and frees its probes unless `successor` still uses them.
   void unlist_checks(const Service& service, const Service& successor);
   std::pair<Service*, Check*> find_check(const std::string& id);
   void schedule(Check& check, Instant due);

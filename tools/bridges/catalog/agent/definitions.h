@@ -25,16 +25,17 @@ std::string_view name_of(CheckStatus status);
 enum class CheckType : std::uint8_t { none, http, tcp, grpc, ttl, maintenance };
 
 struct CheckDefinition {
-  std::string id{};  // unique within the agent
+  std::string id{};  // the check's id, which no other check on this agent may have
   std::string name{};
   std::string notes{};
   CheckType type = CheckType::none;
-  std::optional<ProbeTarget> target{};  // nullopt for a TTL check, which has no probe
+  std::optional<ProbeTarget> target{};  // what to probe, or nullopt for a TTL check
   Duration period{};                    // the interval between probes, or the TTL
   Duration timeout{};
   int rise = 1;
   int fall = 1;
-  std::uint64_t failures_before_warning = 0;  // if 0, the check goes straight to critical
+  // The number of consecutive failed probes that causes a warning, or 0 for no warning stage.
+  std::uint64_t failures_before_warning = 0;
   // A service is deregistered once this check has been critical for this long.
   std::optional<Duration> deregisters_after{};
   CheckStatus status = CheckStatus::critical;  // the check's initial status
@@ -48,15 +49,15 @@ struct Weights {
 };
 
 struct ServiceDefinition {
-  std::string id{};  // unique within the agent
+  std::string id{};  // the service's id, which no other service on this agent may have
   std::string name{};
-  std::string address{};  // if empty, this machine's address is used
+  std::string address{};  // the service's host, or empty to use this machine's address
   std::uint16_t port = 0;
   std::vector<std::string> tags{};
   std::map<std::string, std::string> meta{};
   std::optional<Weights> weights{};
   bool enables_tag_override = false;
-  std::string tagged_addresses{};  // a JSON object, or empty if there are none
+  std::string tagged_addresses{};  // Consul's TaggedAddresses field as JSON, or empty if absent
 };
 
 struct ServiceRegistration {
@@ -89,7 +90,7 @@ struct Origin {
 // What the agent keeps on disk for one service. Each check's `status` is its last saved status.
 struct ServiceRecord {
   ServiceRegistration registration{};
-  std::optional<std::string> maintenance{};  // the reason, if the service is in maintenance
+  std::optional<std::string> maintenance{};  // the reason for maintenance, or nullopt if none
   std::string boot_id{};                     // the machine's boot id when the record was written
   std::string host{};                        // the host to use if the service has no address
   Origin origin{};

@@ -49,8 +49,8 @@ class AgentFront {
   AgentOptions options_;
   const http::OperatorLog& log_;
   http::RefusalLog refusals_{log_.warn};
-  std::set<std::string> own_services_;         // local services to check for mixed weights
-  std::shared_ptr<const DirectoryView> view_;  // null until the registry has been read
+  std::set<std::string> own_services_;  // this agent's services, whose weights may need a warning
+  std::shared_ptr<const DirectoryView> view_;  // the registry's latest state, or null if unread
   bool is_cut_off_ = true;
   std::map<std::uint64_t, Waiter> waiters_;
   std::uint64_t last_waiter_ = 0;

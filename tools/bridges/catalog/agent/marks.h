@@ -9,9 +9,9 @@ namespace conclave::catalog::marks {
 inline constexpr std::string_view kPrefix = "consul.";
 // Holds the service's Consul id. That id is unique only per machine, unlike the instance's id.
 inline constexpr char kId[] = "consul.id";
-inline constexpr char kTaggedAddresses[] = "consul.tagged_addresses";  // holds a JSON object
-inline constexpr char kMaintenance[] = "consul.maintenance";  // holds the maintenance reason
-inline constexpr char kWarning[] = "consul.warning";  // set if a check has the status "warning"
+inline constexpr char kTaggedAddresses[] = "consul.tagged_addresses";  // its value is a JSON object
+inline constexpr char kMaintenance[] = "consul.maintenance";  // its value is the reason given
+inline constexpr char kWarning[] = "consul.warning";  // present if a check has the status "warning"
 
 // Consul's clients recognize maintenance by a check with this name and this id prefix.
 inline constexpr char kMaintenanceName[] = "Service Maintenance Mode";

@@ -14,8 +14,8 @@ namespace conclave::mirror {
 
 struct JobOptions {
   Options copy{};
-  std::string to{};  // a directory's path, or the endpoints as the user wrote them
-  std::optional<ClientOptions> destination{};  // nullopt if `to` is a directory
+  std::string to{};  // the value of --to: a directory's path or a cluster's endpoints
+  std::optional<ClientOptions> destination{};  // the target cluster, or nullopt for a directory
   FileAccess access{};                         // the owner and mode of new files in the directory
   bool quiet = false;
 };

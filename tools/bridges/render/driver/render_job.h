@@ -17,10 +17,10 @@
 namespace conclave::render {
 
 struct SourceOptions {
-  std::vector<std::string> services{};  // if empty, all services are rendered
+  std::vector<std::string> services{};  // the services to render, or empty for all services
   // Changes to the keys are batched for directory.publish_interval, like changes to the services.
   DirectoryOptions directory{};
-  std::string selection{};  // see RenderInput::selection
+  std::string selection{};  // describes the instance filter in messages, such as " with --tag a"
   std::optional<std::string> prefix{};
   bool once = false;  // if true, read once without watching, and fail if the store is unreachable
 };

@@ -20,7 +20,7 @@ struct FileOptions {
   std::vector<std::string> checks{};
   std::vector<std::string> installed_checks{};
   std::vector<std::string> exec{};
-  std::chrono::milliseconds exec_timeout{};  // the limit per command, or 0 for no limit
+  std::chrono::milliseconds exec_timeout{};  // the time limit for each command, or 0 for none
 };
 
 // Opens the file that `conclave render` keeps up to date. New content is written to a temporary
