@@ -59,8 +59,8 @@ class CoreQueue {
 
   // Acquires the replica for the core thread. Blocks until there is work and no front is attached.
   void acquire();
-  // Acquires the replica for a front's thread and returns its Host, if the thread is attached and
-  // there is work. Otherwise returns the time at which to try again.
+  // If the calling thread is attached, and work waits or the next step is due, acquires the replica
+  // and returns the front's Host. Otherwise returns the time at which to try again.
   Result<std::shared_ptr<const Host>, TimePoint> try_acquire();
   // Releases the replica. It must be driven again at `next_step`, even if no work arrives.
   void release(TimePoint next_step);

@@ -66,7 +66,7 @@ struct FirstRevision {
 // Leases keep their remaining time. Call this for every member, with the same file and that
 // member's name, and then start all members with the same flags.
 //
-// The new cluster's first Raft leader raises the revision to its clock, and treats all older
+// The first Raft leader raises the revision to the time in microseconds, and treats all older
 // revisions as compacted. So fencing tokens keep increasing, and a watcher that resumes from the
 // old cluster gets an error. Members that were restored from different files, or with a different
 // `first`, do not join each other.

@@ -40,7 +40,7 @@ class Issuer {
   // Returns `done`. On success, it prints `hint`, or says that there was nothing to do.
   Result<void> finish(Result<void> done, const std::string& hint) const;
 
-  // Makes a CA if the directory is new and has none, and checks that the CA can sign.
+  // Makes a missing CA if `is_new` or if a run was interrupted. Otherwise checks that it can sign.
   Result<void> ensure_authority(bool is_new);
   // Saves `site` in the file `cluster`, unless its members were taken from --endpoints.
   Result<void> write_site();
@@ -84,7 +84,7 @@ class Issuer {
   std::size_t withdrawn_count = 0;
   // All known certificates: those in `issued/`, and those that 0.5 left in bundles or root.pem.
   std::vector<IssuedCertificate> record{};
-  // True if a known certificate is missing from `issued/`. `record` may then be incomplete too.
+  // True if `issued/` lacks a certificate of a bundle. `record` may then lack other certificates.
   bool has_record_gaps = false;
   std::vector<Bundle> bundles{};  // the bundles that open() found in the directory
   bool is_dry_run = false;

@@ -45,7 +45,7 @@ class Paths {
   };
   // The state of the path from this member to one peer. It is reset when the leader changes.
   struct Path {
-    std::uint64_t arrivals = 0;  // the count that the peer last reported
+    std::uint64_t arrivals = 0;  // how many of our bulk messages the peer has reported receiving
     Duration silence{};          // the time since the peer's last report
     Duration wait{};             // how long sent data has waited for `arrivals` to rise
     Duration grace{};            // the extra time that a slow link may need for the data in flight

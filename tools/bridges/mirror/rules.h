@@ -41,11 +41,11 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
 // or they are newer than every Witness that the source still has.
 std::set<Digest> unwitnessed(const MirrorState& state, const Snapshot& now, const CopiedKeys& copy);
 
-// Decides whether a mirror wrote each key whose author is `unknown` or `probably_mirror`. The first
-// matching row wins:
+// Sets the author of each key in `copy` that is still Author::unknown or Author::probably_mirror.
+// The first matching row wins:
 //
 //   the key                                                        author
-//   has the value that this process saw last (`remembered`)        as remembered
+//   has the same value as in `remembered`                          the author in `remembered`
 //   is listed as foreign in `state`                                other
 //   is part of a copy whose checksum matches state.own_sum         mirror
 //   is unchanged since state.listed_at, or is in state.pending     mirror

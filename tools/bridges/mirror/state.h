@@ -71,7 +71,7 @@ struct MirrorState {
   // The target's revision at the previous mirror's last write. It is used if `own_sum` is absent.
   std::int64_t written_at = 0;
 
-  std::string writer{};         // the id of this write, as "<mirror's nonce>-<transaction number>"
+  std::string writer{};         // the transaction that stored this state: "<nonce>-<its number>"
   bool follows = false;         // true if the mirror that wrote this state runs without --once
   std::set<Digest> upstream{};  // the nonces of the mirrors that copy into this mirror's source
 

@@ -35,7 +35,7 @@ struct ElectionRequest {
   HookSetting hooks{};
   std::optional<std::chrono::milliseconds> hook_timeout{};
   std::optional<std::chrono::milliseconds> follow_timeout{};
-  // The health check. Its pace and timeout also apply to `priority_from`.
+  // The health check. Its interval and timeout also apply to `priority_from`.
   CheckOptions check{};
   std::string priority_from{};           // a shell command that prints the priority, or empty
   std::optional<std::string> service{};  // the service in which to register (--register)

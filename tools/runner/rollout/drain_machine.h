@@ -93,8 +93,8 @@ class DrainMachine {
 
   explicit DrainMachine(Config config);
 
-  // Returns an operation that keeps the machine drained during the upgrade. Call this after the
-  // goal `drain` or `keep`. The new operation remembers the instances found so far, so that it can
+  // Returns a DrainMachine that keeps the host drained during the upgrade. Call this once the goal
+  // `drain` or `keep` is reached. The result remembers the instances found so far, so that it can
   // drain them again after a wipe of the store, even before they have registered again.
   DrainMachine keeper() const;
 
