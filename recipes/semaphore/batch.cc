@@ -63,7 +63,8 @@ std::vector<Batch::Member> Batch::choose(const Reading& seen, const StoredLimit&
     usage.weight += demand.weight;
     zone_weight->second += demand.weight;
     members.push_back({waiter, std::move(fields)});
-    if (members.size() + 1 == kLargestBatch) break;
+    // No more of the gate was read, so a later waiter from a zone's queue could overtake somebody.
+    if (std::ssize(members) == requests_.most_behind()) break;
   }
   return members;
 }

@@ -64,6 +64,7 @@ class PermitRequests {
   void draw_ticket(std::int64_t revision, const StoredLimit& limit);
   // Whether the contender may admit others, and be admitted by them. draw_ticket() decides that.
   bool is_admissible() const { return most_behind_ >= 0; }
+  std::int64_t most_behind() const { return most_behind_; }
   // Makes look(Level::zone) read the runs, too. Returns false if it does so already.
   bool start_reading_runs_in_zone() { return !std::exchange(runs_in_zone_, true); }
   // Makes the next requests surveys: behind other waiters, they also read those and all holders.

@@ -93,11 +93,12 @@ void SemaphoreChecker::asks(const semaphore::PermitTerms& terms) {
 }
 
 void SemaphoreChecker::check_order(const Holder& admitted, Instant batch_asked_at) {
-  const auto ahead = gate_at_request_.extract(admitted.key.substr(admitted.key.rfind('+') + 1));
-  if (ahead.empty()) return;
+  const auto ahead = gate_at_request_.find(admitted.key.substr(admitted.key.rfind('+') + 1));
+  if (ahead == gate_at_request_.end()) return;
   std::string passed;
   std::int64_t total = 0;
-  for (const auto& [key, create_revision] : ahead.mapped().second) {
+  // The time stays, because a contender queues again if its key is deleted before it has seen it.
+  for (const auto& [key, create_revision] : std::exchange(ahead->second.second, {})) {
     const auto waiter = gate_.find(key);
     if (waiter == gate_.end() || waiter->second != create_revision) continue;
     // A waiter that gives up leaves its zone's queue first, and the gate in a second request.

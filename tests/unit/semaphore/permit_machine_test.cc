@@ -536,6 +536,19 @@ TEST_F(BatchTest, PassesNoOlderWaiterWhoseZoneHasRoom) {
   EXPECT_EQ(slots(), Slots{0});
 }
 
+TEST_F(BatchTest, AfterTheLimitHasRisenPassesNobodyWhomItHasNotRead) {
+  set_limit(2);
+  Contender& leaves = join({.weight = 2});
+  Contender& first = join({.zone = "a"});
+  join();
+  join_with({});
+  join({.zone = "b"});
+  set_limit(3);
+  release(leaves);
+  wake(first);
+  EXPECT_EQ(slots(), (Slots{0, 1}));
+}
+
 TEST_F(BatchTest, ReservesNoIdThatWaitsTwice) {
   set_limit(4);
   Contender& leaves = join({.weight = 4});
