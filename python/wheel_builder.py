@@ -6,8 +6,6 @@ index.
     python3 wheel_builder.py OUTPUT_FOLDER FOLDER_WITH_PROGRAMS PLATFORM_TAG
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os
@@ -31,7 +29,7 @@ Name: conclave
 Version: {VERSION}
 Summary: Locks, elections, semaphores and service discovery, on Conclave or etcd
 License: Apache-2.0
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 Classifier: Framework :: AsyncIO
 Classifier: Framework :: Pytest
 Classifier: Operating System :: POSIX :: Linux

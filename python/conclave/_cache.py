@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import base64
 import copy
 import math
@@ -10,7 +8,8 @@ import time
 import zlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple, Optional
+from typing import Any, NamedTuple
+lazy import asyncio
 
 from ._child import Child, Message, Ticket, fork_lock, may_wait, write_listeners
 from ._errors import Closed, Error, InvalidArgument, Unavailable
@@ -20,7 +19,7 @@ from ._link import Link
 # The keys are in a hash trie of dictionaries, which are never changed. An update copies one path
 # and shares the rest, so neither it nor a comparison of two views looks at the unchanged keys.
 _Trie = dict[Any, Any]
-_Updates = list[tuple[int, str, Optional[bytes]]]  # hash, key, and value or None
+_Updates = list[tuple[int, str, bytes | None]]  # hash, key, and value or None
 _SHIFTS = (0, 4, 8, 12)
 _MASK = 15
 
@@ -287,8 +286,6 @@ class Cache:
         return self._next(None) if wait else self._at_once()
 
     async def view_async(self, *, wait: bool = True) -> View:
-        import asyncio
-
         await asyncio.sleep(0)  # A loop of reads must let other tasks run.
         return await self._next_async(None) if wait else self._at_once()
 

@@ -5,8 +5,6 @@ take no lock. So Ctrl-C cannot make them drop half a line, and a signal handler 
 wherever it has interrupted them.
 """
 
-from __future__ import annotations
-
 import atexit
 import collections
 import itertools

@@ -1,8 +1,7 @@
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable, Mapping
+lazy import asyncio
 
 from . import _programs
 from ._cache import Cache
@@ -378,8 +377,6 @@ class Connection(Transactions):
         self._link.set_endpoints(endpoints)
 
     async def set_endpoints_async(self, endpoints: str | Iterable[str]) -> None:
-        import asyncio
-
         await asyncio.to_thread(self.set_endpoints, endpoints)
 
     def add_listener(self, listener: Listener) -> None:
@@ -413,8 +410,6 @@ class Connection(Transactions):
             self._link.fail_tasks_at_close(reason)
 
     async def close_async(self) -> None:
-        import asyncio
-
         self._note_exception()
         await asyncio.to_thread(self.close)
 

@@ -1,11 +1,12 @@
-from __future__ import annotations
-
 import math
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from typing import Protocol
+
+# Importing asyncio takes longer than getting a lock, so blocking programs do without it.
+lazy import asyncio
 
 from ._errors import InvalidArgument, Stopped
 
@@ -80,9 +81,6 @@ class Flag:
             self._wakers.discard(wake)
 
     async def wait_async(self, timeout: float | None = None, *, stop: Stop | None = None) -> bool:
-        # Importing asyncio takes longer than getting a lock, so blocking programs do without it.
-        import asyncio
-
         if stop is not None and not self.is_set():
             for pause in _pauses(timeout, stop):
                 if await self.wait_async(pause):

@@ -1,7 +1,5 @@
 """What locks, semaphores and elections have in common."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import itertools
@@ -12,7 +10,9 @@ import weakref
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import Any, TypeVar, cast
+lazy import asyncio
+lazy import inspect
 
 from ._child import Message, Ticket, may_wait
 from ._errors import InvalidArgument, Lost, Timeout, is_stop
@@ -20,11 +20,7 @@ from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
 
-if TYPE_CHECKING:
-    import asyncio
-
 Function = TypeVar("Function", bound=Callable[..., Any])
-H = TypeVar("H", bound="Hold")
 
 
 def encoded(value: str | bytes) -> str:
@@ -298,7 +294,7 @@ def _statement(frame: FrameType | None = None) -> object:
     return id(frame), frame.f_code
 
 
-class Block(Generic[H]):
+class Block[H: Hold]:
     """One `with` that has been entered."""
 
     def __init__(self, hold: H, statement: object, owner: object) -> None:
@@ -309,7 +305,7 @@ class Block(Generic[H]):
         self.cancels: list[int] = []  # those that the task had pending when a loss cancelled it
 
     def cancel_on_loss(self, task: asyncio.Task[Any]) -> None:
-        pending = getattr(task, "cancelling", int)()
+        pending = task.cancelling()
 
         def cancel() -> None:
             if not self.is_left and task.cancel():
@@ -344,14 +340,12 @@ class Block(Generic[H]):
                 raise
 
     async def leave_async(self, error: BaseException | None) -> None:
-        import asyncio
-
         self._end(error)
         if isinstance(_caller(), threading.Thread):
             # The garbage collector closes a coroutine whose loop has ended, so nothing can await.
             self.hold._send_release()
             return
-        # Since Python 3.11 a task counts its cancellations, so that none from elsewhere is lost.
+        # A task counts its cancellations, so that none from elsewhere is lost.
         others = getattr(self.owner, "uncancel", int)() - self.cancels[0] if self.cancels else 1
         try:
             await self.hold.release_async()
@@ -372,7 +366,7 @@ def _caller() -> object:
     return threading.current_thread()
 
 
-class Contender(Generic[H]):
+class Contender[H: Hold]:
     """Asks for a hold: with `with`, with `async with`, as a decorator, or with acquire().
 
     Threads, tasks and processes may share it. Each use waits in the queue by itself.
@@ -554,8 +548,6 @@ class Contender(Generic[H]):
         self._leave(_statement(), _caller()).leave(error)
 
     async def __aenter__(self) -> H:
-        import asyncio
-
         task = asyncio.current_task()
         block = Block(await self._get_async(), _statement(), task)
         _entered[self._place()] = block
@@ -590,8 +582,6 @@ class Contender(Generic[H]):
                 return block
 
     def __call__(self, function: Function) -> Function:
-        import inspect
-
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release; use `with` inside it")
 

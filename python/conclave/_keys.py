@@ -1,15 +1,13 @@
 """Transactions: reads with revisions, and writes under conditions."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Mapping
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from ._child import Message
 from ._errors import InvalidArgument
 
-Values = Mapping[str, Union[str, bytes, None]]
+Values = Mapping[str, str | bytes | None]
 
 
 class Entry(NamedTuple):

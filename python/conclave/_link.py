@@ -1,7 +1,5 @@
 """Calls that outlast a child process: its death, and a fork of this process."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

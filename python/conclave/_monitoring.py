@@ -1,7 +1,5 @@
 """What the package tells an application's log and metrics."""
 
-from __future__ import annotations
-
 import collections
 import logging
 import os

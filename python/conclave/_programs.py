@@ -1,7 +1,5 @@
 """Finds `conclave` and `conclaved`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

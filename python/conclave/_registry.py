@@ -1,12 +1,10 @@
-from __future__ import annotations
-
 import os
 import sys
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Literal, NamedTuple, Optional
+from typing import Literal, NamedTuple
 
 from ._child import Child, Message, Ticket, may_wait
 from ._errors import Error, InvalidArgument, Unavailable
@@ -17,7 +15,7 @@ from ._views import Changes, Viewer
 
 Status = Literal["starting", "up", "draining", "down"]
 # A flag to wait for, and the longest wait in seconds. A flag that nobody sets makes a pause.
-_Wait = tuple[Flag, Optional[float]]
+_Wait = tuple[Flag, float | None]
 
 _RESTART_PAUSE_S = 1.0
 # How long, and how often, a worker that leaves looks whether another has taken its instance over.

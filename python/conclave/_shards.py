@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import time
 from collections.abc import AsyncIterator, Generator, Iterator
 from contextlib import closing, suppress
@@ -55,7 +53,7 @@ class Shards:
                 else:
                     await step[0].wait_async(step[1], stop=self._stop)
 
-    def _steps(self) -> Generator[list[Shard] | tuple[Flag, float], None, None]:
+    def _steps(self) -> Generator[list[Shard] | tuple[Flag, float]]:
         """Yields the shards of a round, or a flag to wait for with the longest wait in seconds."""
         while True:
             ticket = self._link.child().ticket()

@@ -1,12 +1,12 @@
-from __future__ import annotations
-
 import base64
 import os
 import re
 from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import FrameType
-from typing import Literal, NamedTuple, Union
+from typing import Literal, NamedTuple
+lazy import asyncio
+lazy import traceback
 
 from ._child import Message, Ticket
 from ._errors import (
@@ -25,9 +25,7 @@ from ._holds import Block, Checkpointed, Contender, HeldLock, encoded
 from ._link import Link, answer_of, milliseconds
 
 AddOutcome = Literal["added", "already_queued", "recently_done"]
-NewTasks = Union[
-    Mapping[str, Union[str, bytes]], Iterable[Union[str, tuple[str, Union[str, bytes]]]]
-]
+NewTasks = Mapping[str, str | bytes] | Iterable[str | tuple[str, str | bytes]]
 
 # This keeps a request below the limit of a line, and short enough not to delay the renewals.
 _BATCH_MAX_BYTES = 1 << 18
@@ -67,8 +65,6 @@ def failure_of(error: BaseException | None) -> str:
             return ""
     elif not isinstance(error, Exception) or isinstance(error, _NO_FAILURES) or is_stop(error):
         return ""
-    import traceback
-
     text = "".join(traceback.format_exception_only(type(error), error)).strip()
     place = _place_of(list(traceback.walk_tb(error.__traceback__)))
     # A long message is cut, so that it does not push the place out.
@@ -169,8 +165,6 @@ class Task(HeldLock, Checkpointed):
         Block(self, None, None).leave(error)
 
     async def __aenter__(self) -> Task:
-        import asyncio
-
         self.check()
         self._block = Block(self, None, task := asyncio.current_task())
         if task:

@@ -1,19 +1,14 @@
 """What the views of elections and services have in common."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Generic, TypeVar
+from typing import Self
 
 from ._child import Child, Message, Ticket, fork_lock
 from ._errors import Closed, InvalidArgument
 from ._flag import Stop
 from ._link import Link, Prepare
-
-T = TypeVar("T")
-V = TypeVar("V", bound="Viewer")
 
 _CLOSED = "the view was closed"
 
@@ -67,13 +62,13 @@ class Viewer:
                     child.copies.pop(name, None)
                     child.send(child.ticket(), {"op": f"close_{self._kind}", **view})
 
-    def __enter__(self: V) -> V:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    async def __aenter__(self: V) -> V:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -126,7 +121,7 @@ class Viewer:
                     child.send(child.ticket(), request)
 
 
-class Changes(Generic[T]):
+class Changes[T]:
     """For `for` and `async for`: the present state, and then the new one after each change.
 
     A slow loop skips to the newest state. The loop waits while the cluster is unreachable, and

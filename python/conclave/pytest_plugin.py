@@ -1,7 +1,5 @@
 """Fixtures that pytest finds by itself once the package is installed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

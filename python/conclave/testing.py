@@ -1,7 +1,5 @@
 """A private server for your own tests. With pytest, use the fixtures of `pytest_plugin`."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

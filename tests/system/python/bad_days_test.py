@@ -1,6 +1,5 @@
 """Two holders would lose a count. After each test, the rig checks that no process and no key is left."""
 import os
-import shutil
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -83,7 +82,7 @@ class BadDays(Counting):
 
     def test_gunicorn_with_a_preloaded_application(self) -> None:
         port = self.port()
-        server = self.start(shutil.which("gunicorn") or "gunicorn", "--preload", "--workers=3", "--threads=2",
+        server = self.start(PEERS.parents[1] / "python-clients/bin/gunicorn", "--preload", "--workers=3", "--threads=2",
                             "--max-requests=25", f"--bind=127.0.0.1:{port}", "holders:preloaded_application()")
         self.until("gunicorn", lambda: get(port, "/")[0] == 200)
         with ThreadPoolExecutor(8) as pool:

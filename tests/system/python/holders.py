@@ -1,4 +1,4 @@
-"""Programs for bad_days_test.py: holders.py FUNCTION ARGUMENT... This file also runs under Python 3.9.
+"""Programs for bad_days_test.py: holders.py FUNCTION ARGUMENT...
 
 They count in the file `count`, slowly, so that two holders would lose a count. Each also adds a line to the file `turns`.
 """

@@ -8,9 +8,6 @@ import zipfile
 
 from python_rig import BIN, PYTHON, SOURCE, PythonRig, conclave
 
-# Debian's Python, because Debian's pytest is installed for it.
-SYSTEM_PYTHON = "/usr/bin/python3"
-
 
 class Installed(PythonRig):
     def setUp(self) -> None:
@@ -36,7 +33,7 @@ class Wheel(Installed):
         for name in ("conclave", "conclaved"):
             subprocess.run(["strip", "-o", programs / name, BIN / name], check=True)
         wheel = self.run_ok(sys.executable, SOURCE / "python/wheel_builder.py", ".", programs, f"linux_{platform.machine()}")
-        self.run_ok(SYSTEM_PYTHON, "-m", "venv", "--system-site-packages", "--without-pip", "venv")
+        self.run_ok(PYTHON, "-m", "venv", "--system-site-packages", "--without-pip", "venv")
         self.run_ok(self.python, "-m", "pip", "install", "--no-index", wheel.strip())
         os.environ["PATH"] = "/nowhere"
         self.assert_runs_the_readme()

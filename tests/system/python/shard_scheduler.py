@@ -1,4 +1,4 @@
-"""The twin of shard_scheduler.cc: shard_scheduler.py NAME SHARDS TTL_S EVERY_MS. This file also runs under Python 3.9."""
+"""The twin of shard_scheduler.cc: shard_scheduler.py NAME SHARDS TTL_S EVERY_MS."""
 import sys
 import time
 

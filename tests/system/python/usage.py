@@ -1,4 +1,4 @@
-"""The package's calls, for package_test.py. This file also runs under Python 3.9."""
+"""The package's calls, for package_test.py."""
 import asyncio
 import gc
 import itertools
@@ -6,7 +6,6 @@ import os
 import pathlib
 import pickle
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -334,10 +333,8 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
                 await asyncio.sleep(60)
                 self.fail("the block has gone on")
         await asyncio.sleep(0.01)
-        if sys.version_info >= (3, 11):
-            self.assertEqual(asyncio.current_task().cancelling(), 0)
+        self.assertEqual(asyncio.current_task().cancelling(), 0)
 
-    @unittest.skipIf(sys.version_info < (3, 11), "tasks do not count their cancellations")
     async def test_a_loss_does_not_swallow_another_cancellation(self):
         async def work():
             async with self.c.lock("both") as lock:
