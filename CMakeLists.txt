@@ -1,9 +1,13 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
   # Only a default, which has to be set before project() sets -O3. CONCLAVE_CHECK stays on in every build.
   set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG" CACHE STRING "Flags used by the CXX compiler during RELEASE builds.")
 endif()
 project(conclave VERSION 0.11.0 LANGUAGES CXX)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "Conclave needs GCC 16 or later, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. "
+    "docs/install.md says how to get it.")
+endif()
 
 # Within another project only the rooms below are built, and of these what that project links.
 option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"

@@ -20,8 +20,9 @@ ARG PROGRAMS=compiled
 FROM debian:12 AS packages
 WORKDIR /conclave
 RUN apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
-COPY scripts/setup.sh scripts/
-RUN scripts/setup.sh build
+COPY --from=mambaorg/micromamba /bin/micromamba /usr/local/bin/
+COPY scripts/setup.sh scripts/toolchain.sh scripts/
+RUN scripts/toolchain.sh && scripts/setup.sh build
 
 FROM packages AS development
 # The tests' etcd is unpacked into the mounted tree by `make test-all`.

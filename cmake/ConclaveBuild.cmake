@@ -1,6 +1,6 @@
 # How rooms, tests and programs are built. One function each; a room's own CMakeLists.txt is a list.
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
@@ -42,6 +42,7 @@ function(conclave_room name)
   target_include_directories(conclave_${name} PUBLIC
     $<BUILD_INTERFACE:${CONCLAVE_INCLUDE_DIR}> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   target_compile_options(conclave_${name} PRIVATE ${CONCLAVE_WARNINGS})
+  # The public headers stay within C++20, because users compile them with their own flags.
   target_compile_features(conclave_${name} PUBLIC cxx_std_20)
   foreach(room IN LISTS ROOM_DEPENDS)
     target_link_libraries(conclave_${name} PUBLIC conclave_${room})
@@ -107,8 +108,7 @@ function(conclave_optimize_not target)
   target_compile_options(${target} PRIVATE -O0)
   # Without this flag, std::move and std::forward become a function for each type. The tools that are built on clang
   # refuse it, as they refuse the precompiled headers.
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12
-     AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
     target_compile_options(${target} PRIVATE -ffold-simple-inlines)
   endif()
   set_target_properties(${target} PROPERTIES CONCLAVE_OPTIMIZATION none)

@@ -15,7 +15,8 @@ endif()
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
 # clang refuses a precompiled header unless all sources agree on this flag, which some packages add.
 add_compile_options($<$<CXX_COMPILER_ID:Clang>:-pthread>)
-set(CONCLAVE_WARNINGS -Wall -Wextra)
+# Debian's Abseil includes <ciso646>, which libstdc++ answers with a #warning.
+set(CONCLAVE_WARNINGS -Wall -Wextra -Wno-cpp)
 option(CONCLAVE_WERROR "make warnings errors, as the preset ci does" OFF)
 if(CONCLAVE_WERROR)
   list(APPEND CONCLAVE_WARNINGS -Werror)

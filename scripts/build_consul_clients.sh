@@ -24,7 +24,7 @@ provide() {
   fi
 }
 
-provide consul-python application.py 'python3 -m pip install -q --target consul-python py-consul==1.8.0'
-provide consul-go go 'cd go && go mod init consul-go && go get github.com/hashicorp/consul/api@v1.33.7 &&
+provide consul-python application.py 'python3 -m pip install -q --target consul-python py-consul==1.9.0'
+provide consul-go go 'cd go && go mod init consul-go && go get github.com/hashicorp/consul/api@v1.35.0 &&
   CGO_ENABLED=0 go build -mod=mod -trimpath -o ../consul-go .'
 provide consul-spring.jar spring 'mvn -B -q -f spring/pom.xml package && mv spring/target/consul-spring.jar .'

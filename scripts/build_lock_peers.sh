@@ -8,7 +8,7 @@ sources=$(cd "$(dirname "$0")/.." && pwd)/bench
 mkdir -p "$1"
 programs=$(cd "$1" && pwd)
 etcd_version=$2
-river_version=0.51.3
+river_version=0.52.0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -27,7 +27,7 @@ build_river() {
 build_curator() {
   local home=$programs/../share/zookeeper
   cp "$sources"/*/curator/* . &&
-    mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies -DoutputDirectory=made &&
+    mvn --batch-mode --quiet org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DoutputDirectory=made &&
     javac -cp 'made/*' -d made ./*.java && cp logback.xml made &&
     rm -rf "$home" && mkdir -p "$programs/../share" && mv made "$home"
 }

@@ -16,7 +16,7 @@ fi
 bytes_max=4096
 if [ "$parser" = etcd_snapshot ]; then bytes_max=65536; fi
 scripts/setup.sh fuzz
-cmake -S . -B build-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_COMPILER=clang-14 -DCMAKE_CXX_COMPILER=clang++ \
+cmake -S . -B build-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_COMPILER=clang-22 -DCMAKE_CXX_COMPILER=clang++-22 \
   -DCONCLAVE_SANITIZE=fuzzer > /dev/null
 ninja -C build-fuzz -j "${JOBS:-$(nproc)}" --quiet fuzzer
 mkdir -p "build-fuzz/corpus/$parser"

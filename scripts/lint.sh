@@ -61,13 +61,14 @@ hooks() {
   done | sort -u
 }
 
+linters=build/python-lint/bin # from scripts/setup.sh lint
 shell_scripts | sed '/^hooks\//d' | xargs -r shellcheck
 hooks | xargs -r -n 1 -P "${JOBS:-$(nproc)}" shellcheck --external-sources --check-sourced --enable=check-unassigned-uppercase
-{ ending_in py; run_by python3; } | xargs -r pyflakes3
-ending_in py | { grep -v '^tests/' || true; } | xargs -r mypy --strict --cache-dir=/dev/null --no-error-summary
+{ ending_in py; run_by python3; } | xargs -r "$linters/pyflakes"
+ending_in py | { grep -v '^tests/' || true; } | xargs -r "$linters/mypy" --strict --cache-dir=/dev/null --no-error-summary
 if ending_in py | grep '^python/' > /dev/null; then
-  build/ruff/bin/ruff check --quiet --no-cache python # from scripts/setup.sh lint
-  build/ruff/bin/ruff format --quiet --no-cache --diff python
+  "$linters/ruff" check --quiet --no-cache python
+  "$linters/ruff" format --quiet --no-cache --diff python
 fi
 ending_in 'cc|h' | xargs -r clang-format --dry-run --Werror
 if [ -n "$(ending_in 'm?js|ts')" ]; then

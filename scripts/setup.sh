@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs the packages that Conclave needs and the machine lacks, and names them first. Without apt it installs nothing.
+# GCC, CMake and Python must be there already; see scripts/toolchain.sh.
 # It starts no service: etcd, which tests and benchmarks compare with, and the demos' nginx and Redis are
 # unpacked under build/peers, not installed.
 #
@@ -22,14 +23,15 @@
 #                             more versions of PostgreSQL and Redis, Kubernetes' control plane and Compose
 set -euo pipefail
 cd "$(dirname "$0")/.."
-current_etcd=3.7.4
+current_etcd=3.7.5
 envoy_version=1.40.2
 
 what=${1:-build}
+compiler=${CXX:-c++}
 libraries=(libabsl-dev libgrpc++-dev libprotobuf-dev liblmdb-dev libssl-dev libcrypt-dev libnghttp2-dev libjemalloc-dev
   libboost-program-options-dev libspdlog-dev libldns-dev libutf8proc-dev libyaml-cpp-dev libgtest-dev libgmock-dev)
 header_libraries=(libcpp-jwt-dev nlohmann-json3-dev libkainjow-mustache-dev)
-packages=(g++ cmake ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
+packages=(binutils libc6-dev ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
   "${libraries[@]}" "${header_libraries[@]}")
 # Packages to unpack, each with the program that is wanted of it.
 peers=(etcd-server:bin/etcd etcd-client:bin/etcdctl)
@@ -38,9 +40,9 @@ redis=(redis-server:bin/redis-server redis-tools:bin/redis-cli)
 optional=()
 wants_current_etcd=false
 case "$what" in
-  build) peers=() ;;
+  build | wheel) peers=() ;;
   quick)
-    packages+=(python3 git mold tzdata)
+    packages+=(git mold tzdata)
     peers=()
     ;;
   demo)
@@ -56,14 +58,13 @@ case "$what" in
     packages+=(git curl strace python3 procps util-linux iproute2 openssl clang-format mold)
     packages+=(postgresql iputils-arping) # for the hooks that we ship
     packages+=(nftables python3-psycopg2 python3-redis python3-urllib3) # for the chaos test
-    packages+=(python3-pip python3-venv python3-pytest) # for the Python package
     optional+=(python3-etcd3gw) # for the manual
     packages+=(shellcheck) # for the test of scripts/lint.sh
     command -v node >/dev/null || optional+=(nodejs)
     optional+=(chromium chromium-driver fonts-inter) # for the console
     ;;
   arm64)
-    packages=(g++-aarch64-linux-gnu qemu-user cmake ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
+    packages=(libc6-dev:arm64 libstdc++6:arm64 qemu-user ninja-build ccache pkg-config protobuf-compiler protobuf-compiler-grpc
       python3 "${libraries[@]/%/:arm64}" "${header_libraries[@]}")
     peers=()
     ;;
@@ -75,25 +76,20 @@ case "$what" in
     packages+=(debhelper)
     peers=()
     ;;
-  wheel)
-    packages+=(python3)
-    peers=()
-    ;;
   fuzz)
-    packages+=(clang libclang-rt-dev)
+    packages+=(clang-22 libclang-rt-22-dev)
     peers=()
     ;;
   lint)
-    packages+=(clang-format clang-tidy-22 shellcheck pyflakes3 mypy python3-pytest python3-venv)
-    command -v npm >/dev/null || packages+=(npm)
+    packages+=(clang-format clang-tidy-22 shellcheck)
     peers=()
     ;;
   tidy)
-    packages+=(clang-format clang-tidy)
+    packages+=(clang-format clang-tidy-22)
     peers=()
     ;;
   bench)
-    packages+=(nghttp2-client python3-pip)
+    packages+=(nghttp2-client)
     wants_current_etcd=true
     ;;
   bench-failover)
@@ -102,7 +98,7 @@ case "$what" in
     ;;
   peers | long)
     packages=()
-    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container python3-pip python3-venv gunicorn buildah runc); fi
+    if [ "$what" = long ]; then packages=(debhelper debootstrap lintian systemd-container buildah runc); fi
     if [ "$what" = long ]; then peers+=(caddy:bin/caddy); fi # it is older than conda's
     wants_current_etcd=true
     ;;
@@ -232,15 +228,16 @@ get_envoy() {
   rm -rf "$new"
 }
 
-# The manual says that the locks of these clients exclude nobody.
+# The manual says that the locks of these clients exclude nobody. gunicorn forks programs that use our package.
 get_python_clients() {
   local folder=$peers_dir/python-clients
   if [ -e "$folder/complete" ]; then return; fi
-  if python3 -m venv --clear "$folder" && "$folder/bin/pip" install -q tooz==9.2.0 etcd3gw==2.8.0 aetcd==1.0.0; then
+  if python3 -m venv --clear "$folder" && "$folder/bin/pip" install -q tooz==9.2.0 etcd3gw==2.8.0 aetcd==1.0.0 \
+    gunicorn==27.0.1; then
     touch "$folder/complete"
   else
     rm -rf "$folder"
-    echo "setup: pip did not get tooz and aetcd: their tests will fail"
+    echo "setup: pip did not get tooz, aetcd and gunicorn: their tests will fail"
   fi
 }
 
@@ -314,7 +311,7 @@ install_with_apt() {
 
 # CMake names the missing libraries afterwards.
 use_what_is_there() {
-  local program peer missing=() compiler=${CXX:-c++}
+  local program peer missing=()
   for program in cmake ninja "${compiler%% *}"; do command -v "$program" >/dev/null || missing+=("$program"); done
   if [ ${#missing[@]} -gt 0 ]; then
     echo "setup: there is no apt here, so install these programs yourself: ${missing[*]}" >&2
@@ -329,15 +326,23 @@ use_what_is_there() {
   done
 }
 
-if command -v apt-get >/dev/null; then install_with_apt; else use_what_is_there; fi
+if command -v apt-get >/dev/null; then
+  if [[ $what != @(platforms|arm64) ]] && ! { command -v cmake && command -v "${compiler%% *}"; } > /dev/null; then
+    echo "setup: Conclave needs GCC 16 and CMake 4.4, which are newer than Debian's; docs/install.md says how to get them" >&2
+    exit 1
+  fi
+  install_with_apt
+else
+  use_what_is_there
+fi
 if [ "$what" = lint ] && [ ! -x build/node/node_modules/.bin/tsc ]; then
   # Debian's ESLint is too old to parse the console's scripts.
-  npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@9 @eslint/js@9 globals@15 typescript@5
+  npm install --prefix build/node --no-audit --no-fund --ignore-scripts eslint@10 @eslint/js@10 globals@17 typescript@7
 fi
-if [ "$what" = lint ] && [ ! -x build/ruff/bin/ruff ]; then
-  # Debian 12 has no Ruff.
-  /usr/bin/python3 -m venv --clear build/ruff
-  build/ruff/bin/pip install -q ruff==0.17.8
+if [ "$what" = lint ] && [ ! -x build/python-lint/bin/mypy ]; then
+  # Debian's linters cannot parse today's Python.
+  python3 -m venv --clear build/python-lint
+  build/python-lint/bin/pip install -q ruff==0.17.9 mypy==2.5.0 pyflakes==4.1.0 pytest==9.2.0
 fi
 if [ "$what" = long ]; then get_python_clients; get_container_tools; fi
 if [ "$what" = long ]; then get_gateways; get_postgresql; get_redis_versions; get_other_arping; get_envoy; fi

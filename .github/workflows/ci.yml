@@ -23,16 +23,21 @@ jobs:
       options: --privileged
     steps:
       # Git comes first: without it, checkout leaves no repository, which the style check needs.
-      - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
+      - run: apt-get update -q && apt-get install -y -q --no-install-recommends bzip2 ca-certificates curl git make
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0  # the linters ask the history which files are new
       # The files belong to the runner's user, and git refuses them to the container's without this.
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v3
+      - run: scripts/toolchain.sh
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Builds the current etcd, which the tests compare with beside Debian's.
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
+          go-version: '1.27'
           cache: false
       - uses: actions/cache@v5
         with:

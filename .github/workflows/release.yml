@@ -20,8 +20,10 @@ jobs:
     timeout-minutes: 60
     container: debian:${{ matrix.debian }}
     steps:
-      - run: apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
+      - run: apt-get update -q && apt-get install -y -q --no-install-recommends bzip2 ca-certificates curl git make
       - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v3
+      - run: scripts/toolchain.sh
       - name: The tag is the version
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: REVISION=1+deb${{ matrix.debian }} make package

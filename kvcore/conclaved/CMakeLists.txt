@@ -18,3 +18,7 @@ conclave_optimize_barely(conclave_conclaved conclaved)
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(conclaved PRIVATE PkgConfig::JEMALLOC)
 endif()
+# The machine that runs the server may have an older C++ runtime than the compiler that has built it.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CONCLAVE_SANITIZE AND NOT CONCLAVE_SHARED)
+  target_link_options(conclaved PRIVATE -static-libstdc++ -static-libgcc)
+endif()

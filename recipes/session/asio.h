@@ -30,23 +30,12 @@
 #include "conclave/session/session.h"
 #include "conclave/store/types.h"
 
-// This uses #pragma message, because #warning would break correct programs built with -Werror.
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13 && !defined(CONCLAVE_NO_GCC12_WARNING)
-#pragma message(                                                                                  \
-    "warning: GCC 12 corrupts the heap if a Put, a Get or options are written inside a co_await " \
-    "expression. Put them into a variable first. Define CONCLAVE_NO_GCC12_WARNING to hide this.")
-#endif
-
 // Adapts the async_ calls (handler.h) to Boost.Asio's completion tokens, such as use_awaitable.
 // Only this header needs Boost, 1.74 or later. Include the header of the lock or election as well.
 //
 // Caveats. The object that you wait for, such as a Mutex, must live until the wait has begun. In a
 // coroutine, the wait begins at the co_await. The destructor of a held lock or an open Session
 // blocks until the cluster responds, so co_await async_release() or async_close() first.
-//
-// If you construct an aggregate inside a co_await expression, GCC 12 destroys its members twice and
-// corrupts the heap. No library can prevent or detect this bug. Put a Get, a Put, a transaction or
-// options into a variable first, as the example below does.
 //
 // The io_context, the Client, the Session and the handles may be destroyed in any order. Destroying
 // the io_context cancels its waits, and destroys their handlers without calling them.

@@ -4,7 +4,7 @@
 #   cmake -DROOT=source_tree -DOUT=folder -P plant.cmake
 #
 # This is a CMake script because building the tests needs no Python.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # CMake's lists give a meaning to ; [ ] and \, so control characters stand for them between reading and writing.
 string(ASCII 1 semicolon)

@@ -6,13 +6,19 @@ runs:
     - shell: bash
       run: |
         git config --global --add safe.directory "$PWD"
-        apt-get install -y -q --no-install-recommends bzip2 curl default-jdk-headless maven
+        apt-get install -y -q --no-install-recommends bzip2 curl maven
         printf '%s\n' "CCACHE_DIR=$PWD/.cache/ccache" CCACHE_MAXSIZE=2G >> "$GITHUB_ENV"
     - uses: actions/setup-go@v6
       with:
-        go-version: stable
+        go-version: '1.27'
         cache: false
+    - uses: actions/setup-java@v5
+      with:
+        distribution: temurin
+        java-version: 25
     - uses: mamba-org/setup-micromamba@v3
+    - shell: bash
+      run: scripts/toolchain.sh
     # The workflow ci fills this cache.
     - uses: actions/cache/restore@v5
       with:

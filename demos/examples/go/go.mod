@@ -1,5 +1,5 @@
 module example
 
-go 1.25
+go 1.27
 
-require go.etcd.io/etcd/client/v3 v3.7.4
+require go.etcd.io/etcd/client/v3 v3.7.5

@@ -201,11 +201,13 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
     if (!refusal) continue;
     if (refusal->reason != RolloutReason::group_short) return refusal;
     if (short_group != nullptr) *short_group = group.id();
-    refusal->text += std::ranges::count(canaries_due(snapshot), snapshot.id) > 0
-                         ? "; if the repair needs this version, run " +
-                               advised_command("rollout skip", {keys.name, snapshot.id})
-                         : "; to accept an outage instead, run " +
-                               advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
+    if (std::ranges::count(canaries_due(snapshot), snapshot.id) > 0) {
+      refusal->text += "; if the repair needs this version, run " +
+                       advised_command("rollout skip", {keys.name, snapshot.id});
+    } else {
+      refusal->text += "; to accept an outage instead, run " +
+                       advised_command("rollout set", {keys.name}, {{"--ignore-groups"}});
+    }
     return refusal;
   }
   auto refusal =

@@ -129,9 +129,9 @@ TEST(ReplaySimulation, AFailoverPrefersTheFasterReplicaOnlyAmongEquals) {
         site.simulation.fail("wrong leader");
       return site.simulation.report;
     };
-    expect_rule_holds(
-        run, are_equal ? std::vector<PlantedBug>{{PLANTED_BUG(failover, ignores_replay_lag)}}
-                       : std::vector<PlantedBug>{});
+    std::vector<PlantedBug> bugs;
+    if (are_equal) bugs.push_back({PLANTED_BUG(failover, ignores_replay_lag)});
+    expect_rule_holds(run, bugs);
   }
 }
 

@@ -67,10 +67,9 @@ TEST(FailoverSimulation, AReplicaWithoutAPositionLeavesOneTtlForABetterOne) {
       if (simulation.leader() != (recovers ? &better : &frozen)) simulation.fail("a wrong leader");
       return simulation.report;
     };
-    expect_rule_holds(
-        run, recovers ? std::vector<PlantedBug>{{PLANTED_BUG(failover, unread_leads_at_once),
-                                                 "wrong leader"}}
-                      : std::vector<PlantedBug>());
+    std::vector<PlantedBug> bugs;
+    if (recovers) bugs.push_back({PLANTED_BUG(failover, unread_leads_at_once), "wrong leader"});
+    expect_rule_holds(run, bugs);
   }
 }
 

@@ -15,12 +15,15 @@ fi
 root=$work/root
 rm -rf "$root"
 cp -a --one-file-system "$work/debian" "$root"
+# The packages must run with Debian's own C++ runtime, so the compiler's is hidden until in_container.sh needs it.
+"$here/../platforms/add_toolchain.sh" "$root"
+mv "$root/etc/ld.so.conf.d/00-conclave-tools.conf" "$root/opt" && chroot "$root" ldconfig
 "$here/../../../packaging/package.sh" "$build" "$root/opt/first"
 if hash lintian 2> /dev/null; then lintian --fail-on error "$root"/opt/first/*.deb; fi
 REVISION=2 "$here/../../../packaging/package.sh" "$build" "$root/opt/second"
 cp "$here"/{in_container,move_in}.sh "$here/../install/locker/main.cc" "$root/opt"
 "$here/../install/manual_example.sh" > "$root/opt/manual_example.h"
-chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server postgresql g++ cmake make'
+chroot "$root" sh -c 'apt-get update -qq && apt-get install -qq --download-only /opt/first/*.deb etcd-server postgresql libc6-dev make'
 
 cat > "$root/etc/systemd/system/check.service" << 'END'
 [Unit]

@@ -99,11 +99,12 @@ test "$(systemctl show -P MainPID conclaved)" != "$server"
 says hello conclave get greeting
 for unit in conclave-{console,catalog,dns,xds,fleetlock}; do eventually systemctl is-active "$unit"; done
 
-apt_get install g++ cmake make
+apt_get install libc6-dev make
+mv /opt/00-conclave-tools.conf /etc/ld.so.conf.d && ldconfig
 # shellcheck disable=SC2046  # several flags
 g++ -std=c++20 main.cc $(pkg-config --cflags --libs conclave) -o by_pkg_config
 ./by_pkg_config 127.0.0.1:2379
-printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(app CXX)' 'find_package(Conclave 0.3 REQUIRED)' \
+printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(app CXX)' 'find_package(Conclave 0.3 REQUIRED)' \
   'add_executable(app main.cc)' 'target_link_libraries(app Conclave::lock Conclave::embedded)' > CMakeLists.txt
 cmake -B app . && cmake --build app
 app/app 127.0.0.1:2379

@@ -14,15 +14,16 @@ mkdir -p "$work"
 export JOBS=${JOBS:-$(nproc)} TEST_PLATFORM=$part
 
 as_root() {
-  if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo env JOBS="$JOBS" "$@"; fi
+  if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo env JOBS="$JOBS" PATH="$PATH" "$@"; fi
 }
 
 inside() { as_root "$here/in_system.sh" "$work/$part" "$@"; }
 
-# make_system CODENAME: a Debian that has only make, sudo and this tree.
+# make_system CODENAME [arm64]: a Debian that has only make, sudo, the tools of scripts/toolchain.sh and this tree.
 make_system() {
   scripts/setup.sh platforms
   as_root scripts/fresh_debian.sh "$1" "$work/$1" make,sudo
+  as_root "$here/add_toolchain.sh" "$work/$1" "${@:2}"
   as_root rm -rf --one-file-system "${work:?}/$part"
   as_root cp -a "$work/$1" "$work/$part"
   as_root mkdir "$work/$part/conclave"
@@ -102,7 +103,7 @@ check_shared() {
 
 check_arm64() {
   local root=$work/$part program
-  make_system bookworm
+  make_system bookworm arm64
   inside root 'dpkg --add-architecture arm64 && scripts/setup.sh arm64 && cmake --preset arm64'
   inside root "ninja -C build-arm64 -j $JOBS conclaved conclave core_tests"
   inside root 'TEST_PLATFORM=arm64 scripts/run_tests.py build-arm64 -L core -LE sim'

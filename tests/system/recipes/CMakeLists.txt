@@ -91,7 +91,7 @@ conclave_test(recipes_lock_modes_test
         conclave_semaphore conclave_shards Boost::headers
   LABELS etcd
   TIMEOUT 300)
-target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
+target_compile_definitions(recipes_lock_modes_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 add_dependencies(recipes_lock_modes_test conclaved)
 recipe_on_store(lock_modes conclaved CONCLAVE_TEST_SERVER=$<TARGET_FILE:conclaved>)
 add_test(NAME recipes_lock_modes_long COMMAND recipes_lock_modes_test --gtest_also_run_disabled_tests)
@@ -113,7 +113,7 @@ conclave_test(recipes_library_test
   LABELS etcd
   TIMEOUT 300)
 target_include_directories(recipes_library_test PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}" CONCLAVE_NO_GCC12_WARNING)
+target_compile_definitions(recipes_library_test PRIVATE CONCLAVE_PEERS_DIR="${CONCLAVE_PEERS_DIR}")
 # What a long-running program leaves in the store and in its log.
 conclave_test(recipes_leftovers_test
   SOURCES leftovers_test.cc

@@ -18,7 +18,7 @@ class NewFiles(unittest.TestCase):
     def setUp(self) -> None:
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.environment = {"PATH": f"{self.tree}/build:{os.environ['PATH']}"}
-        for name in ["shellcheck", "pyflakes3"]:
+        for name in ["shellcheck", "python-lint/bin/pyflakes"]:
             self.write(f"build/{name}", LINTER)
         for name in ["cmake", "ninja"]:
             self.write(f"build/{name}", "#!/bin/sh\necho rpc.pb.h\n")

@@ -10,7 +10,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 # Each build and each test writes its name into the file `steps`, and fails if the variable FAILING has that name.
 STEP = '#!/bin/sh\necho "$1" >> "$(dirname "$0")/steps"\ntest "$1" != "$FAILING"\n'
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(stages NONE)
 enable_testing()
 foreach(target first_tests quick_tests)

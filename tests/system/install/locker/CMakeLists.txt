@@ -1,5 +1,5 @@
 # A project that only locks, and gets Conclave in one of the three ways that the manual names.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(locker LANGUAGES CXX)
 set(CONCLAVE_FROM "" CACHE STRING "install, subdirectory or fetch")
 set(CONCLAVE_TREE "" CACHE PATH "Conclave's source, unless it is installed")

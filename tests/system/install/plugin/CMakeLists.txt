@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(plugin LANGUAGES CXX)
 find_package(Conclave 0.11 REQUIRED)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
