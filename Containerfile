@@ -20,6 +20,7 @@ ARG PROGRAMS=compiled
 FROM debian:12 AS packages
 WORKDIR /conclave
 RUN apt-get update -q && apt-get install -y -q --no-install-recommends ca-certificates git make
+# Podman finds this image only if its unqualified-search-registries has Docker Hub.
 COPY --from=mambaorg/micromamba /bin/micromamba /usr/local/bin/
 COPY scripts/setup.sh scripts/toolchain.sh scripts/
 RUN scripts/toolchain.sh && scripts/setup.sh build

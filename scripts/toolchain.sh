@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes GCC 16, CMake 4.4 and Python 3.15 the defaults of a Debian whose own are older. It needs root and micromamba.
+# Makes GCC 16, CMake 4.4, Python 3.15 and Node.js 26 the defaults of a Debian whose own are older. It needs root and micromamba.
 # They come from conda-forge, lie in /opt/conclave-tools, and are started from /usr/local/bin. The compiler uses Debian's
-# C library and Debian's other libraries.
+# C library and Debian's other libraries. Its C++ runtime becomes that of the whole machine.
 #
-#   scripts/toolchain.sh          the three tools
+#   scripts/toolchain.sh          these tools
 #   scripts/toolchain.sh arm64    also aarch64-linux-gnu-g++, after `dpkg --add-architecture arm64`
 set -euo pipefail
 tools=/opt/conclave-tools
@@ -37,4 +37,5 @@ ldconfig
 if [ "${1:-}" = arm64 ]; then get_compiler aarch64 aarch64 aarch64-linux-gnu-; fi
 get cmake cmake=4.4
 get python python=3.15 pip pytest
-ln -sf -t /usr/local/bin "$tools"/cmake/bin/{cmake,ctest} "$tools/python/bin/python3"
+get node nodejs=26
+ln -sf -t /usr/local/bin "$tools"/cmake/bin/{cmake,ctest} "$tools/python/bin/python3" "$tools"/node/bin/{node,npm}

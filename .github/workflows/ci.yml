@@ -31,9 +31,6 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
       - run: scripts/toolchain.sh
-      - uses: actions/setup-node@v6
-        with:
-          node-version: 26
       # Builds the current etcd, which the tests compare with beside Debian's.
       - uses: actions/setup-go@v6
         with:

@@ -21,5 +21,5 @@ fi
 source=bench/locks/lock_load.cc
 cmp -s "$source" "$folder/$source" || cp "$source" "$folder/$source"
 cd "$folder"
-cmake --preset "${PRESET:-default}" -B build > /dev/null
+cmake --preset "${PRESET:-default}" -B build -DCONCLAVE_WERROR=OFF > /dev/null
 ninja -C build -j "${JOBS:-$(nproc)}" --quiet conclaved lock-load

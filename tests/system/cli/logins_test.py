@@ -2,6 +2,7 @@
 import json
 import pathlib
 import subprocess
+import sys
 from typing import Any
 
 from rig import BIN, PEERS, Rig, get
@@ -69,7 +70,7 @@ class OnStore(Rig):
         self.until("a completion", lambda: "jobs" in self.shell(f"{start} {typed} || true").stdout)
         package = pathlib.Path(__file__).resolve().parents[3] / "python"
         program = 'import conclave; print(conclave.connect(user="ann", password="secret").get("x"))'
-        self.assertIn("2", self.shell(f"{start} PYTHONPATH={package} python3 -Bc '{program}'").stdout)
+        self.assertIn("2", self.shell(f"{start} PYTHONPATH={package} {sys.executable} -Bc '{program}'").stdout)
         self.shell("printf 'CONCLAVE_ENDPOINTS=%s\\nCONCLAVE_CACERT=missing.pem' " + self.url + " >wrong.conf")
         self.assertIn("wrong.conf:2", self.shell("CONCLAVE_SETTINGS_FILE=wrong.conf conclave get x", 1).stderr)
 
