@@ -115,7 +115,7 @@ class Advice(Rig):
                 ("rollout start u --version 1 --zone-limit 10%", 123, "--zone-limit 10% needs --fleet or --hosts"),
                 ("rollout start u --version 1 --waves 1,10%", 123, "--waves 10% needs --fleet or --hosts"),
                 ("semaphore s --limit 10% -- true", 1, "limit 10% needs --fleet"),
-                ("lock deploy --break", 123, "write --break N: remove the holder whose fence is N; --list shows the fence"),
+                ("lock deploy --break", 123, "write --break N: remove the holder whose fencing token is N, which --list shows as fence"),
                 ("once a --every -- true", 123, "--every lacks its value; write --every TIME: the shortest time"),
                 ("get a -w", 123, "--write-out lacks its value; write --write-out TEXT: "),
                 ("semaphore backups -- true", 1, "give it a limit with --initial-limit N"),
