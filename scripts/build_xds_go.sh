@@ -18,7 +18,7 @@ trap 'rm -rf "$module"' EXIT
 cp "$source" "$module"
 if ! (
   cd "$module" && go mod init xds-go &&
-    go get google.golang.org/grpc@v1.86.0 github.com/envoyproxy/go-control-plane/envoy@v1.40.0 &&
+    go get google.golang.org/grpc@v1.86.0 &&
     CGO_ENABLED=0 go build -mod=mod -trimpath -ldflags='-s -w' -o "$program" .
 ) > "$module/log" 2>&1; then
   tail -n 5 "$module/log"

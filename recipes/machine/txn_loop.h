@@ -68,6 +68,7 @@ class TxnLoop {
   virtual bool goes_on_when_full(const Error& /*refusal*/) { return false; }
   // Returns whether to retry with a smaller transaction after a "too many operations" error.
   virtual bool goes_on_with_less() { return false; }
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the return moves it
   virtual Result<T> result_of(Error error) { return error; }
 
   void end(Result<T> result) {

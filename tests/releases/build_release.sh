@@ -16,8 +16,10 @@ source=$folder/source
 rm -rf "$source"
 mkdir "$source"
 git archive "$commit" | tar -x -C "$source"
-# The releases make every warning an error, and a newer compiler has new warnings.
-cmake -S "$source" -B "$source/build" -G Ninja -DBUILD_TESTING=OFF -DCMAKE_CXX_FLAGS=-w > /dev/null
+# The releases make every warning an error, and a newer compiler has new warnings. It also has a newer C++ runtime than
+# the machines that tests copy these programs to.
+cmake -S "$source" -B "$source/build" -G Ninja -DBUILD_TESTING=OFF -DCMAKE_CXX_FLAGS=-w \
+  -DCMAKE_EXE_LINKER_FLAGS='-static-libstdc++ -static-libgcc' > /dev/null
 ninja -C "$source/build" -j "${JOBS:-$(nproc)}" --quiet conclave conclaved
 mv "$source/build/bin/conclave" "$source/build/bin/conclaved" "$folder"
 rm -r "$source"

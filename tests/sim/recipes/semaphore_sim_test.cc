@@ -93,7 +93,7 @@ class SemaphoreSimulation final : public Simulation {
         return set_limit(draw_limit());
       case 7:
         return take_a_permit();
-      case 8:
+      default:
         if (process.executor().crashed()) return;
         process.executor().crash();
         return add_process(process.host());
