@@ -1,5 +1,6 @@
 """A real PostgreSQL server with the shipped hooks."""
 import contextlib
+import ctypes
 import os
 import pathlib
 import pwd
@@ -29,9 +30,14 @@ def slow_disk(rig: Rig) -> pathlib.Path:
     return flag
 
 
+# Python has these two calls only if it was built with a recent C library.
+LIBC = ctypes.CDLL(None)
+
+
 def kill_and_close(pidfd: int) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        signal.pidfd_send_signal(pidfd, signal.SIGKILL)
+    if pidfd < 0:  # The process had ended already.
+        return
+    LIBC.pidfd_send_signal(pidfd, signal.SIGKILL, None, 0)
     os.close(pidfd)
 
 
@@ -227,7 +233,7 @@ class Server:
             with contextlib.suppress(ProcessLookupError):
                 if number == signal.SIGSTOP:
                     # If a hook kills its parent, a stopped process no longer counts as this server's, and would stay for ever.
-                    self.rig.addCleanup(kill_and_close, os.pidfd_open(process))
+                    self.rig.addCleanup(kill_and_close, LIBC.pidfd_open(process, 0))
                 os.kill(process, number)
 
     def power_off(self) -> None:

@@ -51,7 +51,7 @@ echo "$SECONDS s: PostgreSQL is restored"
 sql 7 'CREATE TABLE writes AS SELECT 1 AS id'
 on 7 'install -d -o postgres /var/backups/db; cd /; sudo -u postgres pg_basebackup -c fast -D /var/backups/db/main'
 sql 7 'INSERT INTO writes VALUES (2)'
-says postgresql-maintenance.md "file \`standby.signal\` in it"
+says postgresql-maintenance.md "file \`standby.signal\` in the restored"
 restore db postgresql 5432 'cd /var/lib/postgresql/15; rm -r main; mv /var/backups/db/main .; touch main/standby.signal'
 sql 7 'INSERT INTO writes VALUES (3)'
 for machine in 7 8 9; do eventually prints '1 3' sql $machine "SELECT string_agg(id::text, ' ' ORDER BY id) FROM writes"; done
