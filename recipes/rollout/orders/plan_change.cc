@@ -34,7 +34,9 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
     plan = {.windows = stored.plan.windows, .blackouts = stored.plan.blackouts};
   }
   plan = applied_to(std::move(plan));
-  if (starts && plan.deadline.count() == 0) plan.release_overdue = own.release_overdue;
+  // A release terminates scripts, so it is inherited only with the deadline for which it was meant.
+  const bool keeps_deadline = plan.deadline.count() != 0 && own.deadline.count() == 0;
+  if (starts && !keeps_deadline) plan.release_overdue = own.release_overdue;
   if (starts && plan.wave_sizes().empty()) {
     plan.recheck = own.recheck;
     plan.soak = own.soak;

@@ -21,7 +21,7 @@ class OnStore(Rig):
         self.shell(f"conclave setup cluster a={self.url.removeprefix('https://')} && conclave setup install conclave-ca/a.bundle --root a")
         self.start(self.program, "--listen-client-urls", self.url, "--advertise-client-urls", self.url, "--bcrypt-cost", 4,
                    "--listen-peer-urls", f"http://127.0.0.1:{self.port()}", "--client-cert-auth", "--trusted-ca-file", "conclave-ca/ca.pem",
-                   "--cert-file", "a/etc/conclave/member.pem", "--key-file", "a/etc/conclave/member.key", "--cors", "https://other.example")
+                   "--cert-file", "a/etc/conclave/member.pem", "--key-file", "a/etc/conclave/member.key", "--cors", "https://other.example:8443")
         self.shell("conclave setup client app --for 'lock deploy' --command-timeout 60s")
 
     def shell(self, line: str, status: int = 0) -> subprocess.CompletedProcess[str]:
@@ -100,7 +100,7 @@ class OnConclaved(OnStore):
     program = BIN / "conclaved"
 
     def check_json(self, url: str) -> None:
-        for flags in "", "-H 'Origin: https://other.example'":
+        for flags in "", "-H 'Origin: https://other.example:8443'":
             refusal = self.post(f"{url}/v3/kv/put", KEY, flags)
             self.assertIn(CURE, refusal.pop("hint"))
             self.assertEqual(refusal, {"error": "etcdserver: user name is empty", "code": 3, "message": "etcdserver: user name is empty"})
@@ -119,7 +119,7 @@ class OnConclaved(OnStore):
         port = self.port()
         url = f"http://127.0.0.1:{port}"
         self.start(self.program, "--proxy", self.url, "--listen-client-urls", url, "--proxy-trusted-ca-file", "conclave-ca/ca.pem",
-                   "--proxy-cert-file", "proxy.pem", "--proxy-key-file", "proxy.key", "--cors", "https://other.example")
+                   "--proxy-cert-file", "proxy.pem", "--proxy-key-file", "proxy.key", "--cors", "https://other.example:8443")
         self.until("a proxy", lambda: get(port, "/health")[0] == 200)
         self.check_json(url)
         line = f"echo new | conclave --endpoints {url} --user ann:secret user passwd %s --interactive=false"

@@ -34,6 +34,12 @@ class OnConclaved(Fleet):
         shown = self.order("start", "--version", "v4", "--reset", "--deadline", "2h")
         self.assertEqual(shown, "up v4: 0 done\n  limit 1; failures 0 of 1; deadline 2h\n")
 
+    def test_a_new_deadline_does_not_inherit_the_release_of_overdue_hosts(self) -> None:
+        for number, (flags, action) in enumerate([(["--deadline", "1h", "--on-overdue", "release"], "release"), ([], "release"),
+                                                  (["--deadline", "5m"], "hold")]):
+            self.order("start", "--version", f"v{number}", *flags)
+            self.assertEqual(self.state()["plan"]["on_overdue"], action)
+
     def test_a_retired_canary_is_not_inherited(self) -> None:
         for version, is_done, reason in ("v1", True, ()), ("v2", False, ("--reason", "its disk")):
             self.order("start", "--version", version, "--canary", "a")
