@@ -259,9 +259,11 @@ class LargeRegistry(Groups):
         for number in range(1, 13):
             self.upgrade(number, NOTE, "--ttl", 600)
         self.until("the queue", lambda: self.state()["waiting"] == 12)
+        # After hosts have queued at the same moment, the first command can cause one more host's read.
+        self.order("hold", "h98")
         before = self.settled_calls()
         self.order("hold", "h99")
-        self.assertLess(self.settled_calls() - before, 15, "the command and the first host make about nine")
+        self.assertLess(self.settled_calls() - before, 15, "the command makes six calls, and the first host eight")
         leases = len(self.output("lease", "list").splitlines())
         self.order("hold", "h7")
         self.until("h7 to leave the queue", lambda: len(self.output("lease", "list").splitlines()) == leases - 1)

@@ -52,7 +52,7 @@ eventually() {
   local end=$((SECONDS + 240)) folder
   until "$@" > /run/said 2>&1; do
     if ((SECONDS > end)); then
-      for folder in /run/[0-9]*; do on "${folder##*/}" 'journalctl -n 25 -u "conclave*" -u "patroni*"' || true; done
+      for folder in /run/[0-9]*; do on "${folder##*/}" 'journalctl -n 25 -u "conclave*" -u "patroni*" -u bridge' || true; done
       echo "not in time: $*: $(< /run/said)"
       exit 1
     fi
