@@ -160,6 +160,15 @@ prepare_unit() {
 
 # Starts the stopped server in the role that its files give it, and sets `said`.
 launch() {
+  try_launch
+  # A server that was killed during its start can leave the lock file of its socket empty. Only the log says where that file is.
+  if ! is_running && [[ $(recent_log) =~ \"(/[^\"]*/\.s\.PGSQL\.[0-9]+\.lock)\"\ is\ empty ]]; then
+    run find "${BASH_REMATCH[1]}" -empty -delete || true
+    try_launch
+  fi
+}
+
+try_launch() {
   remove_stale_locks
   mark_log
   if [[ -n $cluster ]]; then

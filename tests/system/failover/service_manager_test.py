@@ -45,6 +45,13 @@ class ServiceManager(Hooks):
         self.assert_follows(old, new, "is rewound")
         self.assertEqual(self.rows_in(old.saved()[0]), ["1"])
 
+    def test_a_start_that_was_killed_has_left_the_lock_of_the_socket_empty(self) -> None:
+        leader, replica = self.group(2)
+        replica.power_off()
+        replica.as_owner("touch", self.folder / f".s.PGSQL.{replica.port}.lock")
+        self.follow(replica, leader)
+        self.assertEqual(replica.sql("SELECT pg_is_in_recovery()"), ["t"])
+
     def test_a_clone_in_the_place_of_a_rewind(self) -> None:
         old, new = self.diverge("wal_keep_size = 0")
         recycle_wal(new)
