@@ -1,6 +1,8 @@
 # A hundred programs are linked here, each in a tenth of the default linker's time.
-find_program(CONCLAVE_MOLD mold)
-if(CONCLAVE_MOLD AND NOT CONCLAVE_SANITIZE AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
+# Debian 13's mold cannot read a linker script of GCC 16, so it is tried first.
+include(CheckLinkerFlag)
+check_linker_flag(CXX -fuse-ld=mold CONCLAVE_MOLD_WORKS)
+if(CONCLAVE_MOLD_WORKS AND NOT CONCLAVE_SANITIZE)
   add_link_options(-fuse-ld=mold)
 endif()
 
