@@ -94,6 +94,8 @@ void Worker::list_keys(session::KeySet& keys) const {
   for (const auto& take : takes_) {
     if (take->claim) keys.insert(take->state->lock_key);
   }
+  // A give-back deletes its lock key together with the reserved claims, which must not outlast it.
+  keys.insert(open_give_backs_.begin(), open_give_backs_.end());
 }
 
 void Worker::advance() {
@@ -121,7 +123,7 @@ void Worker::advance() {
       const bool is_in_group = is_registered_ && pause_timer_ == 0;
       finish(take, is_in_group ? timeout_of(*take)
                                : session::error_of_wait(last_error_, take->timeout()));
-    } else if (pause_timer_ != 0 || open_give_backs_ > 0 || is_closed_) {
+    } else if (pause_timer_ != 0 || !open_give_backs_.empty() || is_closed_) {
       // Wait. While an attempt is being returned to the queue, the queue may wrongly look empty.
     } else if (!lock_session_) {
       open_lock_session();
@@ -363,12 +365,12 @@ void Worker::finish(const std::shared_ptr<Take>& take, Result<std::shared_ptr<At
 void Worker::clean_up(const Core& session, const std::shared_ptr<AttemptState>& state) {
   if (state->has_failed) hints_->restraint.on_end(*state->has_failed, store_.executor().now());
   if (state->owes_give_back && !state->has_ended) {
-    ++open_give_backs_;
+    const auto open = open_give_backs_.insert(state->lock_key);
     const auto give_back = std::make_shared<GiveBackMachine>(state);
     session->enlist(give_back);
-    const auto done = [self = shared_from_this(), session, give_back](const Result<void>&) {
+    const auto done = [self = shared_from_this(), session, give_back, open](const Result<void>&) {
       session->dismiss(give_back);
-      --self->open_give_backs_;
+      self->open_give_backs_.erase(open);
       self->advance();
       self->report_if_closed();
     };
@@ -389,7 +391,7 @@ void Worker::close(std::function<void()> done) {
 }
 
 void Worker::report_if_closed() {
-  if (!takes_.empty() || open_give_backs_ > 0 || closing_sessions_ > 0) return;
+  if (!takes_.empty() || !open_give_backs_.empty() || closing_sessions_ > 0) return;
   if (const auto done = std::exchange(on_closed_, nullptr)) done();
 }
 
