@@ -32,7 +32,10 @@ get_compiler() {
 
 processor=$(uname -m)
 get_compiler "$processor" "${processor#x86_}" ''
-echo "$tools/gcc-$processor/lib" > /etc/ld.so.conf.d/00-conclave-tools.conf
+# The compiler's folder also has zlib and others, which must not replace Debian's.
+mkdir -p "$tools/runtime"
+cp -a -t "$tools/runtime" "$tools/gcc-$processor"/lib/lib{stdc++,gcc_s,atomic,*san}.so.[0-9]*
+echo "$tools/runtime" > /etc/ld.so.conf.d/00-conclave-tools.conf
 ldconfig
 if [ "${1:-}" = arm64 ]; then get_compiler aarch64 aarch64 aarch64-linux-gnu-; fi
 get cmake cmake=4.4
