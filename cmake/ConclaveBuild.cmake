@@ -62,6 +62,15 @@ function(conclave_program name)
   target_link_libraries(${name} PRIVATE conclave_warnings ${PROGRAM_LINKS})
 endfunction()
 
+# conclave_link_runtime(PROGRAM): links the C++ runtime statically, if the system has its archives.
+function(conclave_link_runtime program)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX "-static-libstdc++;-static-libgcc" CONCLAVE_HAS_RUNTIME_ARCHIVES)
+  if(CONCLAVE_HAS_RUNTIME_ARCHIVES)
+    target_link_options(${program} PRIVATE -static-libstdc++ -static-libgcc)
+  endif()
+endfunction()
+
 # conclave_linked_targets(RESULT target): the target, and all that it links, directly or not.
 function(conclave_linked_targets result target)
   get_target_property(waiting ${target} LINK_LIBRARIES)

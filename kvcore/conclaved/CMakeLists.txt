@@ -20,5 +20,5 @@ if(NOT CONCLAVE_SANITIZE)
 endif()
 # The machine that runs the server may have an older C++ runtime than the compiler that has built it.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CONCLAVE_SANITIZE AND NOT CONCLAVE_SHARED)
-  target_link_options(conclaved PRIVATE -static-libstdc++ -static-libgcc)
+  conclave_link_runtime(conclaved)
 endif()
