@@ -1,5 +1,5 @@
 # A hundred programs are linked here, each in a tenth of the default linker's time.
-# Debian 13's mold cannot read a linker script of GCC 16, so it is tried first.
+# Debian 13's mold cannot read a linker script of GCC 16, so mold is used only if a trial link succeeds.
 include(CheckLinkerFlag)
 check_linker_flag(CXX -fuse-ld=mold CONCLAVE_MOLD_WORKS)
 if(CONCLAVE_MOLD_WORKS AND NOT CONCLAVE_SANITIZE)

@@ -30,7 +30,7 @@ def slow_disk(rig: Rig) -> pathlib.Path:
     return flag
 
 
-# Python has these two calls only if it was built with a recent C library.
+# Python has pidfd_open() and pidfd_send_signal() only if it was built with a recent C library.
 LIBC = ctypes.CDLL(None)
 
 
