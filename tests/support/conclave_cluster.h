@@ -116,7 +116,7 @@ class ConclaveCluster {
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
   }
   void pause(std::size_t index) {
-    members_.at(index).process->kill(SIGSTOP);
+    if (!members_.at(index).paused) members_.at(index).process->pause();
     members_.at(index).paused = true;
   }
   void resume(std::size_t index) {

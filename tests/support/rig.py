@@ -3,6 +3,7 @@ import contextlib
 import http.client
 import os
 import pathlib
+import signal
 import socket
 import subprocess
 import tempfile
@@ -10,15 +11,23 @@ import time
 import unittest
 from collections.abc import Callable
 
-from processes import kill_all_working_in
+from processes import kill_all_working_in, pause
 
 BIN = pathlib.Path(os.environ["CONCLAVE_BIN"])
 PEERS = pathlib.Path(os.environ["CONCLAVE_PEERS"])
-Process = subprocess.Popen[bytes]
 # Flags with one value, for which some rig has a default.
 RIG_FLAGS = ("--endpoints", "--command-timeout", "--dial-timeout", "--ttl", "--timeout", "--id", "--state-dir", "--listen", "--register",
              "--check-interval", "--check-timeout", "--on-leader", "--on-follower", "--on-demote", "--priority-from", "--max-lag",
              "--drain-time", "--settle", "--until", "--retries", "--retry-pause")
+
+
+class Process(subprocess.Popen[bytes]):
+    def send_signal(self, sig: int) -> None:
+        """After SIGSTOP, this returns only when the process answers nothing more."""
+        if sig == signal.SIGSTOP and self.poll() is None:
+            pause(self.pid)
+        else:
+            super().send_signal(sig)
 
 
 def get(port: int, path: str, method: str = "GET", body: bytes | None = None) -> tuple[int, str, str]:
@@ -62,8 +71,7 @@ class Rig(unittest.TestCase):
         if not pathlib.Path(str(words[0])).exists():
             self.skipTest(f"there is no {words[0]}: see scripts/setup.sh")
         stdout = self.enterContext(open(self.folder / output, "wb")) if output else self.log
-        process = subprocess.Popen([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL,
-                                   stdout=stdout, stderr=self.log)
+        process = Process([str(word) for word in words], cwd=self.folder, stdin=subprocess.DEVNULL, stdout=stdout, stderr=self.log)
         self.addCleanup(process.wait)
         # A killed nginx or HAProxy would leave its workers.
         self.addCleanup(process.terminate if str(words[0]).endswith(("nginx", "haproxy")) else process.kill)

@@ -49,7 +49,7 @@ TEST_F(CommandTest, AStoppedHolderLosesItsFamilyBeforeTheLockPasses) {
   ASSERT_TRUE(wait_until([&] { return std::filesystem::exists(file("ready")); }));
   Process& next = lock({}, check_family());
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
-  holder.kill(SIGSTOP);
+  holder.pause();
   EXPECT_EQ(status_of(next), 0) << next.output();
   holder.kill(SIGCONT);
   EXPECT_EQ(status_of(holder), 121);
@@ -125,7 +125,7 @@ TEST_F(CommandTest, AWaiterOutlivesTheStoresAbsence) {
   ASSERT_NO_FATAL_FAILURE(queue_other_contender());
   Process& waiter = lock({"--ttl", "2", "--command-timeout", "1s"}, {"sh", "-c", "exit 7"});
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
-  server_->kill(SIGSTOP);
+  server_->pause();
   const bool told = says(waiter, "the cluster is unreachable");
   server_->kill(SIGCONT);
   EXPECT_TRUE(told) << waiter.output();
@@ -162,7 +162,7 @@ TEST_F(CommandTest, AWaiterThatWasStoppedQueuesAgain) {
   ASSERT_NO_FATAL_FAILURE(queue_other_contender());
   Process& waiter = lock({"--ttl", "2"}, {"sh", "-c", "exit 7"});
   ASSERT_TRUE(wait_until([&] { return has_contender("2nd"); }));
-  waiter.kill(SIGSTOP);
+  waiter.pause();
   ASSERT_TRUE(wait_until([&] { return has_contender("0 waiting"); }));
   const auto continued = std::chrono::steady_clock::now();
   waiter.kill(SIGCONT);

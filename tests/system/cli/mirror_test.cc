@@ -63,7 +63,7 @@ TEST_F(MirrorCommandTest, ASourceThatDoesNotAnswerIsReported) {
   Process& mirror =
       conclave({"mirror", name_ + "/", "--to", file("copy/"), "--command-timeout", "500ms"});
   ASSERT_TRUE(says(mirror, "has all")) << mirror.output();
-  server_->kill(SIGSTOP);
+  server_->pause();
   EXPECT_TRUE(says(mirror, "the source does not answer")) << mirror.output();
   server_->kill(SIGCONT);
   EXPECT_TRUE(says(mirror, "the source is back")) << mirror.output();

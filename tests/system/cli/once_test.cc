@@ -67,7 +67,7 @@ class OnceTest : public CommandTest {
 TEST_F(OnceTest, WhoWaitsThroughAnOutageRepeatsARunThatDiedInIt) {
   Process& first = ask(name_, "sleep 1000", {"--ttl", "5"});
   ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << first.output();
-  server_->kill(SIGSTOP);
+  server_->pause();
   Process& second =
       ask(name_, "true", {"--ttl", "5", "--command-timeout", "1s", "--attempts", "2"});
   EXPECT_TRUE(says(second, "the cluster is unreachable")) << second.output();

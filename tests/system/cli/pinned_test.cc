@@ -53,7 +53,7 @@ TEST_F(PinnedTest, CommandCheckpointAndCheckOutlastAnOutage) {
   Process& host = on("a", "touch began; after away; checkpoint put half && checkpoint get > got",
                      {"--until", "touch " + file("checked")});
   ASSERT_TRUE(appears("began")) << host.output();
-  server_->kill(SIGSTOP);
+  server_->pause();
   ASSERT_TRUE(says(host, "is pinned, and stays held")) << host.output();
   touch("away");
   ASSERT_TRUE(says(host, "waiting for the cluster, to record the result")) << host.output();
@@ -67,7 +67,7 @@ TEST_F(PinnedTest, CommandCheckpointAndCheckOutlastAnOutage) {
 TEST_F(PinnedTest, TheNextStartRecordsAResultThatTheStoreHasMissed) {
   Process& host = on("a", "touch began; after away; exit 3");
   ASSERT_TRUE(appears("began")) << host.output();
-  server_->kill(SIGSTOP);
+  server_->pause();
   ASSERT_TRUE(says(host, "is pinned, and stays held")) << host.output();
   touch("away");
   ASSERT_TRUE(says(host, "to record the result")) << host.output();
@@ -170,7 +170,7 @@ TEST_F(PinnedTest, ARevocationKillsTheCommandWhileTheDiskHangs) {
 TEST_F(PinnedTest, OnlyTheCommandsOwnEndFreesADurablePermit) {
   Process& host = on("", "trap 'touch told; exit 1' TERM; touch began; sleep 1000 & wait");
   ASSERT_TRUE(appears("began")) << host.output();
-  server_->kill(SIGSTOP);
+  server_->pause();
   EXPECT_EQ(status_of(host), 121) << host.output();
   server_->kill(SIGCONT);
   EXPECT_THAT(status(), HasSubstr("1 of 1 held"));

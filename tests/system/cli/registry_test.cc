@@ -362,7 +362,7 @@ class AwayStoreTest : public RegistryCommandTest {
 TEST_F(AwayStoreTest, AProcessEndsWithoutIt) {
   Process& served = at_store({"register", name_, "10.0.0.1:80", "--check", "true", "--drain", "0"});
   ASSERT_TRUE(says(served, "is registered")) << served.output();
-  store_->kill(SIGSTOP);
+  store_->pause();
   const auto begun = std::chrono::steady_clock::now();
   served.kill(SIGTERM);
   status_of(served);
@@ -373,7 +373,7 @@ TEST_F(AwayStoreTest, AProcessEndsWithoutIt) {
 
 TEST_F(AwayStoreTest, WhoGoesOnWaitsForIt) {
   std::ofstream(file("template")) << "rendered";
-  store_->kill(SIGSTOP);
+  store_->pause();
   const std::vector<Words> lines = {{"discover", name_, "--watch"},
                                     {"render", file("template"), file("out")},
                                     {"render", file("template"), file("keys"), "--prefix", "a"},
@@ -404,7 +404,7 @@ TEST_F(AwayStoreTest, TheAgeOfTheLastAnswerIsShown) {
   ASSERT_TRUE(says(watcher, "\"live\":true")) << watcher.output();
   ASSERT_TRUE(says(dns, "answers for")) << dns.output();
   ASSERT_TRUE(wait_until([&] { return std::filesystem::exists(copy); }));
-  store_->kill(SIGSTOP);
+  store_->pause();
   EXPECT_TRUE(says(watcher, "\"live\":false")) << watcher.output();
   EXPECT_TRUE(says(dns, "what is known of it is ")) << dns.output();
   std::filesystem::copy_file(copy, file("copy"));

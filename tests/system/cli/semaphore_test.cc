@@ -86,7 +86,7 @@ TEST_F(SemaphoreTest, AWaitThatAFullStoreOutlastsSaysSoIfTheLastRequestGetsNoAns
     return wait_until([&] { return was_refused() || waiter->poll(); }) && was_refused();
   }));
   // It asks again a second later.
-  full.kill(SIGSTOP);
+  full.pause();
   EXPECT_EQ(status_of(*waiter), 1) << waiter->output();
   EXPECT_THAT(waiter->output(), HasSubstr("no permit of " + name_ + ": etcdserver: mvcc: "));
   full.kill(SIGCONT);

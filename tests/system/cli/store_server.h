@@ -38,6 +38,7 @@ class StoreServer {
   }
   const std::string& endpoint() const { return endpoint_; }
   void kill(int signal) { process_->kill(signal); }
+  void pause() { process_->pause(); }
   std::string log() const { return process_->output(); }
 
  private:

@@ -4,6 +4,7 @@ import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from processes import pause
 from python_rig import BIN, PythonRig, conclave
 from rig import PEERS, Process, get
 
@@ -188,7 +189,7 @@ class BadDays(Counting):
         def stop(holder: Process, fence: str) -> list[int]:
             pids = [holder.pid, *self.children(holder.pid)]
             for pid in pids:
-                os.kill(pid, signal.SIGSTOP)
+                pause(pid)
             return pids
 
         self.overtake_a_holder(stop)

@@ -256,10 +256,10 @@ class Cost(Caching):
 
     def test_a_forked_process_waits_once_in_an_outage_and_then_follows(self) -> None:
         program = self.start(sys.executable, "-c", textwrap.dedent(f"""
-            import conclave, os, signal, sys
+            import conclave, os, processes, signal, sys
             c = conclave.connect(command_timeout=600)
             cache = c.cache("config/a").__enter__()
-            os.kill({self.store.pid}, signal.SIGSTOP)
+            processes.pause({self.store.pid})
             if os.fork():
                 sys.exit(os.wait()[1] != 0)
             cache.view()
@@ -274,10 +274,10 @@ class Cost(Caching):
 
     def test_a_fork_does_not_wait_in_an_outage_that_its_parent_has_noticed(self) -> None:
         program = self.start(sys.executable, "-c", textwrap.dedent(f"""
-            import conclave, os, signal, sys, time
+            import conclave, os, processes, signal, sys, time
             conclave._cache._CATCH_UP_MAX_S = conclave._cache._OUTAGE_MEMORY_S = 3600
             cache = conclave.connect(command_timeout=600).cache("config/a").__enter__()
-            os.kill({self.store.pid}, signal.SIGSTOP)
+            processes.pause({self.store.pid})
             while cache.view().current:
                 time.sleep(0.1)
             if os.fork():
@@ -290,11 +290,11 @@ class Cost(Caching):
 
     def test_an_outage_that_only_a_grandparent_has_noticed_is_not_trusted(self) -> None:
         program = self.start(sys.executable, "-c", textwrap.dedent(f"""
-            import conclave, os, signal, sys, time
+            import conclave, os, processes, signal, sys, time
             conclave._cache._CATCH_UP_MAX_S = conclave._cache._OUTAGE_MEMORY_S = 3600
             c = conclave.connect(command_timeout=600)
             cache = c.cache("config/a").__enter__()
-            os.kill({self.store.pid}, signal.SIGSTOP)
+            processes.pause({self.store.pid})
             while cache.view().current:
                 time.sleep(0.1)
             if os.fork():

@@ -2,7 +2,6 @@
 import logging
 import os
 import pathlib
-import subprocess
 import sys
 import traceback
 import unittest.mock
@@ -29,7 +28,7 @@ class PythonRig(Rig):
         self.mark = uuid.uuid4().hex
         self.enterContext(unittest.mock.patch.dict(
             os.environ, CONCLAVE_ENDPOINTS=self.endpoints, PATH=f"{BIN}:{os.environ['PATH']}", TEST_MARK=self.mark,
-            PYTHONPATH=f"{SOURCE}/python:{SOURCE}/tests/system/python", PYTHONDONTWRITEBYTECODE="1"))
+            PYTHONPATH=f"{SOURCE}/python:{SOURCE}/tests/system/python:{SOURCE}/tests/support", PYTHONDONTWRITEBYTECODE="1"))
         handler = logging.FileHandler(self.folder / "log")
         logging.getLogger("conclave").addHandler(handler)
         self.addCleanup(handler.close)
@@ -93,5 +92,5 @@ class PythonRig(Rig):
         self.assertEqual(os.waitpid(forked, 0)[1], 0, self.recent())
 
     def restart_store(self) -> None:
-        self.store = subprocess.Popen(self.store.args, cwd=self.folder, stdout=self.log, stderr=self.log)
+        self.store = Process(self.store.args, cwd=self.folder, stdout=self.log, stderr=self.log)
         self.until("the store", lambda: self.conclave("get", "x").wait() == 0)

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 
+from processes import pause
 from python_rig import PythonRig, conclave
 from rig import PEERS
 
@@ -97,7 +98,7 @@ class Runs(PythonRig):
         with self.assertRaises(conclave.Lost), self.connect(ttl=4).semaphore("jobs", id="job") as permit:
             permit.save_checkpoint("half")
             [child] = set(self.children()) - set(others)
-            os.kill(child, signal.SIGSTOP)
+            pause(child)
             permit.lost.wait()
             if child in self.children():
                 os.kill(child, signal.SIGCONT)

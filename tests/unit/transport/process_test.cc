@@ -69,7 +69,7 @@ TEST_F(ProcessTest, AStoppedPeerIsUnreachableButNotGone) {
   exchange_packets();
   const auto losses = [&] { return member_.events.losses[2]; };
   const int before = member_.events.look(losses);
-  echo_->kill(SIGSTOP);
+  echo_->pause();
   EXPECT_TRUE(member_.events.wait_for([&] { return losses() > before; }));
   // Packets to the paused peer are dropped once too many wait.
   const std::string megabyte(1'000'000, 'x');
@@ -88,7 +88,7 @@ TEST_F(ProcessTest, APeerThatComesBackIsAnsweredThoughItsOldLinksAreSilent) {
   member_.start();
   start_echo();
   exchange_packets();
-  echo_->kill(SIGSTOP);
+  echo_->pause();
   const std::unique_ptr<test::Process> silent = std::move(echo_);
   start_echo();
   exchange_packets();
@@ -98,7 +98,7 @@ TEST_F(ProcessTest, StoppingDoesNotWaitForAPeerThatDoesNotAnswer) {
   start_member();
   start_echo();
   exchange_packets();
-  echo_->kill(SIGSTOP);
+  echo_->pause();
   for (int i = 0; i < 100; ++i) member_.links->send(2, Lane::bulk, std::string(1'000'000, 'x'));
   const auto begin = std::chrono::steady_clock::now();
   member_.stop();
