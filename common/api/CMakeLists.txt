@@ -36,4 +36,5 @@ target_include_directories(conclave_api SYSTEM PUBLIC $<BUILD_INTERFACE:${API_OU
 list(FILTER API_STUB_SOURCES EXCLUDE REGEX "/(kv|permission)\\.grpc")
 add_library(conclave_api_grpc STATIC EXCLUDE_FROM_ALL ${API_STUB_SOURCES})
 target_link_libraries(conclave_api_grpc PUBLIC conclave_api gRPC::grpc++)
+target_compile_options(conclave_api_grpc PRIVATE -Wno-cpp)  # see CONCLAVE_WARNINGS
 conclave_optimize_lightly(conclave_api_grpc)

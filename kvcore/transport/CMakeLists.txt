@@ -14,6 +14,7 @@ add_custom_command(
 add_library(conclave_transport_grpc STATIC ${peer}.pb.cc ${peer}.pb.h ${peer}.grpc.pb.cc ${peer}.grpc.pb.h)
 target_include_directories(conclave_transport_grpc SYSTEM PUBLIC $<BUILD_INTERFACE:${TRANSPORT_OUT}>)
 target_link_libraries(conclave_transport_grpc PUBLIC protobuf::libprotobuf gRPC::grpc++)
+target_compile_options(conclave_transport_grpc PRIVATE -Wno-cpp)  # see CONCLAVE_WARNINGS
 
 # The simulation links this file without the rest.
 set_source_files_properties(copies.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
