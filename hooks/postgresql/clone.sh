@@ -46,11 +46,15 @@ check_room() {
 
 # Copies the leader's database to $1. pg_basebackup first tells the size, without what it leaves out.
 take_base_backup() {
-  local output backup line cause='' copied_kb=0 needs_kb=0 free_kb
+  local output backup line cause='' copied_kb=0 needs_kb=0 free_kb names flags=("${mappings[@]}")
   free_kb=$(room_for_clone_kb)
+  # If the leader counts a clone as a replica, as it does with `*`, an unfinished clone must confirm no commit. Without a slot, it confirms none.
+  if names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) && names_replica "${names//[$'\t\n']/ }" conclave; then
+    flags+=(--no-slot)
+  fi
   exec {output}< <(PGHOST=$leader_host PGPORT=$leader_port PGOPTIONS=$SESSION_OPTIONS LC_ALL=C exec "${as_owner[@]}" \
     "$bin/pg_basebackup" -w -D "$1" -d "$connection_options application_name=conclave" --checkpoint fast --progress \
-    "${mappings[@]}" 2>&1)
+    "${flags[@]}" 2>&1)
   backup=$!
   while read -r -u "$output" line; do
     if [[ $line =~ ^([0-9]+)/([0-9]+)\ kB ]]; then

@@ -218,11 +218,11 @@ read_setting() {
 }
 
 # A master refuses writes while it has fewer replicas than min-replicas-to-write. Adding this many stops the writes, and
-# the operator's own number can still be read from the sum.
+# the operator's own number can still be read from the sum. Once the server is a replica, only replica-read-only stops them.
 NO_WRITES=1000
 stop_writes() {
   read_setting min-replicas-to-write && ask config set min-replicas-to-write $((value % NO_WRITES + NO_WRITES)) &&
-    restore_max_lag
+    restore_max_lag && ask config set replica-read-only yes
 }
 
 # A min-replicas-max-lag of 0 turns min-replicas-to-write off. This turns it on, with the lag that set-copies has noted.

@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 from rig import Rig
-from server import OWNER, Server
+from server import OWNER, PROGRAMS, Server
 from system_postgresql import VERSION
 
 
@@ -254,6 +254,20 @@ class Repairs(Hooks):
         self.succeeds(new, "on-leader")
         self.assertIn("is rewound", self.follow(ahead, new))
         self.assertEqual(self.rows_in(ahead.saved()[0]), ["1"])
+
+    def test_an_unfinished_clone_confirms_no_commit(self) -> None:
+        [leader], replica = self.group(1), Server(self, "b")
+        leader.sql("ALTER SYSTEM SET synchronous_standby_names = '*'")
+        leader.sql("SELECT pg_reload_conf()")
+        self.until("the setting", lambda: leader.answers("SHOW synchronous_standby_names", "*"))
+        self.start(PROGRAMS / "psql", "-h", self.folder, "-p", leader.port, "-U", OWNER.pw_name, "-d", "postgres", "-c", "CREATE TABLE waits ()")
+        waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+        self.until("a commit that waits", lambda: leader.answers(waiting, "1"))
+        variables = replica.replace_program("pg_basebackup", f'{PROGRAMS}/pg_basebackup "$@" && echo error: interrupted; exit 1')
+        self.assertIn("error: interrupted", replica.hook("on-follower", CONCLAVE_LEADER=leader.value, **variables).stderr)
+        self.assertEqual(leader.sql(waiting), ["1"])
+        self.follow(replica, leader)
+        self.until("the commit", lambda: leader.answers(waiting, "0"))
 
     def test_without_hints_the_server_is_cloned(self) -> None:
         old = Server(self, "a")

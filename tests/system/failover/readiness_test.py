@@ -394,16 +394,6 @@ class SlotCopies(WithCandidates):
 
 
 class Rewinds(WithMonitor):
-    def replace_pg_rewind(self, server: Server, script: str) -> dict[str, str]:
-        programs = server.folder / "bin"
-        programs.mkdir()
-        for program in PROGRAMS.iterdir():
-            if program.name != "pg_rewind":
-                (programs / program.name).symlink_to(program)
-        (programs / "pg_rewind").write_text(f"#!/bin/sh\n{script}\n")
-        (programs / "pg_rewind").chmod(0o755)
-        return {"PG_BIN": str(programs)}
-
     def test_a_rewind_that_has_changed_nothing_is_tried_again(self) -> None:
         old, new = self.diverge("max_connections = 5")
         clients = []
@@ -413,7 +403,7 @@ class Rewinds(WithMonitor):
         self.refuses(old, "on-follower", "cannot rewind yet", CONCLAVE_LEADER=new.value)
         for client in clients:
             client.close()
-        variables = self.replace_pg_rewind(old, f'exec {PROGRAMS}/pg_rewind "$@" --source-server port={self.port()}')
+        variables = old.replace_program("pg_rewind", f'exec {PROGRAMS}/pg_rewind "$@" --source-server port={self.port()}')
         for _ in range(2):
             self.assertIn("cannot rewind yet", old.hook("on-follower", CONCLAVE_LEADER=new.value, **variables).stderr)
         self.assertIn("is rewound", self.follow(old, new))
@@ -422,7 +412,7 @@ class Rewinds(WithMonitor):
 
     def test_a_rewind_that_has_begun_to_copy_is_not_tried_again(self) -> None:
         old, new = self.diverge()
-        variables = self.replace_pg_rewind(old, f'{PROGRAMS}/pg_rewind "$@"; echo server closed the connection; exit 1')
+        variables = old.replace_program("pg_rewind", f'{PROGRAMS}/pg_rewind "$@"; echo server closed the connection; exit 1')
         self.assertIn("because the rewind has failed", self.succeeds(old, "on-follower", CONCLAVE_LEADER=new.value, **variables))
 
     def test_a_lost_logical_slot_is_reported(self) -> None:

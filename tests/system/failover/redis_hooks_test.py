@@ -729,6 +729,14 @@ class Demotions(RedisRig):
         self.round(monitor, "follower", successor)
         self.assertEqual([self.send(client, "ping") for client in (late, reader)], ["", "+PONG"])
 
+    def test_a_former_master_refuses_writes_even_if_its_replicas_are_set_to_take_them(self) -> None:
+        demoted, restarted = (self.redis(AS_IN_THE_MANUAL, "replica-read-only no") for _ in range(2))
+        self.succeed("on-leader", demoted)
+        self.succeed("on-demote", demoted)
+        self.follow(restarted, self.redis())
+        for port in demoted, restarted:
+            self.assertIn("READONLY", self.send(self.client(port), "set k 1"))
+
     def test_stricter_settings_of_the_operator_outlast_a_term(self) -> None:
         for replicas, lag, expected in (2, 1, ["2", "1"]), (0, 0, ["1", "3"]), (1000, 10, ["1", "3"]):
             port = self.redis(AS_IN_THE_MANUAL, f"min-replicas-to-write {replicas}", f"min-replicas-max-lag {lag}")

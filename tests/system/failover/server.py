@@ -206,6 +206,17 @@ class Server:
         self.reports = report.read_text().splitlines()
         return done
 
+    def replace_program(self, name: str, script: str) -> dict[str, str]:
+        """Returns the variables with which a hook runs `script` in the place of that program of PostgreSQL."""
+        programs = self.folder / "bin"
+        programs.mkdir()
+        for program in PROGRAMS.iterdir():
+            if program.name != name:
+                (programs / program.name).symlink_to(program)
+        (programs / name).write_text(f"#!/bin/sh\n{script}\n")
+        (programs / name).chmod(0o755)
+        return {"PG_BIN": str(programs)}
+
     def hook_environment(self, **variables: str) -> dict[str, str]:
         return {**os.environ, **self.environment, "CONCLAVE_VALUE": self.value, **variables}
 
