@@ -45,6 +45,13 @@ class Files(Rig):
         self.assertNotIn(str(self.folder), said)
         self.run_tool("systemd-analyze", "security", "--offline=yes", "--threshold=20", self.folder / "conclaved.service")
 
+    def test_the_server_needs_the_disk_of_its_data(self) -> None:
+        unit = (PACKAGING / "systemd/conclaved.service").read_text().replace("/usr/bin/conclaved", f"{BIN}/conclaved")
+        (self.folder / "conclaved.service").write_text(unit)
+        (self.folder / "var-lib-conclave-data.mount").write_text("[Mount]\nWhat=tmpfs\nWhere=/var/lib/conclave/data\n")
+        said = self.run_tool("env", "SYSTEMD_LOG_LEVEL=debug", "systemd-analyze", "verify", "--man=no", self.folder / "conclaved.service")
+        self.assertIn("Requires: var-lib-conclave-data.mount", said)
+
     def test_the_unit_finds_the_data_with_the_settings_of_every_release(self) -> None:
         def data_dir(settings: str, *with_data: str) -> str:
             """Follows systemd: the files of variables override the unit's, and are read again for each command."""
