@@ -107,6 +107,15 @@ class RolledBackDisk(Rig):
             "--initial-advertise-peer-urls", peer, "--initial-cluster-state", "auto",
             "--initial-cluster", f"{listed},way-in=http://127.0.0.1:{self.ports[through] + 1}" if str(self.ports[through] + 1) not in listed else listed)
         self.put(name, "the drill")
+        self.until("its vote", lambda: '"isLearner":true' not in self.ask(through, "member", "list", "-w", "json").stdout)
+
+    def test_a_lone_member_goes_on_while_its_second_has_not_started(self):
+        self.start_cluster()
+        self.kill("abc")
+        self.start_member("a", "--force-new-cluster")
+        self.put("a", "before")
+        self.assertEqual(self.ask("a", "member", "add", "d", "--peer-urls", f"http://127.0.0.1:{self.port()}").returncode, 0)
+        self.put("a", "after")
 
     def test_a_drill_that_advertises_the_real_address_grows_and_harms_nobody(self):
         self.start_cluster()

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "conclave/api/late_vote.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/client/endpoint.h"
 
@@ -57,6 +58,7 @@ Result<etcdserverpb::MemberAddRequest> member_add_request(const Arguments& argum
   etcdserverpb::MemberAddRequest request;
   if (auto added = add_peer_urls(arguments, request); !added) return added.error();
   request.set_islearner(arguments.get(kLearnerFlag));
+  api::allow_late_vote(request);
   return request;
 }
 

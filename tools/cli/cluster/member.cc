@@ -176,7 +176,8 @@ constexpr Flag kMemberListFlags[] = {{kConsistencyFlag,
 
 constexpr std::string_view kMemberAddDetails =
     "Run this before you start the new member. NAME is the --name that you will start it with. "
-    "From now on the new member counts towards the majority, unless you give --learner.\n"
+    "From now on the new member counts towards the majority, unless you give --learner. "
+    "If the cluster is a single conclaved, the new member gets its vote when it has caught up.\n"
     "\n"
     "The command prints the new member's settings twice: as etcd's variables on standard "
     "output, and as conclaved's flags on stderr.";
