@@ -41,6 +41,16 @@ class OnConclaved(TasksRig):
         self.assertEqual((ours, len(ours)), (theirs, len(names)))
         self.assertEqual(self.run_conclave("tasks", "list", "q"), "q: 0 waiting, 0 running, 0 failed; 0 workers; 7 finished in this batch\n")
 
+    def test_an_id_with_a_dash_does_not_become_a_flag(self) -> None:
+        (self.folder / "-rf").touch()
+        (self.folder / "kept").mkdir()
+        self.run_conclave("tasks", "add", "q", data=b"-rf\n")
+        work = "tasks work q --until-empty --retries 0 -I {} -- rm".split()
+        self.assertIn("write -- or ./ before {}", self.run_conclave(*work, "{}", "kept", status=119))
+        self.run_conclave("tasks", "retry", "q", "--all")
+        self.run_conclave(*work, "--", "{}")
+        self.assertEqual([(self.folder / name).exists() for name in ("-rf", "kept")], [False, True])
+
     def test_bad_input_is_shown_and_changes_nothing(self) -> None:
         for line, data, cause in (("add q", b"a\n\n\r\nb\x1bc\td\n", r'line 4, "b\u001bc\td": the id must not contain control'),
                                   ("add q", b"a\ncaf\xe9", r'line 2, "caf\xe9"'), ("add q", b"a\0b\0", "give -0"),

@@ -17,6 +17,26 @@ TEST(Placeholder, AnIdIsPutInOnceAndOnlyIntoArguments) {
   EXPECT_EQ(command, (CommandWords{"./{}", "a {} $b", "out/a {} $ba {} $b.mp4", "{ }"}));
 }
 
+TEST(Placeholder, AnIdWithADashMustNotBecomeAFlag) {
+  for (const CommandWords& command : std::vector<CommandWords>{{"rm", "{}"},
+                                                               {"gzip", "-c", "{}"},
+                                                               {"cp", "./{}", "{}.bak"},
+                                                               {"rm", "{}", "--"},
+                                                               {"bash", "encode.sh", "{}"}}) {
+    EXPECT_TRUE(id_becomes_flag(command, "{}", "-rf")) << ::testing::PrintToString(command);
+    EXPECT_FALSE(id_becomes_flag(command, "{}", "r-f"));
+    EXPECT_FALSE(id_becomes_flag(command, "", "-rf"));
+  }
+  for (const CommandWords& command :
+       std::vector<CommandWords>{{"rm", "--", "a", "{}"},
+                                 {"rm", "./{}"},
+                                 {"curl", "--data=id={}"},
+                                 {"sh", "-c", "seq \"$1\" 0", "sh", "{}"},
+                                 {"nice", "bash", "-euo", "pipefail", "-c", "true", "sh", "{}"}}) {
+    EXPECT_FALSE(id_becomes_flag(command, "{}", "-rf")) << ::testing::PrintToString(command);
+  }
+}
+
 TEST(Placeholder, IsRefusedInsideCode) {
   for (const CommandWords& command :
        std::vector<CommandWords>{{"sh", "-c", "gzip {}"},

@@ -98,6 +98,19 @@ void put_id(std::vector<std::string>& command, std::string_view placeholder, std
   }
 }
 
+bool id_becomes_flag(const std::vector<std::string>& command, std::string_view placeholder,
+                     std::string_view id) {
+  if (placeholder.empty() || !id.starts_with('-')) return false;
+  bool has_shell = false;
+  for (std::size_t i = 1; i < command.size(); ++i) {
+    const std::string& word = command[i];
+    has_shell = has_shell || interpreter_named(command[i - 1]) == &kInterpreters[0];
+    if (word.starts_with(placeholder)) return true;
+    if (word == "--" || (has_shell && word.starts_with('-') && word.ends_with('c'))) break;
+  }
+  return false;
+}
+
 Result<void> check_placeholder(const std::vector<std::string>& command,
                                const std::optional<std::string>& placeholder) {
   const auto refusal = [](const std::string& text) {

@@ -199,6 +199,10 @@ class TaskLoop {
     if (task.payload().find('\0') != std::string::npos) {
       return {{.failure = "its payload has a zero byte, which no environment variable can hold"}};
     }
+    if (id_becomes_flag(supervisor_.options().command, request_.placeholder, task.id())) {
+      return {{.failure = "its id would become a flag of COMMAND; write -- or ./ before " +
+                          name_text(request_.placeholder)}};
+    }
     const HeldTurn turn = turn_of(task, job);
     Ending ending{{.frees = false}};  // That puts the task back.
     // can_start_command() also returns true at a stop, and run_command() then starts nothing.
