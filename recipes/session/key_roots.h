@@ -2,6 +2,8 @@
 
 #include <string_view>
 
+#include "conclave/base/result.h"
+
 // The key prefixes that Conclave reserves for itself; docs/other-languages.md describes them. The
 // leading "+" distinguishes them from users' lock names. Use these constants instead of repeating
 // the strings.
@@ -39,5 +41,13 @@ inline constexpr Root kAll[] = {
     {.prefix = kSilences, .is_always_leased = true},
     {.prefix = kTasks},
 };
+
+// Checks the name that a user gives to a lock or an election. The queue of a lock "+elect" would
+// contain the keys of all elections.
+inline Result<void> check_unreserved(std::string_view name) {
+  if (!name.starts_with('+')) return {};
+  return Error{Errc::invalid_argument,
+               "the name of a lock or an election must not begin with +, which other recipes use"};
+}
 
 }  // namespace conclave::roots

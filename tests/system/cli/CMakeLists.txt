@@ -24,6 +24,8 @@ conclave_command_test(registry 300 SOURCES registry_test.cc dns_test.cc mirror_t
 # Locks that an operator breaks.
 conclave_python_test(lock_break processes break_test.OnConclaved)
 conclave_python_test(lock_break_etcd long break_test.OnEtcd)
+# Command lines that would hang or mislead.
+conclave_python_test(lock_refusals processes lock_refusals_test.Refusals)
 # Candidates with hooks, and rollouts.
 conclave_python_test(elect_hooks processes elect_test.OnConclaved)
 conclave_python_test(elect_hooks_etcd long elect_test.OnEtcd elect_faults_test.FaultsOnEtcd)

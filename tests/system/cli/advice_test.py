@@ -57,7 +57,7 @@ class Advice(Rig):
                            ("once ./deploy.sh --every 1h", "NAME"), ("rollout run ./deploy.sh", "NAME"),
                            ("elect db ./deploy.sh", "VALUE"), ("watch ./deploy.sh", "KEY")):
             self.says(line, f'deploy.sh" is taken as {role}, and does not run')
-        self.says("lock ./deploy.sh", "write: conclave lock NAME -- ./deploy.sh\n./deploy.sh/")
+        self.assertIn("write: conclave lock NAME -- ./deploy.sh\n", self.said("lock ./deploy.sh", 123))
         for line in ("lock ./deploy.sh -- ./deploy.sh", "lock ./deploy.sh --list", "lock ./deploy.sh --detach --ttl 1m",
                      "elect ./deploy.sh --list", "put ./deploy.sh x"):
             self.assertNotIn("hint", self.said(line, 0), line)

@@ -26,6 +26,11 @@ class Ownership(PythonRig):
         super().setUp()
         self.c = self.connect()
 
+    def test_the_names_of_other_recipes_are_refused(self) -> None:
+        for hold in self.c.lock("+svc"), self.c.election("+elect/db").campaign("me"):
+            with self.assertRaisesRegex(conclave.InvalidArgument, "must not begin with"):
+                hold.acquire()
+
     def test_acquire_and_release_answer_as_those_of_threading(self) -> None:
         def story(lock) -> list[object]:
             steps = (lock.release, lambda: lock.acquire(False), lock.locked, lambda: lock.acquire(blocking=False),

@@ -17,6 +17,7 @@
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim.h"
 
@@ -125,6 +126,7 @@ Result<void> Holds::campaign(Call& call, Request& request) {
 }
 
 Result<void> Holds::note_queue(const std::string& name) {
+  if (Result<void> good = roots::check_unreserved(name); !good) return good;
   if (names_.size() > kNamesMax) names_.clear();
   std::string& key = names_[name];
   if (!key.empty() && session_ && session_->valid()) return false_holder(key);

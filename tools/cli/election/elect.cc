@@ -23,6 +23,7 @@
 #include "conclave/failover/rules/holders.h"
 #include "conclave/runner/hooks/hook_folders.h"
 #include "conclave/runner/policies/election.h"
+#include "conclave/session/key_roots.h"
 
 namespace conclave::cli {
 namespace {
@@ -487,6 +488,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
       return usage_error(
           "elect needs a VALUE to campaign with, or a flag such as --leader or --list");
     }
+    if (const auto good = roots::check_unreserved(flags.name); !good) return good.error();
     const auto request = candidate_flags(arguments, *hooks);
     if (!request) return request.error();
     flags.request = *request;

@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <system_error>
 
+#include "conclave/base/text/key_namespace.h"
+#include "conclave/base/text/numbers.h"
 #include "conclave/base/timeout.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/json_value.h"
@@ -21,6 +25,7 @@
 #include "conclave/lock/mutex.h"
 #include "conclave/lock/summary.h"
 #include "conclave/runner/supervisor/retry.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/turn/key_break.h"
 
 namespace conclave::cli {
@@ -43,6 +48,13 @@ struct LockFlags {
   std::string token{};
   std::chrono::milliseconds request_timeout{};
 };
+
+// flock's users write a script or an open file descriptor in the place of NAME.
+bool is_script_or_descriptor(const std::string& name) {
+  std::error_code ignored;
+  return name.starts_with("./") || (parse_integer<int>(name).value_or(0) > 2 &&
+                                    std::filesystem::exists("/dev/fd/" + name, ignored));
+}
 
 Result<LockFlags> lock_flags(const Arguments& arguments) {
   using enum LockFlags::Action;
@@ -72,6 +84,10 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   flags.name = arguments.operands.front();
   if (flags.name.empty()) return usage_error("NAME must not be empty");
   if (flags.action != hold && flags.action != detach) return flags;
+  if (flags.action == hold && arguments.command.empty() && is_script_or_descriptor(flags.name)) {
+    return usage_error("this would run nothing, and never end; write " + advised_command("lock") +
+                       " NAME -- COMMAND");
+  }
   if (flags.action == detach && !arguments.has(kTtlFlag)) {
     return wrong("--detach needs --ttl, the time for which the lock stays held");
   }
@@ -92,6 +108,9 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
 }
 
 int take_lock(const Arguments& arguments, const LockFlags& flags) {
+  for (const std::string& name : flags.request.names) {
+    if (const auto good = roots::check_unreserved(name); !good) return fail(good.error());
+  }
   const auto options = supervisor_options(arguments);
   if (!options) return fail(options.error());
   if (flags.action == LockFlags::Action::detach) {

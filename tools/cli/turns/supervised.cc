@@ -42,6 +42,12 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
     options.timeout_status = static_cast<int>(status);
   }
   options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
+  // COMMAND leads a process group, so setsid forks and exits at once.
+  if (const auto& words = arguments.command; words.size() > 1 && !options.guard.leave_running &&
+                                             ("/" + words[0]).ends_with("/setsid") &&
+                                             !words[1].starts_with('-')) {
+    return usage_error("setsid would report success even if its program fails; write setsid -w");
+  }
   // `register` holds no lock, and would keep a server that has exited in the registry.
   if (arguments.takes(kLeaveRunningFlag)) {
     options.guard.linger_after_success = KillSchedule::kTailLinger;

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <optional>
+#include <stop_token>
 #include <utility>
 
 #include "conclave/lock/lock_token.h"
@@ -40,6 +42,45 @@ std::string obstacle_of_locks(Store& store, const LockRequest& request) {
     if (!text.empty()) return text;
   }
   return {};
+}
+
+// Lists the holds that last until this process has ended, each as the last part of its key.
+constexpr const char* kOuterHoldsVariable = "CONCLAVE_OUTER_HOLDS";
+
+std::string outer_holds() {
+  const char* const holds = ::secure_getenv(kOuterHoldsVariable);
+  return holds != nullptr ? holds : "";
+}
+
+// All keys of one acquisition have the same last part.
+std::string hold_of(const std::string& key) {
+  return key.substr(key.rfind('/')) + ";";
+}
+
+// Calls `acquire` with the options for waiting. A wait without a deadline fails as soon as it is
+// for one of the outer holds, because that wait could never end.
+template <typename Acquire>
+auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire acquire) {
+  AcquireOptions options = waiting.queue_options(name);
+  const std::string outer = outer_holds();
+  if (waiting.deadline || outer.empty()) return acquire(options);
+  std::stop_source stop;
+  const std::stop_callback on_signal(waiting.stop, [&] { stop.request_stop(); });
+  std::string nested;
+  options.stop = stop.get_token();
+  options.on_wait = [&, tell = options.on_wait](const WaitStatus& status) {
+    if (status.holder && outer.contains(hold_of(status.holder->key))) {
+      nested = status.name.empty() ? name : status.name;
+      stop.request_stop();
+    } else if (tell) {
+      tell(status);
+    }
+  };
+  auto acquired = acquire(options);
+  if (acquired || nested.empty()) return acquired;
+  return decltype(acquired)(
+      Error{Errc::refused, "this command runs under the lock " + name_text(nested) +
+                               ", and would wait for itself; to wait anyway, give --timeout"});
 }
 
 // Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.
@@ -89,12 +130,16 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
     // With one name and without --shared, a MultiMutex makes the requests of a Mutex.
     const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
       MultiMutex mutex(session, request.names, {.label = request.label, .shared = request.shared});
+      const auto wait = [&](const AcquireOptions& queued) { return mutex.acquire(queued); };
       Result<MultiLock> acquired =
-          waiting.only_if_free ? mutex.try_acquire() : mutex.acquire(waiting.queue_options(name));
+          waiting.only_if_free ? mutex.try_acquire() : wait_for_lock(name, waiting, wait);
       if (!acquired) return acquired.error();
       const MultiLock& own = lock.emplace(*std::move(acquired));
       Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
       variables.emplace_back("CONCLAVE_LOCK_TOKEN", locks::token_of({own.key(), own.fence()}));
+      // A process that is left running may well wait for this lock.
+      if (!options.guard.leave_running)
+        variables.emplace_back(kOuterHoldsVariable, outer_holds() + hold_of(own.key()));
       return HeldTurn{.what = what,
                       .valid_until = [&own] { return own.valid_until(); },
                       .lost = own.lost(),
@@ -119,10 +164,12 @@ Result<Outcome> take_detached_lock(SupervisorOptions options, const LockRequest&
   return supervise(options, [&](Supervisor& supervisor) -> Outcome {
     std::optional<DetachedLock> lock;
     const auto acquire = [&](Session& session, const WaitOptions& waiting) -> Result<HeldTurn> {
-      Result<DetachedLock> acquired =
-          waiting.only_if_free
-              ? DetachedLock::try_acquire(session, name, detach)
-              : DetachedLock::acquire(session, name, detach, waiting.queue_options(name));
+      const auto wait = [&](const AcquireOptions& queued) {
+        return DetachedLock::acquire(session, name, detach, queued);
+      };
+      Result<DetachedLock> acquired = waiting.only_if_free
+                                          ? DetachedLock::try_acquire(session, name, detach)
+                                          : wait_for_lock(name, waiting, wait);
       if (!acquired) return acquired.error();
       lock.emplace(*std::move(acquired));
       return HeldTurn{};
