@@ -49,7 +49,7 @@ take_base_backup() {
   local output backup line cause='' copied_kb=0 needs_kb=0 free_kb names flags=("${mappings[@]}")
   free_kb=$(room_for_clone_kb)
   # If the leader counts a clone as a replica, as it does with `*`, an unfinished clone must confirm no commit. Without a slot, it confirms none.
-  if names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) && names_replica "${names//[$'\t\n']/ }" conclave; then
+  if ! names=$(ask_walsender 'SHOW synchronous_standby_names' 2> /dev/null) || names_replica "${names//[$'\t\n']/ }" conclave; then
     flags+=(--no-slot)
   fi
   exec {output}< <(PGHOST=$leader_host PGPORT=$leader_port PGOPTIONS=$SESSION_OPTIONS LC_ALL=C exec "${as_owner[@]}" \

@@ -54,7 +54,12 @@ allows_promotion() {
   value=${ours[slave_priority]:-}
   [[ -n $value ]] || read_setting replica-priority || return 1
   problem="has replica-priority 0, and must not be promoted; give its candidate --never-lead, or raise that setting"
-  [[ $value != 0 ]] || is_promoted
+  ! is_promoted || return 0
+  [[ $value != 0 ]] || return 1
+  value=${ours[slave_read_only]:-}
+  [[ -n $value ]] || read_setting replica-read-only || return 1
+  problem="has replica-read-only no, and would take writes as a former master; give its candidate --never-lead, or turn that setting on"
+  [[ $value != 0 && $value != no ]]
 }
 
 # Whether this server has ever led or followed in an election.

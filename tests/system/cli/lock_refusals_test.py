@@ -62,5 +62,6 @@ class Refusals(Rig):
     def test_setsid_cannot_hide_a_failure(self) -> None:
         for verb in "lock a", "once a --every 1h", "semaphore a --limit 1", "tasks work a", "rollout run a --state-dir state":
             self.expect(f"conclave {verb} -- setsid false", 123, "write setsid -w")
+        self.expect("conclave lock a -- /usr/bin/setsid -- false", 123, "write setsid -w")
         self.expect("conclave lock a -- setsid -w false", 1)
         self.expect("conclave lock a --leave-running -- setsid true", 0)

@@ -46,7 +46,7 @@ class OnConclaved(TasksRig):
         (self.folder / "kept").mkdir()
         self.run_conclave("tasks", "add", "q", data=b"-rf\n")
         work = "tasks work q --until-empty --retries 0 -I {} -- rm".split()
-        self.assertIn("write -- or ./ before {}", self.run_conclave(*work, "{}", "kept", status=119))
+        self.assertIn("write -- or ./ directly before {}", self.run_conclave(*work, "{}", "kept", status=119))
         self.run_conclave("tasks", "retry", "q", "--all")
         self.run_conclave(*work, "--", "{}")
         self.assertEqual([(self.folder / name).exists() for name in ("-rf", "kept")], [False, True])

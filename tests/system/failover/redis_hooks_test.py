@@ -729,13 +729,15 @@ class Demotions(RedisRig):
         self.round(monitor, "follower", successor)
         self.assertEqual([self.send(client, "ping") for client in (late, reader)], ["", "+PONG"])
 
-    def test_a_former_master_refuses_writes_even_if_its_replicas_are_set_to_take_them(self) -> None:
-        demoted, restarted = (self.redis(AS_IN_THE_MANUAL, "replica-read-only no") for _ in range(2))
-        self.succeed("on-leader", demoted)
-        self.succeed("on-demote", demoted)
-        self.follow(restarted, self.redis())
-        for port in demoted, restarted:
-            self.assertIn("READONLY", self.send(self.client(port), "set k 1"))
+    def test_no_former_master_becomes_a_replica_that_takes_writes(self) -> None:
+        port = self.redis(AS_IN_THE_MANUAL, "replica-read-only no")
+        self.assertEqual([self.hook("check", port, CONCLAVE_NEVER_LEAD=flag) for flag in "10"], [0, 1])
+        self.assertEqual((self.hook("on-leader", port), self.info(port)["role"]), (1, "slave"))
+        self.assertIn("replica-read-only no", self.reported)
+        [master] = self.site(1)
+        self.ask(master, "config", "set", "replica-read-only", "no")
+        self.succeed("on-demote", master)
+        self.assertIn("READONLY", self.send(self.client(master), "set k 1"))
 
     def test_stricter_settings_of_the_operator_outlast_a_term(self) -> None:
         for replicas, lag, expected in (2, 1, ["2", "1"]), (0, 0, ["1", "3"]), (1000, 10, ["1", "3"]):

@@ -2,10 +2,10 @@
 import os
 import pathlib
 import shutil
-import signal
 import socket
 import subprocess
 
+from processes import pause
 from rig import PEERS, Process, Rig
 
 HOOKS = pathlib.Path(__file__).resolve().parents[3] / "hooks/redis"
@@ -59,7 +59,7 @@ class RedisRig(Rig):
         self.servers[port].wait()
 
     def freeze(self, port: int) -> None:
-        os.kill(self.servers[port].pid, signal.SIGSTOP)
+        pause(self.servers[port].pid)
 
     def fill(self, port: int, count: int, name: str = "key") -> None:
         """Each key is a command of its own."""

@@ -8,6 +8,7 @@ import signal
 from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.reduction import ForkingPickler
 
+from processes import pause
 from python_rig import PYTHON, PythonRig, conclave
 
 PTRACE_ATTACH, PTRACE_DETACH = 16, 17
@@ -54,7 +55,7 @@ class Process(PythonRig):
         self.assertEqual(self.children(), children)
 
     def test_a_process_that_a_signal_has_stopped_loses_its_holds(self) -> None:
-        self.check_stop(lambda pid: os.kill(pid, signal.SIGSTOP), lambda pid: os.kill(pid, signal.SIGCONT))
+        self.check_stop(pause, lambda pid: os.kill(pid, signal.SIGCONT))
 
     def test_a_process_that_a_debugger_has_stopped_loses_its_holds(self) -> None:
         def trace(request: int, pid: int) -> None:

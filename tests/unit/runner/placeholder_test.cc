@@ -18,17 +18,21 @@ TEST(Placeholder, AnIdIsPutInOnceAndOnlyIntoArguments) {
 }
 
 TEST(Placeholder, AnIdWithADashMustNotBecomeAFlag) {
-  for (const CommandWords& command : std::vector<CommandWords>{{"rm", "{}"},
-                                                               {"gzip", "-c", "{}"},
-                                                               {"cp", "./{}", "{}.bak"},
-                                                               {"rm", "{}", "--"},
-                                                               {"bash", "encode.sh", "{}"}}) {
+  for (const CommandWords& command :
+       std::vector<CommandWords>{{"rm", "{}"},
+                                 {"gzip", "-c", "{}"},
+                                 {"cp", "./{}", "{}.bak"},
+                                 {"rm", "{}", "--"},
+                                 {"conclave", "lock", "a", "--", "rm", "{}"},
+                                 {"bash", "--norc", "encode.sh", "{}"},
+                                 {"bash", "encode.sh", "{}"}}) {
     EXPECT_TRUE(id_becomes_flag(command, "{}", "-rf")) << ::testing::PrintToString(command);
     EXPECT_FALSE(id_becomes_flag(command, "{}", "r-f"));
     EXPECT_FALSE(id_becomes_flag(command, "", "-rf"));
   }
   for (const CommandWords& command :
-       std::vector<CommandWords>{{"rm", "--", "a", "{}"},
+       std::vector<CommandWords>{{"cp", "--", "{}", "{}.bak"},
+                                 {"bash", "-ce", "true", "sh", "{}"},
                                  {"rm", "./{}"},
                                  {"curl", "--data=id={}"},
                                  {"sh", "-c", "seq \"$1\" 0", "sh", "{}"},

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <ranges>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "conclave/cli/verbs/recipe_rights.h"
 
@@ -13,6 +16,17 @@ namespace {
 // Longer than any use needs, but short enough not to overflow times in the store or on this
 // machine.
 constexpr std::chrono::hours kLongestTtl(8760);
+
+// COMMAND leads a process group, so setsid forks and exits at once. With --wait it does not, and
+// with --fork the user has asked for that.
+bool is_bare_setsid(const std::vector<std::string>& command) {
+  if (command.empty() || !("/" + command.front()).ends_with("/setsid")) return false;
+  for (const std::string& word : command | std::views::drop(1)) {
+    if (!word.starts_with('-')) return true;
+    if (word.find_first_of("wf") != word.npos) break;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -42,12 +56,8 @@ Result<runner::SupervisorOptions> supervisor_options(const Arguments& arguments)
     options.timeout_status = static_cast<int>(status);
   }
   options.guard.leave_running = given(kLeaveRunningFlag) && arguments.get(kLeaveRunningFlag);
-  // COMMAND leads a process group, so setsid forks and exits at once.
-  if (const auto& words = arguments.command; words.size() > 1 && !options.guard.leave_running &&
-                                             ("/" + words[0]).ends_with("/setsid") &&
-                                             !words[1].starts_with('-')) {
+  if (!options.guard.leave_running && is_bare_setsid(arguments.command))
     return usage_error("setsid would report success even if its program fails; write setsid -w");
-  }
   // `register` holds no lock, and would keep a server that has exited in the registry.
   if (arguments.takes(kLeaveRunningFlag)) {
     options.guard.linger_after_success = KillSchedule::kTailLinger;

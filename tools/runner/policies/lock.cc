@@ -80,7 +80,8 @@ auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire 
   if (acquired || nested.empty()) return acquired;
   return decltype(acquired)(
       Error{Errc::refused, "this command runs under the lock " + name_text(nested) +
-                               ", and would wait for itself; to wait anyway, give --timeout"});
+                               ", and would wait for itself; do not take the lock twice, or give "
+                               "--timeout if this command is detached from the holder"});
 }
 
 // Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.

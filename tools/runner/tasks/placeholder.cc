@@ -105,8 +105,9 @@ bool id_becomes_flag(const std::vector<std::string>& command, std::string_view p
   for (std::size_t i = 1; i < command.size(); ++i) {
     const std::string& word = command[i];
     has_shell = has_shell || interpreter_named(command[i - 1]) == &kInterpreters[0];
-    if (word.starts_with(placeholder)) return true;
-    if (word == "--" || (has_shell && word.starts_with('-') && word.ends_with('c'))) break;
+    // An earlier "--" may belong to a wrapper, such as `conclave lock NAME --`.
+    if (word.starts_with(placeholder)) return command[i - 1] != "--";
+    if (has_shell && word.starts_with('-') && !word.starts_with("--") && word.contains('c')) break;
   }
   return false;
 }

@@ -12,8 +12,8 @@ namespace conclave::runner {
 // Replaces each `placeholder` in the command's arguments with `id`. The id is inserted literally.
 void put_id(std::vector<std::string>& command, std::string_view placeholder, std::string_view id);
 
-// Whether put_id() would make an argument that the program may take for a flag. An argument after
-// "--" is safe, and so is one that a shell passes to its code.
+// Whether put_id() would make an argument that the program may take for a flag. The arguments are
+// safe if "--" stands directly before the first, or if a shell passes them to its code.
 bool id_becomes_flag(const std::vector<std::string>& command, std::string_view placeholder,
                      std::string_view id);
 

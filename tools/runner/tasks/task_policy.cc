@@ -200,8 +200,8 @@ class TaskLoop {
       return {{.failure = "its payload has a zero byte, which no environment variable can hold"}};
     }
     if (id_becomes_flag(supervisor_.options().command, request_.placeholder, task.id())) {
-      return {{.failure = "its id would become a flag of COMMAND; write -- or ./ before " +
-                          name_text(request_.placeholder)}};
+      return {{.failure = "its id would become a flag of COMMAND; write -- or ./ directly before " +
+                          name_text(request_.placeholder) + ", or pass the id through sh -c"}};
     }
     const HeldTurn turn = turn_of(task, job);
     Ending ending{{.frees = false}};  // That puts the task back.
