@@ -498,6 +498,8 @@ class Eligibility(RedisRig):
             self.assertIn(f"REPLICAOF 127.0.0.1 {leader}", self.reported)
             self.assertEqual((self.info(leader)["role"], self.ask(full, "dbsize"), self.position(full)), ("master", "3", 0))
         self.ask(full, "replicaof", "127.0.0.1", leader)
+        # Before that, a hook without --never-lead would rightly replace the empty leader.
+        self.until("the full sync", lambda: self.info(full)["master_link_status"] == "up")
         self.assertEqual((self.follow(full, leader), self.ask(full, "dbsize")), ([], "0"))
 
     def test_the_replica_of_a_master_without_a_candidate_does_not_lead(self) -> None:
