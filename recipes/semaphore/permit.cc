@@ -40,8 +40,10 @@ GuardedTxn with_checkpoint(GuardedTxn txn, const std::string& key, std::string b
 Permit::Permit(std::shared_ptr<session::Claim> claim, std::shared_ptr<semaphore::PermitTerms> terms)
     : Holding(std::move(claim)), terms_(std::move(terms)) {
   if (!terms_->id_lock) return;
+  terms_->handle_gone = std::stop_source();
   // The handler also runs after a release. So a lost handle does not keep its own successor out.
-  async_lost({}, [lock = terms_->id_lock](const Result<void>&) { session::release_quietly(lock); });
+  async_lost({.stop = terms_->handle_gone.get_token()},
+             [lock = terms_->id_lock](const Result<void>&) { session::release_quietly(lock); });
 }
 
 Permit& Permit::operator=(Permit&& other) noexcept {
@@ -65,6 +67,7 @@ void Permit::leave_unfinished() {
   if (!valid() || !terms_->demand.durable) return;
   let_go();
   session::release_quietly(terms_->id_lock);
+  terms_->handle_gone.request_stop();
 }
 
 // The loss may be why the holder has stopped. Its key can still exist, so the guard does not help.

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include "conclave/base/clock.h"
@@ -41,6 +42,8 @@ struct PermitTerms {
   std::atomic<RunEnd> run_end = RunEnd::finished;
   std::shared_ptr<session::Claim>
       id_lock{};  // see Keys::user_lock(); set before the machine starts
+  // Ends the wait that frees `id_lock`. That wait would keep the claim in memory after its session.
+  std::stop_source handle_gone{std::nostopstate};
 
   // Whether the run has a failure to count, as far as that is known without reading the timer.
   bool has_failed(std::int64_t wall_clock_ms) const {
