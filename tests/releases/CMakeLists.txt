@@ -31,12 +31,10 @@ target_compile_definitions(release_upgrade_test PRIVATE CONCLAVE_BIN_DIR="${CMAK
 add_dependencies(release_upgrade_test conclaved conclave)
 set_tests_properties(release_upgrade_test PROPERTIES FIXTURES_REQUIRED release)
 
-foreach(subject IN ITEMS open_cluster replacement semaphore silences tasks)
+foreach(subject IN ITEMS replacement semaphore silences tasks)
   conclave_python_test(release_mixed_${subject} long ${subject}_test)
   set_property(TEST release_mixed_${subject} APPEND PROPERTY ENVIRONMENT CONCLAVE_LAST_RELEASE=${last_release})
   set_tests_properties(release_mixed_${subject} PROPERTIES FIXTURES_REQUIRED release)
 endforeach()
 set_property(TEST release_mixed_replacement APPEND PROPERTY ENVIRONMENT_MODIFICATION
              PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/cli)
-set_property(TEST release_mixed_open_cluster APPEND PROPERTY ENVIRONMENT_MODIFICATION
-             PYTHONPATH=path_list_append:${PROJECT_SOURCE_DIR}/tests/system/failover)

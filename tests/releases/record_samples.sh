@@ -100,7 +100,7 @@ store_recipes_of_0_2() {
   conclave rollout start upgrades --version v1 --fleet 7 --limit 3 --canary 'done' --failure-budget 3 \
     --window 'daily 00:00-24:00'
   echo before > boot-id
-  local run=(conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id)
+  local run=(conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --drain=false)
   "${run[@]}" --id 'done' -- true
   "${run[@]}" --id failed -- false || true
   "${run[@]}" --id rebooting --zone rack-1 --reboot -- true
@@ -143,11 +143,12 @@ store_recipes_of_0_3() {
   for host in 1 2 3; do in_background "127.0.1.$host:80" register guarded "127.0.1.$host:80" --check true; done
   printf '%s\n' 'g1 rack-1' 'g2 rack-2' 'g3 rack-2' > hosts
   conclave rollout start guarded --version v1 --hosts hosts --limit 2 --canary g1 --keep-up guarded=2 --deadline 876000h
-  local run=(conclave rollout run guarded --state-dir host/guarded --boot-id-file boot-id --drain-time 10ms)
+  local run=(conclave rollout run guarded --state-dir host/guarded --boot-id-file boot-id --drain-time 10ms --settle 0)
   "${run[@]}" --id g1 --drain-host 127.0.1.1 -- true
   "${run[@]}" --id g2 --drain-host 127.0.1.2 --reboot -- true
   conclave rollout start soaking --version v1 --fleet 2 --canary s1 --soak 876000h --recheck
-  conclave rollout run soaking --state-dir host/soaking --boot-id-file boot-id --id s1 --until true -- true 2> soaking.log &
+  conclave rollout run soaking --state-dir host/soaking --boot-id-file boot-id --id s1 --drain=false --until true --settle 0 \
+    -- true 2> soaking.log &
   await grep 'the recheck follows' soaking.log
 }
 
@@ -212,8 +213,8 @@ store_recipes_of_0_5() {
   # A value that is no address stands for this machine, so the drains have moved this leader.
   conclave elect db --hand-over ranked-leader --force
   conclave rollout start standing --limit 1 --ignore-groups
-  "${run[@]}" standing --state-dir host/standing --id succeeded -- true
-  "${run[@]}" standing --state-dir host/standing --id postponed -- sh -c 'exit 75' || true
+  "${run[@]}" standing --state-dir host/standing --id succeeded --drain=false -- true
+  "${run[@]}" standing --state-dir host/standing --id postponed --drain=false -- sh -c 'exit 75' || true
 
   # Only a large copy has a journal. This one adds an instance and removes another.
   for id in $(seq 120); do printf 'address=127.0.5.%d:80\nzone=%0250d\n' "$id" 0 | conclave put "+svc/many/$id/instance"; done
@@ -347,7 +348,8 @@ store_recipes_of_0_9() {
   conclave once report --every 1h --label report -- true
   conclave once report --every 24h --label report -- false
   conclave rollout start upgrades --version v1 --fleet 1 --ignore-groups
-  "${on_machine[@]}" staged conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --id rebooting --reboot -- true
+  "${on_machine[@]}" staged conclave rollout run upgrades --state-dir host/upgrades --boot-id-file boot-id --id rebooting \
+    --drain=false --reboot -- true
 }
 
 # shellcheck disable=SC2016  # the inner shells have the variables
@@ -368,6 +370,82 @@ store_recipes_of_0_10() {
   await shows quick_put_backs=4 get +tasks/photos/task/put-back.jpg
   conclave silence add queue photos failed --duration 365d --reason 'the camera is broken'
   await shows origin.0= get --prefix +silence/
+}
+
+store_recipes_of_0_11() {
+  # Readers wait behind a writer. The last ones have read past so many others that they note where the writer is.
+  in_background crowded-writer lock crowded --label crowded-writer
+  mkfifo readers
+  conclave pipe --ttl 24h <> readers &
+  for id in $(seq 40); do echo "{\"id\": $id, \"op\": \"lock\", \"name\": \"crowded\", \"shared\": true}"; done > readers
+  await sh -c 'conclave get --prefix crowded/ | grep -c ^mode=shared | grep -x 40'
+  await shows skip_above= get --prefix crowded/
+
+  # A frozen holder cannot answer the break of its lock, and the breaker has been interrupted.
+  in_background frozen-holder lock broken --label frozen-holder
+  kill -STOP $!
+  conclave lock broken --break "$(conclave get --prefix broken/ -w fields | sed -n 's/^"CreateRevision" : //p')" 2> /dev/null &
+  await shows broken_moves=2 get --prefix broken/
+  kill $!
+
+  # The leader's demotion has failed, so nobody leads. Its guardian goes on trying until the recording's folder is gone.
+  local candidates=()
+  for value in first second; do
+    "${elsewhere[@]}" conclave elect undemoted "$value" --ttl 24h --stay --on-leader true --on-follower true \
+      --on-demote 'test ! -e undemotable' 2> /dev/null &
+    candidates+=($!)
+    await shows "\"value\":\"$value\"" elect undemoted --list -w json
+  done
+  await shows first elect undemoted --leader
+  touch undemotable
+  conclave elect undemoted --hand-over second --timeout 10 2> /dev/null || true
+  await shows reason=demotion-fails get --prefix +elect/undemoted/m/
+  kill -STOP "${candidates[@]}"
+
+  "${elsewhere[@]}" conclave elect unconfirmed first --ttl 24h --stay --copies 1 --priority-from 'echo 5000' --on-leader true --on-demote true &
+  await shows asynchronous= get --prefix +elect/unconfirmed/m/
+  conclave elect unconfirmed --hand-over first
+
+  # A waiter with an id has reserved a permit for a frozen one.
+  in_background all-permits semaphore reserved --limit 3 --weight 3 --label all-permits -- sleep 600
+  local holder=$!
+  for run in first second frozen; do
+    mkfifo "$run"
+    conclave pipe --ttl 24h <> "$run" &
+    echo "{\"id\": 1, \"op\": \"semaphore\", \"name\": \"reserved\", \"run\": \"$run\"}" > "$run"
+    await shows "admit_id=$run" get --prefix +sem/reserved/g/
+  done
+  kill -STOP $!
+  # A waiter learns of those behind it when it reads again, which its timer makes it do within two seconds.
+  sleep 4
+  kill "$holder"
+  await shows admit_id=frozen get --prefix +sem/reserved/h/
+  await shows second get --prefix +sem/reserved/r/
+
+  conclave once export --every 876000h -- echo orders
+
+  # The plan has inherited its limit, and has a retired host. Another host reboots, and then has to wait for an instance that was not drained,
+  # because it is the only one of its service.
+  "${on_machine[@]}" heir conclave register awaited 127.0.11.1:80 --check true --ttl 24h &
+  await shows 127.0.11.1:80 discover awaited -w addr
+  conclave rollout start heir --version v1 --fleet 4 --limit 2 --ignore-groups
+  conclave rollout start heir --version v2 --fleet 4
+  conclave rollout retire heir retired
+  "${on_machine[@]}" heir conclave rollout run heir --state-dir host/heir --boot-id-file boot-id --id rebooting --timeout 10 --reboot -- true
+  grep -r ^awaited host/heir
+}
+
+# Makes two restored data directories. In `unstarted`, the first Raft leader has yet to raise the revision. In `restored`, the log has that
+# entry. A backup of the restored cluster then sets the former backup aside.
+store_restores() {
+  for directory in unstarted restored; do conclave snapshot restore snapshot --data-dir "$directory"; done
+  serve restored
+  mkdir backups
+  cp snapshot backups/daily.db
+  conclave snapshot save backups/daily.db
+  kill -9 "$server"
+  wait "$server" || true
+  files+=(unstarted restored backups)
 }
 
 store_accounts() {
@@ -479,6 +557,12 @@ revision=$(conclave get any -w fields | sed -n 's/^"Revision" : //p')
     record tasks list photos
     record tasks show photos corrupt.jpg
   fi
+  if ((minor >= 11)); then
+    for name in crowded broken; do record lock --list "$name"; done
+    for name in undemoted unconfirmed; do record elect --list "$name"; done
+    record semaphore reserved --status
+    record rollout status heir
+  fi
 } > "$folder/answers.txt"
 # The log has this write, and the store not yet. Its key is before those that were recorded.
 conclave put ' late' yes > /dev/null
@@ -491,5 +575,6 @@ cp -r killed stopped
 serve stopped
 kill "$server"
 wait "$server"
+if ((minor >= 11)); then store_restores > /dev/null; fi
 
 tar --create --gzip --numeric-owner --file "$folder/samples.tar.gz" "${files[@]}"

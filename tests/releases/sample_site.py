@@ -136,6 +136,14 @@ def give_up_copies(site: Site) -> None:
         site.run(name, "/bin/mv data forced; /bin/mv intact data")
 
 
+def restore_copies(site: Site) -> None:
+    """Gives each stopped member a further data directory, `undated`, whose revision the first Raft leader has yet to raise."""
+    cluster = ",".join(f"{name}=https://{ADDRESSES[name]}:2380" for name in "abd")
+    for name in "abd":
+        site.run(name, f"conclave snapshot restore ../second-backup --data-dir undated --name {name} --initial-cluster {cluster} "
+                       f"--initial-advertise-peer-urls https://{ADDRESSES[name]}:2380")
+
+
 def record(site: Site, archive: pathlib.Path) -> None:
     """The steps of docs/production.md. The member d replaces c, and a takes the backups."""
     site.run("workstation", "conclave setup cluster " + " ".join(f"{name}={ADDRESSES[name]}" for name in "abc"))
@@ -162,7 +170,15 @@ def record(site: Site, archive: pathlib.Path) -> None:
         site.install("staging")
         site.run("staging", "conclave put deploy/version staged")
         machines.append("staging")
+    if minor >= 11:
+        site.run("workstation", "CONCLAVE_BARE_NAMESPACE=true conclave setup client bare --namespace /bare --for 'lock deploy'")
+        site.install("bare")
+        site.run("bare", "conclave put deploy/version bare")
+        machines.append("bare")
+        site.administer("conclave snapshot save ../second-backup")
     site.stop(*"abd")
+    if minor >= 11:
+        restore_copies(site)
     if minor >= 7:
         halt_copies(site)
     if minor >= 8:

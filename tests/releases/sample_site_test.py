@@ -188,4 +188,42 @@ class SiteOfRelease09(SiteOfRelease08):
         self.assertIn("removed", self.files_in("e/data"))
 
 
-repeat_for_later_releases(SiteOfRelease09)
+class SiteOfRelease010(SiteOfRelease09):
+    release = "0.10"
+
+
+class SiteOfRelease011(SiteOfRelease010):
+    release = "0.11"
+
+    def test_a_client_keeps_its_bare_namespace(self) -> None:
+        self.site.start(*"abd")
+        self.site.run("workstation", "conclave setup client bare")
+        line = "conclave lock deploy -- conclave get deploy/version"
+        self.assertEqual(self.site.run("bare", line).split()[-1], "bare")
+        shutil.rmtree(self.site.folder / "bare")
+        self.site.install("bare")
+        self.assertEqual(self.site.run("bare", line).split()[-1], "bare")
+
+    def test_the_first_leader_raises_the_revision_of_restored_members(self) -> None:
+        def fence() -> int:
+            return int(self.site.run("app", "conclave lock deploy -- /usr/bin/printenv CONCLAVE_FENCE").split()[-1])
+
+        self.site.start(*"abd")
+        # These fences were issued after the backup.
+        issued = [fence() for _ in range(5)]
+        self.site.stop(*"abd")
+        for name in "abd":
+            self.site.run(name, "/bin/rm -r data; /bin/mv undated data")
+        self.site.start(*"abd")
+        self.assertGreater(fence(), max(issued))
+        self.expect_working_site()
+
+    def test_members_that_have_all_lost_their_disks_begin_with_authentication_on(self) -> None:
+        for name in "abd":
+            shutil.rmtree(self.site.folder / name)
+            self.site.install(name)
+        self.site.start(*"abd")
+        self.assertIn("Status: true", self.site.administer("conclave auth status"))
+
+
+repeat_for_later_releases(SiteOfRelease011)

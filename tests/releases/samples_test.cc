@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -239,6 +240,8 @@ class SamplesSince07 : public Samples {};
 class SamplesSince08 : public Samples {};
 class SamplesSince09 : public Samples {};
 class SamplesSince010 : public Samples {};
+class SamplesSince011 : public Samples {};
+class RestoredSamples : public Samples {};
 
 // The test of a release's data directory "killed" is named Release05_killed.
 std::string name_of_sample(const ::testing::TestParamInfo<Samples::ParamType>& info) {
@@ -272,6 +275,10 @@ INSTANTIATE_TEST_SUITE_P(Of, SamplesSince09, Combine(since("0.9"), Values("kille
                          name_of_sample);
 INSTANTIATE_TEST_SUITE_P(Of, SamplesSince010, Combine(since("0.10"), Values("killed")),
                          name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, SamplesSince011, Combine(since("0.11"), Values("killed")),
+                         name_of_sample);
+INSTANTIATE_TEST_SUITE_P(Of, RestoredSamples,
+                         Combine(since("0.11"), Values("unstarted", "restored")), name_of_sample);
 
 TEST_P(Samples, OpenWholeAndAgainAfterARestart) {
   expect_recorded_answers();
@@ -588,7 +595,10 @@ TEST_P(SamplesSince08, OnlyAPlanWithTheSameCheckEndsADrain) {
 TEST_P(SamplesSince08, StatusReportsAStuckRendererAndAJobsTerminatedProcess) {
   const Ended status = run("status");
   EXPECT_THAT(status.output, HasSubstr("is stuck at stuck.conf"));
-  EXPECT_THAT(status.output, ::testing::ContainsRegex("untidy[^\n]*terminated"));
+  // Since 0.11, a run whose processes had to be terminated is stored as a failure.
+  const bool has_failed = std::ranges::count(versions_since("0.11"), release()) > 0;
+  const std::string end = has_failed ? "has failed with status 124" : "terminated";
+  EXPECT_THAT(status.output, ::testing::ContainsRegex("untidy[^\n]*" + end));
 }
 
 TEST_P(SamplesSince09, TasksGoOnInTheirOrderFromTheirCheckpoints) {
@@ -683,6 +693,107 @@ TEST_P(SamplesSince010, ASilenceCoversOnlyTheTaskThatHadFailed) {
   EXPECT_FALSE(reports_photos());
   run("tasks work photos --until-empty --retries 0", "false");
   EXPECT_TRUE(reports_photos());
+}
+
+TEST_P(SamplesSince011, AReaderFindsTheWriterBehindTheOtherReadersNotes) {
+  EXPECT_EQ(run("lock crowded --shared --timeout 0", "true").status, 120);
+  const json keys = json::parse(run("get --prefix crowded/ --sort-by CREATE -w json").output);
+  ASSERT_TRUE(cluster_.client().revoke(keys.at("kvs").at(0).at("lease").get<LeaseId>()));
+  EXPECT_EQ(run("lock crowded --shared --timeout 60", "true").status, 0);
+  EXPECT_EQ(run("lock crowded --timeout 0", "true").status, 120);
+}
+
+TEST_P(SamplesSince011, AnInterruptedBreakEndsWhenTheHoldersLeaseIsGone) {
+  EXPECT_EQ(run("lock broken --timeout 0", "true").status, 120);
+  const KeyValue held =
+      cluster_.client().get(Get{.key = "broken/", .range_end = "broken0"}).value().kvs.at(0);
+  const LeaseId holders = std::stoll(held.value.substr(std::strlen("broken_lease=")));
+  ASSERT_NE(holders, held.lease);
+  ASSERT_TRUE(cluster_.client().revoke(holders));
+  const Ended broken = run("lock broken --break " + std::to_string(held.create_revision));
+  EXPECT_EQ(broken.status, 0) << broken.output;
+  EXPECT_EQ(run("lock broken --timeout 0", "true").status, 0);
+}
+
+TEST_P(SamplesSince011, NobodyLeadsAfterAFailedDemotionUntilAnOperatorForcesIt) {
+  revoke_leases_below("+elect/undemoted/");
+  const std::string campaign =
+      "elect undemoted third --ttl 10 --on-leader true --on-demote true --timeout ";
+  const Ended waiting = run(campaign + "12", "true");
+  EXPECT_EQ(waiting.status, 120) << waiting.output;
+  EXPECT_THAT(run("elect undemoted --forget first").output,
+              HasSubstr("the demotion of first has failed"));
+  ASSERT_EQ(run("elect undemoted --forget first --force").status, 0);
+  const Ended led = run(campaign + "60", "true");
+  EXPECT_EQ(led.status, 0) << led.output;
+}
+
+TEST_P(SamplesSince011, ACandidateWithoutAFlagInheritsAsynchronousReplication) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const Ended ended = run_on_host(R"sh(
+      conclave elect unconfirmed second --ttl 10 --stay --priority-from 'echo 5000' \
+        --on-leader true --on-demote true &
+      trap 'kill $!; wait' EXIT
+      for _ in $(seq 600); do
+        conclave get --prefix +elect/unconfirmed/m/ | grep -c ^asynchronous= | grep -qx 2 && exit
+        sleep 0.1
+      done
+      exit 1)sh");
+  EXPECT_EQ(ended.status, 0) << ended.output;
+}
+
+TEST_P(SamplesSince011, AReservationCountsUntilItsLeaseEnds) {
+  EXPECT_EQ(run("semaphore reserved --timeout 0", "true").status, 120);
+  revoke_leases_below("+sem/reserved/h//frozen");
+  EXPECT_EQ(run("semaphore reserved --weight 2 --timeout 0", "true").status, 120);
+  EXPECT_EQ(run("semaphore reserved --id frozen --timeout 60", "true").status, 0);
+}
+
+TEST_P(SamplesSince011, AJobKnowsTheCommandWithWhichItsHostHasStartedIt) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  const std::string start = "conclave once export --every 876000h -- echo ";
+  EXPECT_EQ(run_on_host(start + "orders").status, 0);
+  EXPECT_EQ(run_on_host(start + "invoices").status, 1);
+}
+
+TEST_P(SamplesSince011, AHostAwaitsTheUndrainedInstanceThatItsStateFileNames) {
+  if (run_on_host("true").status != 0) GTEST_SKIP() << "no user namespace can be made";
+  revoke_leases_below("+svc/awaited/");
+  const Ended ended = run_on_host("hostname heir; echo after > boot-id; " + rollout_run("heir") +
+                                  R"sh( --id rebooting --reboot -- false 2> waits &
+      host=$!
+      until grep 127.0.11.1:80 waits; do
+        kill -0 $host || { cat waits; exit 1; }
+        sleep 0.1
+      done
+      conclave register awaited 127.0.11.1:80 --check true --drain 0s &
+      trap 'kill $!; wait' EXIT
+      wait $host)sh");
+  EXPECT_EQ(ended.status, 0) << ended.output;
+  EXPECT_THAT(run("rollout status heir -w json").output, HasSubstr(R"("done":1,"running":0)"));
+}
+
+// The backup timer and `snapshot save` would take another number for a wiped store.
+TEST_P(SamplesSince011, ABackupHasTheHistoryThatItsNameStates) {
+  const json status = json::parse(run("snapshot status -w json " + sample("snapshot")).output);
+  EXPECT_TRUE(std::filesystem::exists(sample("backups/daily.db.history_") +
+                                      status.at("history").dump() + "_revision_" +
+                                      status.at("revision").dump()))
+      << status;
+}
+
+TEST_P(RestoredSamples, KeepTheirKeysAndRaiseTheirFencesToTheClock) {
+  const auto expect_restored = [this] {
+    EXPECT_EQ(run("get key2").output, "key2\nvalue12\n");
+    EXPECT_THAT(run("get key2 --rev 8").output, HasSubstr("compacted"));
+    EXPECT_EQ(run("lock deploy --timeout 0", "true").status, 120);
+    // That is 1 January 2027, in microseconds.
+    EXPECT_EQ(run("lock new", "[ $CONCLAVE_FENCE -gt 1798761600000000 ]").status, 0);
+  };
+  expect_restored();
+  cluster_.kill(0);
+  ASSERT_NO_FATAL_FAILURE(start());
+  expect_restored();
 }
 
 }  // namespace
