@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 project(conclave_examples LANGUAGES CXX)
-find_package(Conclave 0.11 REQUIRED)
+find_package(Conclave 0.12 REQUIRED)
 
 add_executable(lock lock.cc)
 target_link_libraries(lock PRIVATE Conclave::lock)

@@ -35,7 +35,7 @@ from ._shards import Shard, Shards
 from ._tasks import AddOutcome, Task, TaskQueue, TaskQueueStatus, TasksFailed, Work
 from ._views import Changes
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
 
 __all__ = [
     "AddOutcome",

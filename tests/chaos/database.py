@@ -89,9 +89,8 @@ class Database(abc.ABC):
         if self.disabled == "failover" and host is not self.hosts[0]:
             line += " --never-lead"
         flags = self.flags.replace("--copies 2", "") if self.disabled == "copies" else self.flags
-        # A machine can change its release under this unit. Release 0.10 implies no --copies 2, and refuses --copies 1.
-        has_default = "conclave elect x y --copies 0 2>&1 | grep -q 'from 1 to'"
-        flags = {"--copies 2": f"$({has_default} || echo --copies 2)", "": f"$({has_default} && echo --copies 1)"}.get(flags, flags)
+        # The hooks imply --copies 2.
+        flags = {"--copies 2": "", "": "--copies 1"}.get(flags, flags)
         variables = self.variables
         if self.has_virtual_address:
             variables += f" VIRTUAL_IP={VIRTUAL_ADDRESS}"

@@ -150,9 +150,7 @@ class PostgreSQLProcedures(Procedures):
 
     def read_saved(self) -> None:
         host = self.site.replicas()[0]
-        # Earlier releases have this example on other pages.
-        page = next(name for name, text in self.site.manual.pages.items() if "-p 5499" in text)
-        lines = self.site.manual.block(page, "-p 5499").replace("sudo rm", "rm").replace("/15/", f"/{VERSION}/")
+        lines = self.site.manual.block("postgresql-maintenance.md", "-p 5499").replace("sudo rm", "rm").replace("/15/", f"/{VERSION}/")
         host.spawn(re.sub(r"^saved=.*", f"saved=$(ls -d {DATA}.saved-* | tail -n 1)", lines), host.output)
         query = f"sudo -u postgres psql -XAt -p 5499 -d app -c 'SELECT count(*) FROM writes WHERE id IN {tuple(self.given_up)}'"
         until("the discarded writes", lambda: re.fullmatch(r"[1-9]\d*", host.run(query)[1]))

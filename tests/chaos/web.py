@@ -42,8 +42,7 @@ class Web:
 
     def set_up_server(self, host: Host) -> None:
         if self.has_agents:
-            # The manual of an earlier release has the flag already.
-            line = self.manual.command("agent.md", "conclave catalog").replace(" --drain 3s", "") + f" --drain {self.drain_s}s"
+            line = self.manual.command("agent.md", "conclave catalog") + f" --drain {self.drain_s}s"
             host.enable("agent", Unit(f"exec {line} --ttl {self.ttl_s}" + f" --advertise {host.address}" * host.is_behind_nat))
         host.enable("web", self.unit(host, "web", PORT))
 
@@ -77,8 +76,7 @@ class Web:
 
     def set_up_envoy(self) -> None:
         for host in self.bridges:
-            # The manual of an earlier release names the default address.
-            line = self.manual.command("xds.md", "conclave xds").partition(" --listen")[0]
+            line = self.manual.command("xds.md", "conclave xds")
             host.enable("bridge", Unit(f"exec {line} --listen {host.address}:18000 --copy /var/lib/services"))
         line = self.manual.command("xds.md", "--envoy-listen 10.0.0.9:8000").replace("10.0.0.9:8000", f"{self.gateway.address}:{PORT}")
         for example, host in zip(("10.0.0.2:", "10.0.0.3:"), self.bridges):

@@ -20,7 +20,7 @@ def contend(connection: conclave.Connection, name: str, limit: int, turns: int) 
         weight = random.choice([1, 1, 1, 2])
         # Some give up, perhaps just while another waiter admits them.
         timeout = random.choice([None] * 8 + [0, random.uniform(0.001, 0.1)])
-        # The last release must leave a waiter with an id to today's.
+        # A waiter with an id gets a reservation, which either release may write.
         run = random.choice([None, None, f"{name}-{threading.get_ident()}"])
         try:
             with connection.semaphore("jobs", limit, weight=weight, timeout=timeout, label=name, id=run) as permit:

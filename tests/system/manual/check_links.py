@@ -15,8 +15,8 @@ LINK = re.compile(r"""\]\(([^)\s]+)(?:\s+["'][^)]*)?\)""")
 # A link's definition on a line of its own, and one in HTML.
 OTHER_LINKS = [re.compile(r"^\[[^]^]+\]: +(\S+)"), re.compile(r'<\w[^>]* (?:href|src)="([^"]+)"')]
 SOURCE_FILE = re.compile(r"`([\w/]+\.(?:h|cc|proto|cmake|py|md))`")
-# The changelog names the files of its time, and these two are no source files.
-HISTORY = "CHANGELOG.md"
+# The steps of an upgrade name the files of their time, and a generated page is no source file.
+HISTORY = {"CHANGELOG.md", "docs/upgrading-to-0.11.md"}
 GENERATED = {"results.md"}
 
 
@@ -64,7 +64,7 @@ def check_named_paths(pages: list[Page], paths: set[str]) -> list[str]:
     from_the_top = re.compile(rf"`((?:{top_folders})/[\w./]*)`")
     findings = []
     for page in pages:
-        for number, line in page.prose if page.name != HISTORY else []:
+        for number, line in page.prose if page.name not in HISTORY else []:
             missing = {name for name in SOURCE_FILE.findall(line) if name not in endings | GENERATED}
             missing |= {name for name in from_the_top.findall(line) if name.rstrip("/") not in paths}
             findings += [f"{page.name}:{number}: there is no {name}" for name in sorted(missing)]

@@ -76,7 +76,7 @@ class StandIn(PythonRig):
         self.script = self.folder / "conclave"
         self.script.write_text(f"""#!{PYTHON} -u
 import json, sys
-print('{{"event":"hello","protocol":1,"release":"0.10.0","ttl_ms":600000}}')
+print('{{"event":"hello","protocol":1,"release":"0.11.0","ttl_ms":600000}}')
 for request in map(json.loads, sys.stdin):
     answer = {{"error": {{"code": "invalid_argument", "message": "no such operation"}}}}
     if request["op"] == "get":

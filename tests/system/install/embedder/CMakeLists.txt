@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
 project(embedder LANGUAGES CXX)
-find_package(Conclave 0.11 REQUIRED COMPONENTS embedded)
+find_package(Conclave 0.12 REQUIRED COMPONENTS embedded)
 add_executable(embedder main.cc)
 target_link_libraries(embedder PRIVATE Conclave::client Conclave::embedded)

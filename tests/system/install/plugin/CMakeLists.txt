@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 project(plugin LANGUAGES CXX)
-find_package(Conclave 0.11 REQUIRED)
+find_package(Conclave 0.12 REQUIRED)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 add_custom_command(OUTPUT own.pb.cc COMMAND protobuf::protoc --cpp_out=. -I ${PROJECT_SOURCE_DIR} own.proto)
