@@ -10,7 +10,6 @@ import collections
 import itertools
 import json
 import os
-import re
 import select
 import subprocess
 import sys
@@ -28,7 +27,6 @@ from ._programs import HOW_TO_GET
 Message = dict[str, Any]
 
 _PROTOCOL = 1
-_OLDEST_RELEASE = (0, 10)
 _LINE_MAX_BYTES = 4 << 20
 _START_TIMEOUT_NS = 30 * 10**9
 _EXIT_TIMEOUT_S = 15.0
@@ -499,9 +497,6 @@ class Child:
     def _greet(self, line: bytearray) -> None:
         with suppress(ValueError, KeyError, TypeError):
             hello = json.loads(line)
-            if refusal := self._refusal_of(hello["release"]):
-                self._end("program", refusal)
-                return
             if hello["protocol"] == _PROTOCOL:
                 self._silence_max_ns = max(hello["ttl_ms"], 5000) * 10**6
                 self._has_greeted = True
@@ -517,16 +512,7 @@ class Child:
             return "child_ended", f"the child process conclave {how}" + (said and f": {said}")
         if status not in (1, _USAGE_STATUS):
             return "program", f"{self._program} does not start: {said}"
-        version = subprocess.run([self._program, "version"], capture_output=True).stdout
-        refusal = self._refusal_of(version.decode(errors="replace"))
-        return ("program", refusal) if refusal else ("settings", said)
-
-    def _refusal_of(self, version: str) -> str | None:
-        release = re.search(r"(\d+)\.(\d+)", version)
-        if not release or (int(release[1]), int(release[2])) >= _OLDEST_RELEASE:
-            return None
-        needed = ".".join(map(str, _OLDEST_RELEASE))
-        return f"{self._program} is release {release[0]}. Upgrade it to {needed} or later first."
+        return "settings", said
 
     def _reap(self) -> int:
         try:

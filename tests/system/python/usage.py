@@ -273,13 +273,10 @@ class Blocking(unittest.TestCase):
         self.assertRaisesRegex(conclave.ProgramError, "make wheel", conclave.connect, program="/no/conclave")
         with tempfile.TemporaryDirectory() as folder:
             program = pathlib.Path(folder, "conclave")
-            hello = """echo '{"protocol":1,"release":"0.9.0","ttl_ms":10000}'; cat > "$0.requests" """
-            for script, text in (('[ "$1" = version ] && echo conclave 0.3.0; exit 123', "conclave is release 0.3. Upgrade it to 0.10"),
-                                 (hello, "conclave is release 0.9. Upgrade it to 0.10"), ("echo '{\"protocol\":2}'", "does not speak")):
-                program.write_text(f"#!/bin/sh\n{script}\n")
-                program.chmod(0o755)
-                with conclave.connect(program=program) as c:
-                    self.assertRaisesRegex(conclave.ProgramError, text, c.get, "key")
+            program.write_text("""#!/bin/sh\necho '{"protocol":2}'; cat > "$0.requests"\n""")
+            program.chmod(0o755)
+            with conclave.connect(program=program) as c:
+                self.assertRaisesRegex(conclave.ProgramError, "does not speak", c.get, "key")
             self.assertEqual(program.with_suffix(".requests").read_text(), "")
         for settings, text in (({"ttl": 0}, "ttl"), ({"cacert": "/no/ca.pem"}, "/no/ca.pem"), ({"user": "app"}, "password")):
             with conclave.connect(**settings) as c:
