@@ -258,10 +258,6 @@ void PeerLinks::copy_refused(transport::MemberId peer, const std::string& text) 
   core_.notice("a second process calls as " + name_of(peer) + ", and is refused: " + text);
 }
 
-void PeerLinks::outdated(transport::MemberId peer) {
-  core_.notice(name_of(peer) + transport::kOutdatedAdvice);
-}
-
 void PeerLinks::accepted(transport::MemberId peer) {
   core_.notice(name_of(peer) + " accepts this one again");
   core_.post([peer](replica::Replica& replica) { replica.accept(peer); });
@@ -304,13 +300,12 @@ std::string encode(const ClusterDescription& description) {
   std::string bytes;
   append_le(bytes, description.cluster_id);
   replica::StandingRecord record;
-  if (const std::optional<replica::Standing>& standing = description.standing) {
-    replica::StandingRecord::Fields& fields = *record.mutable_standing();
-    fields.set_member(standing->member);
-    fields.set_phase(static_cast<std::uint32_t>(standing->phase));
-    fields.set_applied(standing->applied);
-    fields.mutable_linked()->Add(standing->linked.begin(), standing->linked.end());
-  }
+  const replica::Standing& standing = description.standing;
+  replica::StandingRecord::Fields& fields = *record.mutable_standing();
+  fields.set_member(standing.member);
+  fields.set_phase(static_cast<std::uint32_t>(standing.phase));
+  fields.set_applied(standing.applied);
+  fields.mutable_linked()->Add(standing.linked.begin(), standing.linked.end());
   return bytes + description.membership.encode() + record.SerializeAsString();
 }
 
@@ -323,7 +318,9 @@ Result<ClusterDescription> decode_description(std::string_view bytes) {
   const std::string records(reader.rest());
   if (Result<void> read = description.membership.restore(records); !read) return read.error();
   replica::StandingRecord record;
-  if (!record.ParseFromString(records) || !record.has_standing()) return description;
+  if (!record.ParseFromString(records) || !record.has_standing()) {
+    return Error{Errc::corrupt, "a description of a cluster lacks the member's standing"};
+  }
   const replica::StandingRecord::Fields& fields = record.standing();
   const bool is_known = fields.phase() <= static_cast<std::uint32_t>(replica::Phase::empty);
   description.standing = replica::Standing{

@@ -84,7 +84,6 @@ class PeerLinks final : private transport::Events {
   void fell_back(transport::MemberId peer, const std::string& reason) override;
   void refused(transport::MemberId peer, transport::LinkRefusal refusal) override;
   void copy_refused(transport::MemberId peer, const std::string& text) override;
-  void outdated(transport::MemberId peer) override;
   void accepted(transport::MemberId peer) override;
   std::optional<transport::LinkRefusal> refuse(const transport::Identity& from,
                                                transport::MemberId to) override;

@@ -58,7 +58,6 @@ struct FirstRevision {
   // not raise it further. A bump of 0 also preserves the history.
   std::optional<std::int64_t> bump{};
   // If nonzero, the restore itself raises the revision to this time, in microseconds since 1970.
-  // This is for older servers, whose Raft leader cannot raise the revision.
   std::chrono::system_clock::time_point time{};
 };
 

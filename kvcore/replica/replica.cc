@@ -302,7 +302,7 @@ void Replica::notice_leader(Instant now) {
     members_.contacts().start_leading(now);
     proposals_.begin_to_lead();
     leases_.begin_to_lead(now);
-    for (Proposal& first : first_proposals(core_, histories_.has_peer_without_dating())) {
+    for (Proposal& first : first_proposals(core_)) {
       proposals_.propose_own(std::move(first), now);
     }
   }

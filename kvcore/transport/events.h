@@ -40,10 +40,6 @@ struct LinkRefusal {
   friend bool operator==(const LinkRefusal&, const LinkRefusal&) = default;
 };
 
-// What the logs of both members say about an outdated peer, after its name.
-inline constexpr char kOutdatedAdvice[] =
-    " runs release 0.8 or earlier; upgrade every member to 0.10 first";
-
 // The events that Links reports to its owner.
 //
 // Caveats: no call may block (meanwhile all links wait, and a peer may take this member for silent)
@@ -89,9 +85,6 @@ class Events {
   virtual void refused(MemberId peer, LinkRefusal refusal) = 0;
   // A second process has called as this peer, and was refused. `text` names both addresses.
   virtual void copy_refused(MemberId /*peer*/, const std::string& /*text*/) {}
-  // The peer's release is too old for this one, so no link with it is kept. Called once, until the
-  // peer's own link is accepted.
-  virtual void outdated(MemberId /*peer*/) {}
   // A peer that had refused accepts links again.
   virtual void accepted(MemberId peer) = 0;
 

@@ -66,14 +66,13 @@ std::optional<Hello> read_hello(const Metadata& client_metadata) {
   const auto member = number_in(client_metadata, kMember);
   const auto incarnation = number_in(client_metadata, kIncarnation);
   const auto to = number_in(client_metadata, kTo);
-  if (!cluster_id || !member || !incarnation || !to) return std::nullopt;
   const auto lineage = number_in(client_metadata, kLineage);
-  return Hello{.from = {*cluster_id, *member, *incarnation, lineage.value_or(0)},
+  if (!cluster_id || !member || !incarnation || !lineage || !to) return std::nullopt;
+  return Hello{.from = {*cluster_id, *member, *incarnation, *lineage},
                .to = *to,
                .lane = lane_of(number_in(client_metadata, kLane)),
                .level = level_in(client_metadata),
-               .run = number_in(client_metadata, kRun).value_or(0),
-               .is_outdated = !lineage};
+               .run = number_in(client_metadata, kRun).value_or(0)};
 }
 
 void write_greeting(const Greeting& greeting, grpc::ServerContext& context) {

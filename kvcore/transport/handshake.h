@@ -20,7 +20,6 @@ struct Hello {
   std::optional<Lane> lane{};
   Level level = kUnknownLevel;
   std::uint64_t run = 0;
-  bool is_outdated = false;  // read_hello() has found no lineage
 };
 
 void write_hello(const Hello& hello, grpc::ClientContext& context);

@@ -56,7 +56,7 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Rec
   if (said) {
     hello = *said;
     refusal = refusal_of(hello, reception.options.self);
-    if (!refusal && !hello.is_outdated) refusal = reception.events.refuse(hello.from, hello.to);
+    if (!refusal) refusal = reception.events.refuse(hello.from, hello.to);
   }
   const std::string fault = fault_of_caller(context, reception);
   // A member that was given up learns so whatever its certificate is, and learns nothing else.
@@ -68,11 +68,6 @@ std::optional<grpc::Status> check_caller(const grpc::ServerContext& context, Rec
     return grpc::Status(grpc::StatusCode::INVALID_ARGUMENT, "the caller does not say who it is");
   }
   if (refusal) return refusal_status(*refusal);
-  if (hello.is_outdated) {
-    reception.caller_outdated(hello.from.member);
-    // A final refusal would end the caller, and the outdated members may be the majority.
-    return refusal_status({"member " + hex(hello.from.member) + kOutdatedAdvice});
-  }
   return std::nullopt;
 }
 

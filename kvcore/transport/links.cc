@@ -122,9 +122,6 @@ Result<void> Links::Parts::listen() {
     const std::shared_ptr<PeerLinks> peer = find(link.hello().from.member);
     return peer != nullptr ? peer->refuse_copy(link) : std::nullopt;
   };
-  reception->caller_outdated = [this](MemberId id) {
-    if (const std::shared_ptr<PeerLinks> peer = find(id)) peer->found_outdated();
-  };
   reception->traffic_with = [this](MemberId id) {
     const std::shared_ptr<PeerLinks> peer = find(id);
     return peer != nullptr ? peer->traffic() : nullptr;

@@ -48,7 +48,6 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     if (!ok || is_revoked()) return end();
     if (!is_accepted_) {
       const Greeting greeting = read_greeting(context_.GetServerInitialMetadata());
-      if (greeting.run == 0) return leave_outdated_peer();
       is_accepted_ = true;
       const Hello& hello = lane_->hello_;
       peer_ = {hello.from.cluster_id, hello.to, greeting.incarnation};
@@ -70,12 +69,6 @@ class OutgoingLane::Call final : public std::enable_shared_from_this<Call> {
     lane_->call_ended(status_, address());
   }
   bool is_revoked() const { return pass_ != nullptr && pass_->is_revoked(); }
-
-  void leave_outdated_peer() {
-    if (const auto owner = lane_->owner_.lock()) owner->found_outdated();
-    cancel();
-    end();
-  }
 
   // A link with TLS takes no ticket without a key.
   void dial_directly(const Ticket& ticket) {
@@ -169,7 +162,6 @@ void OutgoingLane::advertise(const std::vector<Url>& urls) {
 void OutgoingLane::dial() {
   if (closed_ || call_ != nullptr) return;
   const std::uint64_t dial = ++dials_;
-  if (steady_clock::now() < paused_until_) return dial_after(shared_.options.redial_pause_max);
   was_accepted_ = has_timed_out_ = has_new_addresses_ = false;
   const Url& next = addresses_.next();
   const Result<std::string> target = ChannelMaker::target_of(next);
@@ -207,11 +199,6 @@ void OutgoingLane::dial_now() {
 
 void OutgoingLane::hang_up() {
   if (was_accepted_) call_->cancel();
-}
-
-void OutgoingLane::pause_until(steady_clock::time_point time) {
-  paused_until_ = time;
-  if (call_ != nullptr) call_->cancel();
 }
 
 void OutgoingLane::close() {

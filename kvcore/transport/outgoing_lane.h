@@ -32,8 +32,6 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
     virtual void lane_not_opened(const std::string& reason) = 0;
     virtual void lane_fell_back(const std::string& reason) = 0;
     virtual void lane_refused(const LinkRefusal& refusal, const std::string& address) = 0;
-    // The peer's release is too old for this one.
-    virtual void found_outdated() = 0;
 
    protected:
     ~Owner() = default;
@@ -49,8 +47,6 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   void dial_now();
   // Gives an established link up, and dials again.
   void hang_up();
-  // Ends the present call, and makes none before `time`.
-  void pause_until(std::chrono::steady_clock::time_point time);
   void close();
 
  private:
@@ -85,7 +81,6 @@ class OutgoingLane final : public std::enable_shared_from_this<OutgoingLane> {
   Redial redial_;
   std::shared_ptr<Call> call_;
   std::chrono::steady_clock::time_point accepted_at_;
-  std::chrono::steady_clock::time_point paused_until_;
   bool was_accepted_ = false;  // whether the peer has accepted the current call
   bool has_timed_out_ = false;
   bool has_new_addresses_ = false;  // new addresses have come since the current call began

@@ -17,7 +17,6 @@ constexpr std::chrono::milliseconds kLossReportPause{250};
 constexpr std::size_t kReasonsMax = 16;
 // A refused caller tries again after a second.
 constexpr std::chrono::milliseconds kEchoTimeout{900};
-constexpr std::chrono::seconds kOutdatedPause{3};
 
 std::string host_in(const std::string& grpc_peer) {
   return socket_address(grpc_peer).value_or(SocketAddress()).ip();
@@ -201,20 +200,7 @@ void PeerLinks::test_dialled_links() {
   });
 }
 
-// The last of the outdated releases greets as this one does, so only its own calls show what it is.
-void PeerLinks::found_outdated() {
-  // The peer has a link of its own, so the outdated process is a copy.
-  const auto is_incoming = [](const OpenLink& link) { return link.incoming != nullptr; };
-  if (closed_ || std::ranges::any_of(open_, is_incoming)) return;
-  const auto until = std::chrono::steady_clock::now() + kOutdatedPause;
-  for (const auto& lane : lanes_) {
-    if (lane != nullptr) lane->pause_until(until);
-  }
-  if (!std::exchange(outdated_reported_, true)) shared_.events.outdated(id_);
-}
-
 void PeerLinks::incoming_opened(IncomingLink& link) {
-  outdated_reported_ = false;
   link.count_in(traffic_);
   add({end_of(link), link.writer(), &link, link.hello().from.incarnation}, link.hello().level);
   if (link.has_fallen_back()) lane_fell_back("they keep breaking");

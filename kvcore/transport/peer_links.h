@@ -47,8 +47,6 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
 
   // Refuses a caller that is not the process which answers at the peer's address.
   std::optional<LinkRefusal> refuse_copy(const IncomingLink& link);
-  // Hangs up, and does not dial the peer for as long as it keeps calling in that release.
-  void found_outdated() override;
   void incoming_opened(IncomingLink& link);
   void incoming_broken(const IncomingLink& link);
   // Closes incoming links that the owner does not accept any more.
@@ -108,7 +106,6 @@ class PeerLinks final : public OutgoingLane::Owner, public std::enable_shared_fr
   bool closed_ = false;
   bool loss_just_reported_ = false;
   bool fallback_reported_ = false;
-  bool outdated_reported_ = false;
   // The reasons reported since a lane last opened.
   std::set<std::string> not_reached_;
   LinkRefusal refusal_;

@@ -89,7 +89,7 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
   return state.take_batch();
 }
 
-std::vector<Proposal> first_proposals(const Core& core, bool has_peer_without_dating) {
+std::vector<Proposal> first_proposals(const Core& core) {
   if (core.awaits_auth()) {
     std::vector<Proposal> steps(4);
     steps[0].mutable_role_add()->set_name("root");
@@ -100,7 +100,7 @@ std::vector<Proposal> first_proposals(const Core& core, bool has_peer_without_da
     steps[3].mutable_auth_enable();
     return steps;
   }
-  if (!core.is_undated() || has_peer_without_dating) return {};
+  if (!core.is_undated()) return {};
   const raft::Log& log = core.raft.log();
   for (raft::Index index = core.state.applied_index() + 1; index <= log.last_index(); ++index) {
     if (!log.at(index).payload.empty()) return {};  // an earlier leader has decided

@@ -36,7 +36,7 @@ Result<std::shared_ptr<const mvcc::Batch>> rebuild_store(const mvcc::Storage& st
                                                          raft::Index committed);
 
 // Returns the entries that a new Raft leader must propose before any others; see BEGINNINGS.md.
-std::vector<Proposal> first_proposals(const Core& core, bool has_peer_without_dating);
+std::vector<Proposal> first_proposals(const Core& core);
 
 // Returns true if the old, `running` cluster could keep a quorum while the `restored` cluster has
 // one too. Returns false if `running` lists `self`, because the restore took that member from it.

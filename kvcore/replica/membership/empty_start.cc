@@ -27,10 +27,8 @@ std::string names_of_peers(const ListedPeers& peers, const Fits& fits) {
   return joined(names, ", ");
 }
 
-// A member that does not say how far it has come may have a history.
 bool has_no_history(const ClusterDescription& answer) {
-  if (!answer.standing) return false;
-  const Phase phase = answer.standing->phase;
+  const Phase phase = answer.standing.phase;
   return phase == Phase::empty || phase == Phase::founding;
 }
 
@@ -42,25 +40,18 @@ bool holds_data(const ListedPeer& peer) {
 bool founds_same_cluster(const EmptyMember& member, const ListedPeer& peer) {
   if (!peer.answer) return false;
   const ClusterDescription& answer = *peer.answer;
-  return has_no_history(answer) && answer.cluster_id == member.cluster_id && answer.standing &&
-         answer.standing->member == peer.founder.id;
+  return has_no_history(answer) && answer.cluster_id == member.cluster_id &&
+         answer.standing.member == peer.founder.id;
 }
 
-// A leader stays in office for a moment after it has lost its majority, so the links count too. For
-// a release that tells neither, the members that answer with data stand in for both.
-bool has_running_majority(const ClusterDescription& answer, const ListedPeers& peers) {
+// A leader stays in office for a moment after it has lost its majority, so the links count too.
+bool has_running_majority(const ClusterDescription& answer) {
+  const Standing& standing = answer.standing;
   const std::set<raft::NodeId>& voters = answer.membership.config().voters;
-  std::ptrdiff_t running = 0;
-  if (!answer.standing) {
-    running = std::ranges::count_if(peers, [&](const ListedPeer& peer) {
-      return holds_data(peer) && peer.answer->cluster_id == answer.cluster_id;
-    });
-  } else if (answer.standing->phase == Phase::with_leader) {
-    running = std::ranges::count_if(voters, [&standing = *answer.standing](raft::NodeId voter) {
-      return voter == standing.member || standing.linked.contains(voter);
-    });
-  }
-  return 2 * running > std::ssize(voters);
+  const std::ptrdiff_t running = std::ranges::count_if(voters, [&](raft::NodeId voter) {
+    return voter == standing.member || standing.linked.contains(voter);
+  });
+  return standing.phase == Phase::with_leader && 2 * running > std::ssize(voters);
 }
 
 // Two voters have no majority without the empty one, as when a single member gets its second. The
@@ -69,11 +60,7 @@ bool is_other_of_pair(const EmptyMember& member, const ClusterDescription& answe
   const raft::ConfigState& config = answer.membership.config();
   const Member* self = find_by_peer_urls(answer.membership, member.founder.peer_urls);
   return config.voters.size() == 2 && self != nullptr && config.is_voter(self->id) &&
-         (!answer.standing || config.is_voter(answer.standing->member));
-}
-
-raft::Index applied_in(const ClusterDescription& answer) {
-  return answer.standing ? answer.standing->applied : 0;
+         config.is_voter(answer.standing.member);
 }
 
 EmptyStart decide_for_new(const EmptyMember& member, const ListedPeers& peers) {
@@ -102,7 +89,7 @@ EmptyStart enter_cluster(const EmptyMember& member, const ClusterDescription& cl
         member.founder.name + " --peer-urls " + joined(member.founder.peer_urls, ","));
   }
   const std::string linked = names_of_peers(peers, [self](const ListedPeer& peer) {
-    return peer.answer && peer.answer->standing && peer.answer->standing->linked.contains(self->id);
+    return peer.answer && peer.answer->standing.linked.contains(self->id);
   });
   if (!linked.empty()) {
     return wait_because("another process is still connected to " + linked +
@@ -141,12 +128,12 @@ EmptyStart decide_for_auto(const EmptyMember& member, const ListedPeers& peers) 
   for (const ListedPeer& peer : peers) {
     if (!peer.answer || !holds_data(peer)) continue;
     const ClusterDescription& answer = *peer.answer;
-    if (!has_running_majority(answer, peers) && !is_other_of_pair(member, answer)) continue;
+    if (!has_running_majority(answer) && !is_other_of_pair(member, answer)) continue;
     if (newest != nullptr && newest->cluster_id != answer.cluster_id) {
       return wait_because(names_of_peers(peers, holds_data) +
                           " belong to different clusters; stop the members of the wrong one");
     }
-    if (newest == nullptr || applied_in(answer) > applied_in(*newest)) newest = &answer;
+    if (newest == nullptr || answer.standing.applied > newest->standing.applied) newest = &answer;
   }
   if (newest == nullptr) return wait_because(describe_obstacle(member, peers));
   return enter_cluster(member, *newest, peers);

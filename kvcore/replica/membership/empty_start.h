@@ -35,7 +35,7 @@ struct Standing {
 struct ClusterDescription {
   std::uint64_t cluster_id = 0;  // an empty member reports the id that it would give a new cluster
   Membership membership;
-  std::optional<Standing> standing{};  // a member of an older release may omit this
+  Standing standing{};
 };
 
 // One of the other members of --initial-cluster.

@@ -95,6 +95,7 @@ void Histories::stamp(raft::Message& message) const {
   own.set_log_digest(digest_at(core_, {message.log_term, message.log_index}));
   if (const auto kept = kept_.find(message.to); kept != kept_.end()) own.set_kept(kept->second);
   own.set_is_halted(core_.raft.is_halted());
+  // Without this, a Raft leader of release 0.11 would not raise the revision of a restored cluster.
   own.set_is_undated(core_.is_undated());
   message.landmark = own.SerializeAsString();
 }
@@ -104,8 +105,6 @@ bool Histories::accepts(const raft::Message& message, std::uint64_t data_incarna
   raft::Node& node = core_.raft;
   Landmark seen = arrived != nullptr ? landmark_of(*arrived) : Landmark();
   if (!seen.MergeFromString(message.landmark)) return false;
-  has_peer_without_dating_ |=
-      !seen.is_undated() && seen.revision() == core_.state.store().current_revision();
   const bool is_append = message.kind == raft::MessageKind::append;
   const bool acknowledges = message.kind == raft::MessageKind::append_response && core_.is_ready();
   const bool differs =

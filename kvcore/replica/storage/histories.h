@@ -23,8 +23,6 @@ class Histories {
                const StateMachine* arrived = nullptr);
   std::string describe() const;                        // explains the halt to the operator
   bool has_lost_log() const { return has_lost_log_; }  // true if a peer remembers a longer log
-  // Returns true if a peer would serve the restored data without raising their revision first.
-  bool has_peer_without_dating() const { return has_peer_without_dating_; }
 
  private:
   Core& core_;
@@ -32,7 +30,6 @@ class Histories {
   // For each peer, the highest index that it has applied. Its log must never become shorter.
   std::map<raft::NodeId, raft::Index> kept_;
   bool has_lost_log_ = false;
-  bool has_peer_without_dating_ = false;
 };
 
 }  // namespace conclave::replica

@@ -242,7 +242,7 @@ bool Faults::may_lose_volume(const SimNode& node) const {
     } else if (!told || told->membership.config() != config) {
       return false;
     }
-    const replica::Phase phase = told && told->standing ? told->standing->phase : replica::Phase{};
+    const replica::Phase phase = told ? told->standing.phase : replica::Phase{};
     has_history |= phase != replica::Phase::empty && phase != replica::Phase::founding;
     awaits_pre_votes |= each != &node && each->is_running() &&
                         each->replica()->raft().role() == raft::Role::pre_candidate;

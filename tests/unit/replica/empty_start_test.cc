@@ -34,10 +34,6 @@ class EmptyStartTest : public testing::Test {
   static ClusterDescription alone(std::uint64_t id) {
     return {kCluster + 1, Membership({listed(id, 100)}), Standing{id, Phase::with_leader, 10}};
   }
-  static ClusterDescription of_old_release(ClusterDescription answer) {
-    answer.standing.reset();
-    return answer;
-  }
 
   static EmptyStart under_auto(Told second, Told third) {
     return decide_empty_start({true, kCluster, listed(1)},
@@ -62,9 +58,8 @@ TEST_F(EmptyStartTest, AutoFoundsOnlyIfAllAnswerAndNoneHasAHistory) {
   EXPECT_TRUE(waits(under_auto({}, {}), "no answer from m2, m3"));
   EXPECT_TRUE(waits(under_auto(founding(2), {}), "no answer from m3"));
   ClusterDescription candidate = founding(2);
-  candidate.standing.value().phase = Phase::without_leader;
+  candidate.standing.phase = Phase::without_leader;
   EXPECT_TRUE(waits(under_auto(candidate, empty(3)), "no majority"));
-  EXPECT_TRUE(waits(under_auto(of_old_release(founding(2)), empty(3)), "no majority"));
 }
 
 TEST_F(EmptyStartTest, AnEmptyPeerWithAnotherListOrAtAnothersAddressIsNoFounder) {
@@ -79,7 +74,7 @@ TEST_F(EmptyStartTest, AutoRecoversWithTheRecordOfTheNewestAnswer) {
   Member added_anew = listed(1, 109);
   added_anew.id = 9;
   newer.membership = Membership({added_anew, listed(2), listed(3)});
-  newer.standing.value().applied = 11;
+  newer.standing.applied = 11;
   const EmptyStart start = under_auto(with_data(2, Phase::with_leader, {3}), newer);
   EXPECT_EQ(start.kind, Kind::recover);
   EXPECT_EQ(start.self, added_anew);
@@ -110,23 +105,15 @@ TEST_F(EmptyStartTest, AutoWaitsWhileItsFormerProcessIsLinkedOrTwoClustersRun) {
       waits(under_auto(with_data(2, Phase::with_leader, {3}), alone(3)), "different clusters"));
 }
 
-TEST_F(EmptyStartTest, MembersOfAnOldReleaseRunIfAMajorityAnswers) {
-  const ClusterDescription old = of_old_release(with_data(2, Phase::with_leader));
-  EXPECT_EQ(under_auto(old, old).kind, Kind::recover);
-  EXPECT_TRUE(waits(under_auto(old, {}), "no answer from m3"));
-}
-
 TEST_F(EmptyStartTest, NewFoundsUnlessAPeerHasDataThatSpeakAgainstIt) {
   EXPECT_EQ(under_new({}, {}).kind, Kind::found);
   ClusterDescription began_without_it = founding(2);
-  began_without_it.standing.value().phase = Phase::with_leader;
+  began_without_it.standing.phase = Phase::with_leader;
   EXPECT_EQ(under_new(began_without_it, {}).kind, Kind::found);
-  EXPECT_EQ(under_new(of_old_release(founding(2)), {}).kind, Kind::found);
   ClusterDescription mistyped = founding(2);
   mistyped.cluster_id = kCluster + 1;
   EXPECT_EQ(under_new(mistyped, {}).kind, Kind::found);
   EXPECT_TRUE(waits(under_new(empty(2), alone(3)), "m3 has the data of another cluster"));
-  EXPECT_TRUE(waits(under_new({}, of_old_release(alone(3))), "another cluster"));
   EXPECT_EQ(under_new(with_data(2, Phase::without_leader), empty(3)).kind, Kind::refuse);
 }
 

@@ -9,6 +9,7 @@ std::multimap<grpc::string_ref, grpc::string_ref> whole() {
   return {{"conclave-cluster", "18446744073709551615"},
           {"conclave-member", "1"},
           {"conclave-incarnation", "7"},
+          {"conclave-lineage", "0"},
           {"conclave-to", "2"},
           {"user-agent", "any"}};
 }
@@ -33,18 +34,15 @@ TEST(Handshake, IgnoresUnknownLanes) {
   }
 }
 
-TEST(Handshake, ACallerWithoutALineageIsOutdated) {
+TEST(Handshake, ReadsTheLevel) {
   auto hello = whole();
   hello.emplace("conclave-level", "7");
-  EXPECT_TRUE(read_hello(hello)->is_outdated);
-  hello.emplace("conclave-lineage", "0");
-  EXPECT_FALSE(read_hello(hello)->is_outdated);
   EXPECT_EQ(read_hello(hello)->level, 7U);
 }
 
 TEST(Handshake, RefusesIncompleteMetadata) {
-  for (const char* key :
-       {"conclave-cluster", "conclave-member", "conclave-incarnation", "conclave-to"}) {
+  for (const char* key : {"conclave-cluster", "conclave-member", "conclave-incarnation",
+                          "conclave-lineage", "conclave-to"}) {
     auto metadata = whole();
     metadata.erase(key);
     EXPECT_FALSE(read_hello(metadata)) << key;

@@ -42,7 +42,6 @@ class Recorder final : public Events {
   std::map<MemberId, int> gone_counts;
   std::map<MemberId, int> acceptances;
   std::map<MemberId, int> fallbacks;
-  std::map<MemberId, int> outdated_counts;
   std::vector<std::pair<MemberId, LinkRefusal>> refusals;
   std::vector<std::pair<MemberId, std::string>> failures;  // the arguments of not_reached()
 
@@ -101,9 +100,6 @@ class Recorder final : public Events {
   }
   void refused(MemberId peer, LinkRefusal refusal) override {
     change([&] { refusals.emplace_back(peer, std::move(refusal)); });
-  }
-  void outdated(MemberId peer) override {
-    change([&] { ++outdated_counts[peer]; });
   }
   void accepted(MemberId peer) override {
     change([&] { ++acceptances[peer]; });

@@ -3,9 +3,6 @@
 
 #include <gtest/gtest.h>
 
-#include "conclave/transport/handshake.h"
-#include "conclave/transport/peer.grpc.pb.h"
-
 #include "tests/unit/transport/members.h"
 
 namespace conclave::transport {
@@ -42,53 +39,6 @@ TEST_F(RefusalTest, ALevelThatIsTooLow) {
   b_.events.lowest_level = kOwnLevel;
   dial(2);
   EXPECT_EQ(reason(), "level 2");
-}
-
-// Calls `called` as the member 2 of release 0.8 does.
-std::optional<LinkRefusal> call_without_lineage(Member& called) {
-  grpc::ChannelArguments arguments;
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  const auto stub = PeerService::NewStub(
-      grpc::CreateCustomChannel(called.url().substr(std::string("http://").size()),
-                                grpc::InsecureChannelCredentials(), arguments));
-  grpc::ClientContext context;
-  context.AddMetadata("conclave-cluster", std::to_string(kCluster));
-  context.AddMetadata("conclave-member", "2");
-  context.AddMetadata("conclave-incarnation", "20");
-  context.AddMetadata("conclave-to", "1");
-  context.AddMetadata("conclave-lane", "0");
-  context.AddMetadata("conclave-level", "3");
-  context.AddMetadata("conclave-run", "5");
-  const auto stream = stub->Link(&context);
-  stream->WritesDone();
-  return refusal_from_status(stream->Finish());
-}
-
-// B answers A's calls, as release 0.8 does, and its own calls are made by hand.
-TEST_F(RefusalTest, AnOutdatedMemberIsNotEndedAndIsLeftAloneUntilItStopsCalling) {
-  dial(2);
-  Recorder& events = a_.events;
-  ASSERT_TRUE(events.wait_for([&] { return events.openings_since_parting[2] == 2; }));
-  const auto first_call = std::chrono::steady_clock::now();
-  for (int call = 0; call < 3; ++call) {
-    EXPECT_EQ(call_without_lineage(a_),
-              (LinkRefusal{.reason = "member 2 runs release 0.8 or earlier; upgrade every member "
-                                     "to 0.10 first",
-                           .is_final = false}));
-  }
-  EXPECT_TRUE(events.wait_for([&] { return events.openings[2] >= 4; }));
-  EXPECT_GE(std::chrono::steady_clock::now() - first_call, std::chrono::seconds(3));
-  EXPECT_EQ(events.look([&] { return events.outdated_counts[2]; }), 1);
-  EXPECT_EQ(events.look([&] { return events.gone_counts[2]; }), 0);
-}
-
-TEST_F(RefusalTest, AnOutdatedCopyDoesNotCutTheLinksWithTheMember) {
-  a_.start();
-  b_.start();
-  connect(a_, b_);
-  ASSERT_TRUE(a_.events.wait_for([&] { return a_.events.openings_since_parting[2] >= 4; }));
-  EXPECT_TRUE(call_without_lineage(a_));
-  EXPECT_EQ(a_.events.look([&] { return a_.events.outdated_counts[2]; }), 0);
 }
 
 TEST_F(RefusalTest, AnotherMemberThanWasMeant) {
