@@ -152,7 +152,7 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
   std::vector<std::string> warnings;
   std::vector<std::string> subjects;
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
-    // A note is a marked warning, because release 0.10 refuses a new kind of report line.
+    // A note is a marked warning, because a candidate refuses a report line that it does not know.
     constexpr std::string_view kNoteMark = "note: ";
     std::vector<std::string> own;
     for (const std::string& text : one->warnings) {

@@ -106,7 +106,7 @@ std::string Holder::encode() const {
   if (deadline_ms != 0) fields.set("deadline_ms", deadline_ms);
   if (!timer.empty()) fields.set("timer", timer);
   if (!transient_limit.empty()) fields.set("transient_limit", transient_limit);
-  // Release 0.10 ignores the zone and the id of a waiter that has the field `admissible`.
+  // The field `admissible` says that the waiter has neither a zone nor an id.
   if (admissible && zone.empty() && id.empty()) {
     fields.set("admissible", 1);
   } else if (admissible) {

@@ -93,8 +93,8 @@ struct TaskQueueStatus {
   bool exists = false;  // true once the queue has had a task, a setting or a worker
   std::int64_t revision = 0;
   // How many tasks of the current batch have finished. A batch begins when tasks are added while no
-  // task is waiting or running. The count is nullopt for the rest of the batch if a client of
-  // release 0.9 adds tasks, or if tasks are removed while the store is full.
+  // task is waiting or running. The count is nullopt for the rest of the batch if release 0.9
+  // has added the tasks, or if tasks are removed while the store is full.
   std::optional<std::int64_t> finished{};
 
   std::int64_t unfinished() const { return waiting + running + abandoned + retrying; }
@@ -175,7 +175,7 @@ class TaskQueue {
   Result<std::int64_t> remove_all(TaskState state) const;
   // Removes all tasks and returns their number. The queue keeps its settings and its finished ids.
   Result<std::int64_t> clear() const;
-  // Deletes outdated failure output, which dead workers and workers of release 0.9 leave behind.
+  // Deletes outdated failure output, which dead workers leave behind.
   Result<void> remove_stale_output() const;
   // Deletes the queue with its settings and finished ids. Fails with refused if the queue still has
   // tasks or workers.

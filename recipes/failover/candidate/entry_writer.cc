@@ -71,7 +71,7 @@ void EntryWriter::add_announcements(Txn& txn) const {
   txn.success.emplace_back(std::move(guarded));
 }
 
-// Release 0.10 writes stand-ins, and they have no lease.
+// Release 0.10 has stored stand-ins, and they have no lease that would remove them.
 void EntryWriter::delete_stand_ins(Txn& txn) const {
   if (context_.config.copies == 0) return;
   const std::string prefix = context_.keys.stand_ins(context_.candidate);

@@ -130,7 +130,6 @@ void Entry::describe(session::FieldCodec& codec) {
   codec.if_set("never_leads", settings.never_leads);
   codec.if_set("no_service", settings.has_no_service);
   codec.if_set("knows_unreplicated", supports.unreplicated_writes);
-  codec.if_set("knows_pauses", supports.pauses);
   codec.if_set("pacing", supports.pacing);
   codec.if_set("across_terms", supports.promises_across_terms);
   std::string code(code_of(reason));

@@ -91,9 +91,8 @@ struct Entry {
     bool has_no_service = false;   // see CandidateConfig::has_no_service
     bool is_asynchronous = false;  // --copies 1
   };
-  // Release 0.10 takes a candidate that does not store these for one that lacks the feature.
+  // What the candidate takes part in. That depends on its settings, and an old record may lack it.
   struct Features {
-    bool pauses = true;
     bool pacing = false;                 // followers may publish positions less often
     bool promises_across_terms = false;  // a promise not to lead survives a re-election
     bool unreplicated_writes = false;    // with --copies: it maintains `alone`

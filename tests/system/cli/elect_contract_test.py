@@ -204,7 +204,7 @@ class OnConclaved(Folders):
 
     def test_a_site_that_replicates_asynchronously_is_refused_the_default_until_it_chooses(self) -> None:
         folder = self.database(priority_from="echo 1", on_detach="true", check=f"echo copies 1 {REPORT}")
-        leader, replica = self.two(folder)  # Without set-copies, the folder implies nothing, as under release 0.10.
+        leader, replica = self.two(folder)  # Without set-copies, the folder implies nothing.
         self.until("the report", lambda: "service_copies=1" in self.output("get", "--prefix", "+elect/db/m/"))
         self.write(f"{folder}/set-copies", "#!/bin/sh\n")
         for process in replica, leader:

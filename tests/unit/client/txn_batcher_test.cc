@@ -48,7 +48,7 @@ TEST_F(TxnBatcherTest, EachTransactionKeepsItsDeadline) {
   EXPECT_EQ(outcomes_, (Outcomes{{"a", "Deadline Exceeded"}, {"b", "Socket closed"}}));
 }
 
-TEST_F(TxnBatcherTest, AServerOfAnEarlierReleaseGetsThemOneByOne) {
+TEST_F(TxnBatcherTest, AServerWithoutBatchesGetsThemOneByOne) {
   constexpr int kUnimplemented = 12;
   network_.stream().close({kUnimplemented, "unknown method"});
   executor_.advance(10 * kSecond);

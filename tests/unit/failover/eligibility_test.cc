@@ -204,7 +204,7 @@ TEST(Eligibility, ACandidateWithoutFlagsInheritsOrIsRefused) {
   own.settings.never_leads = true;
   EXPECT_EQ(source(&a, {}), "nobody");
 
-  // The leader has no flag, as under release 0.10.
+  // The leader has no flag.
   own.copies = 2;
   a.copies = 0;
   a.max_lag.reset();

@@ -648,7 +648,6 @@ TEST(StoredValues, AnEntryIsWrittenBackAsItWasRead) {
                              "follow_runs=1\n",
                              "has_let_go=1\n",
                              "keeps_up=1\n",
-                             "knows_pauses=1\n",
                              "may_pause=1\n",
                              "must_follow=1\n",
                              "never_leads=1\n",

@@ -560,7 +560,7 @@ TEST_F(BatchTest, ReservesNoIdThatWaitsTwice) {
   EXPECT_EQ(slots(), Slots{0});
 }
 
-// Release 0.10 would admit a waiter with this field as one without a zone and an id.
+// Others would admit a waiter with this field as one without a zone and an id.
 TEST_F(BatchTest, AWaiterWithAZoneOrAnIdLacksTheFieldOfPlainWaiters) {
   set_limit(2);
   join({.weight = 2});

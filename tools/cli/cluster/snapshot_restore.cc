@@ -323,7 +323,7 @@ constexpr Flag kRestoreFlags[] = {
     {kInitialPeerUrlsFlag,
      {.fallback = "http://localhost:2380", .help = "peer URLs of this member"}},
     {kRestoreTimeFlag,
-     {.help = "needed only if a member runs release 0.10: the output of one date +%s"}},
+     {.help = "not needed; if you give it, give all members the output of one date +%s"}},
     {kBumpRevisionFlag,
      {.help = "begin only this far above the saved revision, although fencing tokens may then "
               "repeat"}},

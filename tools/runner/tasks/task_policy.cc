@@ -123,7 +123,7 @@ class TaskLoop {
     exit_with(Outcome{.status = static_cast<int>(ExitStatus::tasks_failed)});
   }
 
-  // Deaths and workers of 0.9 leave kept errors behind. If this fails, a later sweep finds them.
+  // Deaths leave kept errors behind. If this fails, a later sweep finds them.
   void sweep(const std::stop_token& stop) {
     const session::ScopedCallLimit limit(std::nullopt, stop);
     static_cast<void>(queue_.remove_stale_output());
