@@ -1,7 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -11,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/timeout.h"
 #include "conclave/client/call_kind.h"
 #include "conclave/client/client.h"
@@ -68,7 +68,7 @@ class Mailbox {
 
  private:
   std::mutex mutex_;
-  std::condition_variable_any ready_;
+  StoppableConditionVariable ready_;
   std::deque<T> items_;  // guarded by mutex_, as is last_
   std::optional<Result<T>> last_;
 };

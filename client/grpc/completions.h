@@ -1,10 +1,10 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
 #include <mutex>
 #include <utility>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/client/grpc/loop.h"
 #include "conclave/client/grpc/poller.h"
 
@@ -49,7 +49,7 @@ class Completions {
   LoopExecutor& loop_;
   grpc::CompletionQueue& queue_;
   std::mutex mutex_;
-  std::condition_variable none_expected_;
+  ConditionVariable none_expected_;
   std::size_t expected_ = 0;  // guarded by mutex_
 };
 

@@ -504,9 +504,8 @@ class GrpcChannel final : public Channel {
     auto call = std::make_shared<UnaryCall>(*completions_, calls_, std::move(done));
     calls_.insert(call);
     add_token(call->context(), auth_token);
-    call->context().set_deadline(
-        std::chrono::system_clock::now() +
-        std::chrono::ceil<std::chrono::system_clock::duration>(deadline - executor_->now()));
+    const std::chrono::nanoseconds left = deadline - executor_->now();
+    call->context().set_deadline(gpr_time_from_nanos(left.count(), GPR_TIMESPAN));
     const OwnConnectionScope scope;
     call->start(stub, std::string(method), request);
   }

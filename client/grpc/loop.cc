@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "conclave/base/check.h"
+#include "conclave/base/os/clock_step.h"
 #include "conclave/base/os/signal_mask.h"
 #include "conclave/client/grpc/poller.h"
 
@@ -19,7 +20,7 @@ namespace conclave::client {
 
 namespace {
 
-// The longest single wait. std::condition_variable waits on CLOCK_MONOTONIC, which stands still
+// The longest single wait. ConditionVariable waits on CLOCK_MONOTONIC, which stands still
 // while the machine is suspended, so a timer that came due meanwhile is noticed this much later at
 // most.
 constexpr std::chrono::seconds kLongestWait{1};
@@ -341,6 +342,7 @@ void LoopExecutor::run() {
     if (present >= signals_due) {
       signals_due = present + kSignalInterval;
       forward_raised_signals();
+      wake_grpc_timers_after_clock_step();
     }
     if (is_busy_ || (tasks_.empty() && first_timer() > present)) {
       // A caller wakes this thread if it leaves tasks behind, or a timer before `wakes_at_`.

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <deque>
 #include <map>
 #include <memory>
@@ -12,6 +11,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/store/caller_runs.h"
 
 namespace conclave::client {
@@ -98,7 +98,7 @@ class LoopExecutor final : public caller_runs::CallerRunsExecutor {
   std::atomic<Instant> crowded_until_ = Instant::min();
 
   std::mutex mutex_;
-  std::condition_variable wake_;
+  ConditionVariable wake_;
   std::deque<Queued> tasks_;  // guarded by mutex_, as are the next three
   bool stopping_ = false;
   bool is_busy_ = false;               // a thread runs tasks

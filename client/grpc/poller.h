@@ -1,12 +1,13 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace grpc {
 class CompletionQueue;
@@ -68,7 +69,7 @@ class Poller {
   int dependents_ = 0;
   bool has_served_ = false;  // a dependent has left since the last pause
   bool stopping_ = false;
-  std::condition_variable wake_;
+  ConditionVariable wake_;
 
   std::thread thread_;
 };

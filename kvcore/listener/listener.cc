@@ -13,6 +13,7 @@
 #endif
 
 #include "conclave/base/check.h"
+#include "conclave/listener/library.h"
 #include "conclave/tls/certificates.h"
 #include "conclave/tls/client_check.h"
 
@@ -178,7 +179,7 @@ void Listener::shut_down(grpc::Server& server, std::chrono::milliseconds grace) 
   std::thread cutter([this, grace, all_closed = closed.get_future()] {
     if (all_closed.wait_for(grace + kCloseTime) == std::future_status::timeout) accepted_.cut_all();
   });
-  server.Shutdown(std::chrono::system_clock::now() + grace);
+  server.Shutdown(grpc_time(grace));
   closed.set_value();
   cutter.join();
 }

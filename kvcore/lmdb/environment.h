@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <condition_variable>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -15,6 +14,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/lmdb/handles.h"
 #include "conclave/mvcc/storage.h"
 
@@ -73,7 +73,7 @@ struct Environment {
   std::vector<MDB_txn*> idle_reads;
   std::size_t active_reads = 0;
   bool enlarging = false;  // true while the memory map is being resized; new reads must wait
-  std::condition_variable reads_changed;
+  ConditionVariable reads_changed;
 };
 
 // A read transaction that ends with the scope of this object.

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -9,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/node/node.h"
 
 namespace conclave::server {
@@ -82,7 +82,7 @@ class CoreQueue {
   const std::size_t submissions_max_;
 
   std::mutex mutex_;  // guards all fields below
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   Work waiting_;
   bool closed_ = false;          // if true, post() and submit() refuse new work
   bool ending_ = false;          // if true, no thread may attach

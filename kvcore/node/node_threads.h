@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "conclave/base/metrics.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/work_thread.h"
 #include "conclave/lmdb/store.h"
 #include "conclave/replica/storage/disk_order.h"
@@ -58,7 +58,7 @@ class LogThread {
 
   // Protected by mutex_.
   std::mutex mutex_;
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   std::vector<replica::Output::LogWrite> waiting_;
   std::optional<raft::Index> release_;
   bool in_use_ = false;

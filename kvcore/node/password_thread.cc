@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/node/passwords.h"
 
 namespace conclave::server {
@@ -88,7 +88,7 @@ class PasswordThread::Worker : public std::enable_shared_from_this<Worker> {
 
   // Protected by mutex_.
   std::mutex mutex_;
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   std::map<std::string, std::deque<Job>> waiting_;  // by user; "" for new passwords
   bool is_busy_ = false;
   bool stopping_ = false;

@@ -5,6 +5,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include "conclave/base/os/clock_step.h"
 #include "conclave/base/text/url.h"
 #include "conclave/listener/library.h"
 #include "conclave/transport/channels.h"
@@ -17,9 +18,9 @@ namespace {
 // The call to one of the members that are asked.
 struct Question {
   Question(const std::shared_ptr<grpc::Channel>& channel, grpc::CompletionQueue& queue,
-           std::chrono::system_clock::time_point deadline)
+           std::chrono::steady_clock::time_point deadline)
       : stub(PeerService::NewStub(channel)) {
-    context.set_deadline(deadline);
+    context.set_deadline(listener::grpc_time(deadline - std::chrono::steady_clock::now()));
     reader = stub->AsyncDescribe(&context, {}, &queue);
     reader->Finish(&description, &status, this);
   }
@@ -57,7 +58,7 @@ Result<void> ask_for_descriptions(
   grpc::CompletionQueue queue;
   std::vector<std::unique_ptr<Question>> questions(parsed.size());
   std::vector<bool> awaits_lookup(parsed.size(), true);
-  const auto deadline = std::chrono::system_clock::now() + timeout;
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
   constexpr std::chrono::milliseconds kPollPause{20};
   bool is_given_up = false;
   bool is_over = false;
@@ -68,7 +69,7 @@ Result<void> ask_for_descriptions(
       if (!awaits_lookup[i]) continue;
       const Result<std::string> target = ChannelMaker::target_of(parsed[i]);
       awaits_lookup[i] = !is_over && !target && target.error().code == Errc::would_block &&
-                         std::chrono::system_clock::now() < deadline;
+                         std::chrono::steady_clock::now() < deadline;
       if (target && !is_over) {
         questions[i] = std::make_unique<Question>(channels->connect(parsed[i]), queue, deadline);
       } else if (!awaits_lookup[i]) {
@@ -79,7 +80,8 @@ Result<void> ask_for_descriptions(
     for (const auto& question : questions) {
       if (is_over && question != nullptr) question->context.TryCancel();
     }
-    const auto event = queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kPollPause);
+    wake_grpc_timers_after_clock_step();
+    const auto event = queue.AsyncNext(&tag, &ok, listener::grpc_time(kPollPause));
     const bool has_ended = event == grpc::CompletionQueue::GOT_EVENT;
     if (has_ended) --open;
     if (is_over) continue;  // the others were cancelled

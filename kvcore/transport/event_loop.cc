@@ -1,5 +1,8 @@
 #include "conclave/transport/event_loop.h"
 
+#include <algorithm>
+
+#include "conclave/base/os/clock_step.h"
 #include "conclave/listener/library.h"
 
 namespace conclave::transport {
@@ -48,8 +51,9 @@ void EventLoop::shutdown() {
 
 void EventLoop::run() {
   while (true) {
-    const auto wait =
-        timers_.empty() ? std::chrono::hours(1) : timers_.begin()->first - Clock::now();
+    wake_grpc_timers_after_clock_step();
+    Clock::duration wait = std::chrono::seconds(1);
+    if (!timers_.empty()) wait = std::min(wait, timers_.begin()->first - Clock::now());
     void* tag = nullptr;
     bool ok = false;
     const auto status = queue_->AsyncNext(&tag, &ok, listener::grpc_time(wait));

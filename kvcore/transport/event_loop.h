@@ -1,7 +1,6 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <functional>
 #include <map>
 #include <memory>
@@ -12,6 +11,8 @@
 
 #include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace conclave::transport {
 
@@ -108,7 +109,7 @@ class EventLoop {
   std::multimap<Clock::time_point, Task> timers_;  // the loop's thread only
 
   std::mutex mutex_;
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   std::vector<Task> tasks_;
   Bell bell_{*this};
   int holds_ = 0;

@@ -1,11 +1,11 @@
 #include "conclave/cache/key_cache.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <mutex>
 #include <utility>
 #include <variant>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/prefix_follower.h"
 #include "conclave/machine/wait_until.h"
@@ -132,7 +132,7 @@ class KeyCache::Core final : public machine::Driver<Core> {
   const bool in_background_;
   const Instant opened_at_ = executor().now();
   mutable std::mutex mutex_;
-  std::condition_variable_any changed_;
+  StoppableConditionVariable changed_;
   cache::State state_;  // under mutex_
 };
 

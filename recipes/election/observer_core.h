@@ -1,6 +1,5 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <mutex>
@@ -9,6 +8,7 @@
 #include <string>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/result.h"
 #include "conclave/election/observer_machine.h"
 #include "conclave/machine/driver.h"
@@ -38,7 +38,7 @@ class ObserverCore final : public machine::Driver<ObserverCore> {
   ObserverMachine machine_;
 
   std::mutex mutex_;
-  std::condition_variable_any arrived_;
+  StoppableConditionVariable arrived_;
   std::deque<LeaderChange> changes_;  // under mutex_
   bool full_ = false;                 // under mutex_
   std::optional<Error> error_;        // under mutex_

@@ -4,7 +4,6 @@
 #include <array>
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <cstdint>
 #include <exception>
 #include <functional>
@@ -17,6 +16,7 @@
 
 #include "conclave/base/backoff.h"
 #include "conclave/base/check.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/signal_mask.h"
@@ -431,7 +431,7 @@ class CandidateThread : public std::enable_shared_from_this<CandidateThread> {
   std::thread thread_;
 
   mutable std::mutex mutex_;  // guards all members below
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   // The claim on the leadership. Non-null from just before the promotion until the term has ended.
   std::shared_ptr<session::Claim> turn_;
   std::stop_source term_over_;

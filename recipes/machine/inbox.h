@@ -1,12 +1,12 @@
 #pragma once
 
-#include <condition_variable>
 #include <deque>
 #include <mutex>
 #include <optional>
 #include <stop_token>
 #include <utility>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/machine/wait_until.h"
 
 namespace conclave::machine {
@@ -34,7 +34,7 @@ class Inbox {
 
  private:
   std::mutex mutex_;
-  std::condition_variable_any changed_;
+  StoppableConditionVariable changed_;
   std::deque<T> values_;
 };
 

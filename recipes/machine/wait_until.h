@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
 #include <optional>
 #include <stop_token>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/machine/own_thread.h"
 #include "conclave/store/executor.h"
 
@@ -17,7 +17,7 @@ namespace conclave::machine {
 // changes its result has to notify `changed`. Returns false if `deadline`, by the executor's clock,
 // passes first, or `stop` is requested. On the executor's own thread it does not wait at all.
 template <class Ready>
-bool wait_until(const Executor& executor, std::condition_variable_any& changed,
+bool wait_until(const Executor& executor, StoppableConditionVariable& changed,
                 std::unique_lock<std::mutex>& lock, const std::stop_token& stop,
                 std::optional<Instant> deadline, Ready ready) {
   while (!ready()) {

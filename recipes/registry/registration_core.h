@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -9,6 +8,7 @@
 #include <stop_token>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
 #include "conclave/registry/registration.h"
@@ -59,7 +59,7 @@ class RegistrationCore final : public machine::Driver<RegistrationCore> {
   std::atomic<bool> is_withdrawal_announced_ = false;
 
   mutable std::mutex mutex_;
-  std::condition_variable_any changed_;
+  StoppableConditionVariable changed_;
   // Under mutex_.
   Instance instance_;
   std::uint64_t changes_ = 0;

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/random.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
@@ -205,7 +205,7 @@ class SessionCore : public machine::Driver<SessionCore> {
   const Duration close_timeout_;
   std::stop_source lost_;
   mutable std::mutex mutex_;
-  std::condition_variable_any state_changed_;
+  StoppableConditionVariable state_changed_;
   mutable std::optional<Error> loss_;  // under mutex_
   std::optional<Error> refusal_;       // under mutex_
 

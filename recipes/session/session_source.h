@@ -1,6 +1,5 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,6 +10,7 @@
 #include <utility>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/wait_list.h"
 #include "conclave/session/handler.h"
@@ -144,7 +144,7 @@ class SessionSource final : public SessionMember,
   std::shared_ptr<machine::WaitList> async_waits_;
 
   mutable std::mutex mutex_;  // guards the fields below
-  std::condition_variable_any changed_;
+  StoppableConditionVariable changed_;
   Core latest_;
   Instant usable_at_ = Instant::min();  // no acquisition begins before this time
   std::optional<Error> open_error_;     // set if the latest attempt to open a session has failed

@@ -1,12 +1,12 @@
 #pragma once
 
-#include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/machine/driver.h"
 #include "conclave/session/session_core.h"
 #include "conclave/shards/shards_machine.h"
@@ -50,7 +50,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   ShardsMachine machine_;
 
   mutable std::mutex mutex_;
-  mutable std::condition_variable_any changed_;
+  mutable StoppableConditionVariable changed_;
   // Under mutex_.
   std::vector<OwnedShard> shards_;
   std::vector<OwnedShard> hidden_;  // sorted by number and fence

@@ -1,7 +1,6 @@
 #include "conclave/tasks/task_queue.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <iterator>
 #include <limits>
 #include <mutex>
@@ -10,6 +9,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/session/key_part.h"
@@ -409,7 +409,7 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
   // Allow time for one status read, even if the deadline has already passed.
   const Instant last_answer_at = std::max(deadline, began + 2 * kStatusInterval);
   std::mutex mutex;
-  std::condition_variable_any never;
+  StoppableConditionVariable never;
   for (;;) {
     Result<TaskQueueStatus> read = [&] {
       const session::ScopedCallLimit limit(last_answer_at, options.stop);

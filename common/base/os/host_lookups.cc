@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <mutex>
@@ -10,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/resolver.h"
 
 namespace conclave {
@@ -21,7 +21,7 @@ struct HostLookups::Shared {
   std::uint16_t port = 0;
   int flags = 0;
   std::mutex mutex;  // for the five below
-  std::condition_variable_any answered;
+  StoppableConditionVariable answered;
   std::deque<std::string> waiting;
   std::vector<Answer> answers;
   std::size_t threads = 0;
@@ -45,7 +45,7 @@ struct HostLookups::Shared {
     try {
       rival = std::jthread([&] {
         std::unique_lock lock(mutex);
-        if (answered.wait_for(lock, kIpv6Patience, [&] { return is_answered; })) return;
+        if (answered.wait_for(lock, {}, kIpv6Patience, [&] { return is_answered; })) return;
         lock.unlock();
         if (auto addresses = resolve_ipv4_host(host, port, flags)) answer(std::move(addresses));
       });

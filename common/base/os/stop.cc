@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <mutex>
 
 #include <sys/eventfd.h>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace conclave {
 
@@ -17,7 +18,7 @@ bool sleep_for(Duration length, const std::stop_token& stop) {
     const Duration left = std::max(length, Duration(0)) - (BootClock::now() - began);
     if (left <= Duration(0)) return true;
     // The condition variable's clock stands still during a suspension, so each wait is short.
-    std::condition_variable_any().wait_for(
+    StoppableConditionVariable().wait_for(
         lock, stop, std::min<Duration>(left, std::chrono::minutes(1)), [] { return false; });
   }
   return false;

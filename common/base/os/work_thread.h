@@ -1,10 +1,11 @@
 #pragma once
 
-#include <condition_variable>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <thread>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace conclave {
 
@@ -29,7 +30,7 @@ class WorkThread {
 
   // Protected by mutex_.
   std::mutex mutex_;
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   std::deque<std::function<void()>> waiting_;
   bool stopping_ = false;
   bool is_cancelled_ = false;

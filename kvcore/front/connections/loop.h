@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -12,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/front/connections/driven.h"
 #include "conclave/front/connections/mailbox.h"
 #include "conclave/front/connections/timers.h"
@@ -91,7 +91,7 @@ class Loop {
   const std::shared_ptr<Mailbox> mailbox_;
 
   std::mutex mutex_;
-  std::condition_variable changed_;
+  ConditionVariable changed_;
   Driven* wanted_ = nullptr;
   Driven* driven_ = nullptr;  // changed only by the loop's thread
 

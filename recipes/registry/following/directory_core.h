@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
@@ -9,6 +8,7 @@
 #include <stop_token>
 
 #include "conclave/base/clock.h"
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/result.h"
 #include "conclave/machine/driver.h"
 #include "conclave/registry/following/directory_machine.h"
@@ -55,7 +55,7 @@ class DirectoryCore final : public machine::Driver<DirectoryCore> {
 
   std::atomic<std::uint64_t> version_ = 0;  // grows with each view
   mutable std::mutex mutex_;
-  std::condition_variable_any changed_;
+  StoppableConditionVariable changed_;
   State state_;  // under mutex_
 };
 

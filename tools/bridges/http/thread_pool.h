@@ -1,12 +1,13 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstddef>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace conclave::http {
 
@@ -26,7 +27,7 @@ class ThreadPool {
   const std::size_t threads_max_;
   const std::size_t queued_max_;
   std::mutex mutex_;
-  std::condition_variable_any has_job_;
+  StoppableConditionVariable has_job_;
   std::deque<std::function<void()>> queue_;
   std::size_t unfinished_ = 0;  // the number of queued and running jobs
   std::vector<std::jthread> threads_;

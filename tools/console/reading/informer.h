@@ -1,13 +1,13 @@
 #pragma once
 
 #include <atomic>
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
 #include <stop_token>
 #include <thread>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/client/client.h"
 #include "conclave/console/reading/model.h"
 
@@ -63,7 +63,7 @@ class Informer {
   std::atomic<bool> must_reload_ = false;
   std::atomic<Instant> names_wanted_until_ = Instant::min();
   mutable std::mutex mutex_;  // protects model_
-  mutable std::condition_variable_any changed_;
+  mutable StoppableConditionVariable changed_;
   Model model_;
   std::jthread following_;
   std::jthread polling_;

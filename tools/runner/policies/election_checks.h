@@ -1,6 +1,5 @@
 #pragma once
 
-#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <list>
@@ -10,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/runner/hooks/note_keeper.h"
 #include "conclave/runner/hooks/service_health.h"
 #include "conclave/runner/policies/election_setup.h"
@@ -84,7 +84,7 @@ class ElectionChecks {
   std::optional<Round> unranked_;
   std::uint64_t check_serial_ = 0;  // counts the calls of check_now()
   std::stop_source check_pause_;    // ends the pause between rounds if there is no monitor
-  std::condition_variable_any monitor_has_answered_;
+  StoppableConditionVariable monitor_has_answered_;
   std::vector<std::jthread> threads_;
 };
 

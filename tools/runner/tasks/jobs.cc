@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <condition_variable>
 #include <csignal>
 #include <thread>
 
 #include <sys/eventfd.h>
+
+#include "conclave/base/os/condition_variable.h"
 
 namespace conclave::runner {
 namespace {
@@ -124,7 +125,7 @@ std::optional<CommandEnd> Jobs::run_command(std::size_t job, const HeldTurn& tur
   wake();
   accompany(run.ended.get_token());
   lock.lock();
-  std::condition_variable_any().wait(lock, run.ended.get_token(), [] { return false; });
+  StoppableConditionVariable().wait(lock, run.ended.get_token(), [] { return false; });
   return run.end;
 }
 

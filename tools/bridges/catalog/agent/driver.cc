@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <exception>
 #include <map>
 #include <mutex>
@@ -13,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
@@ -236,7 +236,7 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
   std::atomic<std::size_t> service_count_ = 0;
   std::atomic<std::size_t> unpublished_count_ = 0;
   std::mutex mutex_;
-  std::condition_variable_any has_task_;
+  StoppableConditionVariable has_task_;
   std::vector<std::function<void(Agent&, Instant)>> tasks_;  // under mutex_
   std::stop_source probes_stop_;
   http::ThreadPool pool_{kProbeThreadsMax, kQueuedProbesMax};  // after what its jobs use

@@ -1,0 +1,25 @@
+#include "conclave/base/os/clock_step.h"
+
+#include <atomic>
+#include <chrono>
+
+// No installed header of gRPC declares this function. It is weak, because gRPC may drop it, and
+// because some programs link this file without gRPC.
+[[gnu::weak]] void grpc_kick_poller();
+
+namespace conclave {
+
+void wake_grpc_timers_after_clock_step() {
+  using std::chrono::nanoseconds;
+  constexpr std::chrono::milliseconds kStepMin{50};
+  // Only a step changes the difference between these two clocks.
+  static std::atomic<nanoseconds> known_offset{};
+  const nanoseconds offset = std::chrono::system_clock::now().time_since_epoch() -
+                             std::chrono::steady_clock::now().time_since_epoch();
+  const nanoseconds known = known_offset.load(std::memory_order_relaxed);
+  if (std::chrono::abs(offset - known) < kStepMin) return;
+  known_offset.store(offset, std::memory_order_relaxed);
+  if (offset < known && grpc_kick_poller != nullptr) grpc_kick_poller();
+}
+
+}  // namespace conclave
