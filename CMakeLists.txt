@@ -10,7 +10,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
 endif()
 
 # Within another project only the rooms below are built, and of these what that project links.
-option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB, Boost and spdlog"
+option(CONCLAVE_SERVER "the server, the command and Conclave::embedded; these need LMDB and Boost"
   ${PROJECT_IS_TOP_LEVEL})
 option(CONCLAVE_CORE_ONLY "only the server, the client and the four recipes; no command, failover or rollouts" OFF)
 set(CONCLAVE_HAS_COMMAND OFF)

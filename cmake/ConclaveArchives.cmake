@@ -18,9 +18,6 @@ function(conclave_use_only_archives)
     endif()
   endforeach()
   set_property(TARGET re2::re2 PROPERTY INTERFACE_LINK_LIBRARIES ${CONCLAVE_RE2_ARCHIVE})
-  # Debian has no archives of spdlog and fmt, but both also work as headers alone.
-  set(CONCLAVE_LOG_LIBRARY spdlog::spdlog_header_only PARENT_SCOPE)
-  set_property(TARGET spdlog::spdlog_header_only PROPERTY INTERFACE_LINK_LIBRARIES fmt::fmt-header-only)
 endfunction()
 
 # re2's package gives linker flags, which would choose the shared library.

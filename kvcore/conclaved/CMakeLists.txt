@@ -4,7 +4,7 @@ conclave_room(conclaved
           flag_list.cc flag_values.cc flags.cc given_flags.cc jwt.cc jwt_signature.cc
           log.cc revocation_keeper.cc service_manager.cc waiting_handler.cc
   DEPENDS base client front proxy tls transport wal
-  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp::yaml-cpp ${CONCLAVE_LOG_LIBRARY} nlohmann_json::nlohmann_json)
+  LIBRARIES OpenSSL::Crypto Boost::program_options yaml-cpp::yaml-cpp nlohmann_json::nlohmann_json)
 target_include_directories(conclave_conclaved SYSTEM PUBLIC ${CONCLAVE_JWT_INCLUDE_DIR})
 target_compile_definitions(conclave_conclaved PUBLIC CONCLAVE_VERSION="${PROJECT_VERSION}")
 if(gRPC_VERSION VERSION_GREATER_EQUAL 1.65)

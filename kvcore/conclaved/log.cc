@@ -4,15 +4,14 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
 #include <filesystem>
 #include <future>
 
 #include <absl/time/time.h>
+#include <fcntl.h>
 #include <google/protobuf/message_lite.h>
 #include <grpc/support/log.h>
-#include <spdlog/sinks/basic_file_sink.h>
-#include <spdlog/sinks/stdout_sinks.h>
-#include <spdlog/spdlog.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #ifdef CONCLAVE_GRPC_LOGS_TO_ABSEIL
@@ -21,7 +20,10 @@
 #include <absl/log/log_sink_registry.h>
 #endif
 
+#include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/work_thread.h"
+#include "conclave/base/os/write_all.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/front/json/json_message.h"
 
@@ -30,16 +32,13 @@ namespace {
 
 struct LevelNames {
   std::string_view name;
-  spdlog::level::level_enum in_spdlog;
   int syslog_priority;
 };
 
 const LevelNames& names_of(LogLevel level) {
   // In the order of LogLevel.
-  static constexpr std::array<LevelNames, 4> kLevels{{{"debug", spdlog::level::debug, 7},
-                                                      {"info", spdlog::level::info, 6},
-                                                      {"warn", spdlog::level::warn, 4},
-                                                      {"error", spdlog::level::err, 3}}};
+  static constexpr std::array<LevelNames, 4> kLevels{
+      {{"debug", 7}, {"info", 6}, {"warn", 4}, {"error", 3}}};
   return kLevels.at(static_cast<std::size_t>(level));
 }
 
@@ -114,38 +113,36 @@ std::string console_text(std::string_view message, Log::Fields fields) {
   // A message may hold what another member has sent, which must not begin a line of its own.
   std::string text;
   for (const char c : as_utf8(message)) {
-    text += is_ascii_control(c) ? fmt::format("\\x{:02x}", static_cast<int>(c)) : std::string(1, c);
+    text += is_ascii_control(c) ? formatted("\\x{:02x}", static_cast<int>(c)) : std::string(1, c);
   }
   for (const LogField& field : fields) {
-    text += fmt::format(" {}={}", field.key,
-                        needs_quotes(field.value) ? front::quoted_json(field.value) : field.value);
+    text += formatted(" {}={}", field.key,
+                      needs_quotes(field.value) ? front::quoted_json(field.value) : field.value);
   }
   return text;
 }
 
-Result<spdlog::sink_ptr> open_sink(const std::string& output) {
-  try {
-    if (output == "stderr") return {std::make_shared<spdlog::sinks::stderr_sink_mt>()};
-    if (output == "stdout") return {std::make_shared<spdlog::sinks::stdout_sink_mt>()};
-    // Checks the directory, since the library would create missing ones silently.
-    const auto parent = std::filesystem::absolute(output).parent_path();
-    std::error_code refused;
-    if (!std::filesystem::is_directory(parent, refused)) {
-      return Error{Errc::io, "cannot log: " + parent.string() + " is not a directory"};
-    }
-    return {std::make_shared<spdlog::sinks::basic_file_sink_mt>(output)};
-  } catch (const std::exception& refused) {
-    return Error{Errc::io, std::string("cannot log: ") + refused.what()};
+Result<UniqueFd> open_file(const std::string& path) {
+  std::error_code refused;
+  const auto parent = std::filesystem::absolute(path, refused).parent_path();
+  if (!std::filesystem::is_directory(parent, refused)) {
+    return Error{Errc::io, "cannot log: " + parent.string() + " is not a directory"};
   }
+  UniqueFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666));
+  if (file) return file;
+  return Error{Errc::io, formatted("cannot log: Failed opening file {} for writing: {}", path,
+                                   std::strerror(errno))};
 }
 
 }  // namespace
 
 struct Log::Output {
-  Output(const std::vector<spdlog::sink_ptr>& sinks, LogFormat format, bool is_journal)
-      : logger("conclaved", sinks.begin(), sinks.end()), format(format), is_journal(is_journal) {}
+  Output(const LogOptions& options, bool is_journal)
+      : level(options.level), format(options.format), is_journal(is_journal) {}
 
-  spdlog::logger logger;
+  std::vector<UniqueFd> files;
+  std::vector<int> descriptors;  // of `files` and of the standard streams
+  const LogLevel level;
   const LogFormat format;
   const bool is_journal;
   std::atomic<int> unwritten{0};
@@ -160,21 +157,20 @@ Log::~Log() {
 }
 
 Result<std::unique_ptr<Log>> Log::open(const LogOptions& options) {
-  std::vector<spdlog::sink_ptr> sinks;
-  for (const std::string& output : options.outputs) {
-    Result<spdlog::sink_ptr> sink = open_sink(output);
-    if (!sink) return sink.error();
-    sinks.push_back(*std::move(sink));
-  }
   const char* stream = std::getenv("JOURNAL_STREAM");
   const bool journal = options.outputs.size() == 1 && stream != nullptr &&
                        ((options.outputs[0] == "stderr" && is_journal(STDERR_FILENO, stream)) ||
                         (options.outputs[0] == "stdout" && is_journal(STDOUT_FILENO, stream)));
-  auto output = std::make_unique<Output>(sinks, options.format, journal);
-  output->logger.set_pattern("%v");
-  output->logger.set_level(names_of(options.level).in_spdlog);
-  output->logger.flush_on(spdlog::level::trace);
-  output->logger.set_error_handler([](const std::string&) {});
+  auto output = std::make_unique<Output>(options, journal);
+  for (const std::string& name : options.outputs) {
+    if (name == "stderr" || name == "stdout") {
+      output->descriptors.push_back(name == "stderr" ? STDERR_FILENO : STDOUT_FILENO);
+      continue;
+    }
+    Result<UniqueFd> file = open_file(name);
+    if (!file) return file.error();
+    output->descriptors.push_back(output->files.emplace_back(*std::move(file)).get());
+  }
   return std::unique_ptr<Log>(new Log(std::move(output)));
 }
 
@@ -182,17 +178,16 @@ void Log::write(LogLevel level, std::string_view message, Fields fields) {
   constexpr int kUnwrittenMax = 10'000;
   constexpr std::chrono::milliseconds kWriteTimeout{100};
   Output& output = *output_;
-  if (!output.logger.should_log(names_of(level).in_spdlog) || output.unwritten >= kUnwrittenMax)
-    return;
+  if (level < output.level || output.unwritten >= kUnwrittenMax) return;
   const auto format = output.is_journal ? format_journal_line : format_log_line;
-  std::string line = format(output.format, timestamp_now(), level, message, fields);
-  const auto written = std::make_shared<std::promise<void>>();
-  const std::future<void> done = written->get_future();
+  std::string line = format(output.format, timestamp_now(), level, message, fields) + '\n';
+  std::promise<void> written;
+  const std::future<void> done = written.get_future();
   if (output.unwritten++ == 0) output.is_blocked = false;
-  output.writer.run_soon([&output, level, line = std::move(line), written] {
-    output.logger.log(names_of(level).in_spdlog, std::string_view(line));
+  output.writer.run_soon([&output, line = std::move(line), written = std::move(written)]() mutable {
+    for (const int descriptor : output.descriptors) write_all(descriptor, line);
     --output.unwritten;
-    written->set_value();
+    written.set_value();
   });
   if (!output.is_blocked && done.wait_for(kWriteTimeout) == std::future_status::timeout) {
     output.is_blocked = true;
@@ -215,7 +210,7 @@ std::string format_log_line(LogFormat format, std::string_view timestamp, LogLev
     }
     return line + "}";
   }
-  return fmt::format("{} {:<5} {}", timestamp, names_of(level).name, console_text(message, fields));
+  return formatted("{} {:<5} {}", timestamp, names_of(level).name, console_text(message, fields));
 }
 
 std::string format_journal_line(LogFormat format, std::string_view timestamp, LogLevel level,
@@ -223,13 +218,13 @@ std::string format_journal_line(LogFormat format, std::string_view timestamp, Lo
   const std::string text = format == LogFormat::json
                                ? format_log_line(format, timestamp, level, message, fields)
                                : console_text(message, fields);
-  return fmt::format("<{}>{}", names_of(level).syslog_priority, text);
+  return formatted("<{}>{}", names_of(level).syslog_priority, text);
 }
 
 bool is_journal(int descriptor, std::string_view journal_stream) {
   struct stat status {};
   if (fstat(descriptor, &status) != 0) return false;
-  return journal_stream == fmt::format("{}:{}", status.st_dev, status.st_ino);
+  return journal_stream == formatted("{}:{}", status.st_dev, status.st_ino);
 }
 
 }  // namespace conclave::server

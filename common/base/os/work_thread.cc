@@ -28,7 +28,7 @@ void WorkThread::cancel() {
   waiting_.clear();
 }
 
-void WorkThread::run_soon(std::function<void()> work) {
+void WorkThread::run_soon(std::move_only_function<void()> work) {
   {
     const std::lock_guard guard(mutex_);
     if (is_cancelled_) return;
@@ -43,7 +43,7 @@ void WorkThread::run() {
     changed_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
     if (waiting_.empty() || is_cancelled_) return;
     {
-      const std::function<void()> work = std::move(waiting_.front());
+      std::move_only_function<void()> work = std::move(waiting_.front());
       waiting_.pop_front();
       lock.unlock();
       work();

@@ -17,7 +17,7 @@ class WorkThread {
   ~WorkThread();
 
   // Must not be called after stop().
-  void run_soon(std::function<void()> work);
+  void run_soon(std::move_only_function<void()> work);
 
   // Finishes its jobs, then ends the thread.
   void stop();
@@ -31,7 +31,7 @@ class WorkThread {
   // Protected by mutex_.
   std::mutex mutex_;
   ConditionVariable changed_;
-  std::deque<std::function<void()>> waiting_;
+  std::deque<std::move_only_function<void()>> waiting_;
   bool stopping_ = false;
   bool is_cancelled_ = false;
 

@@ -43,14 +43,14 @@ for way in "${ways[@]}"; do
   : > "$work/pkg-config-without-lmdb.re2"
   # A project that only locks must build without the packages of a server.
   make_project locker "locker-$way" -DCONCLAVE_FROM=$way -DCMAKE_PREFIX_PATH="$work/prefix" \
-    -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON \
+    -DCONCLAVE_TREE="$source" -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON -DCMAKE_DISABLE_FIND_PACKAGE_yaml-cpp=ON \
     -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON -DPKG_CONFIG_EXECUTABLE="$work/pkg-config-without-lmdb" \
     -DCONCLAVE_LMDB_LIBRARY=OFF
   if [ "$(wc -l < "$work/pkg-config-without-lmdb.re2")" -gt 1 ]; then
     echo "finding Conclave asks pkg-config about re2 more than once, which takes minutes on Debian 13" >&2
     exit 1
   fi
-  if objdump -p "$work/locker-$way/locker" | grep -E 'NEEDED.*(lmdb|boost|spdlog|jemalloc)'; then
+  if objdump -p "$work/locker-$way/locker" | grep -E 'NEEDED.*(lmdb|boost|yaml-cpp|jemalloc)'; then
     echo "a program that only locks needs what a server does" >&2
     exit 1
   fi

@@ -25,10 +25,10 @@ class Configure(Rig):
             self.assertIn(words, (self.folder / "conclave.pc").read_text())
 
     def test_one_error_names_all_missing_libraries(self) -> None:
-        done = self.configure(*[f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ["gRPC", "spdlog"]],
+        done = self.configure(*[f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ["gRPC", "yaml-cpp"]],
                               "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF")
         self.assertEqual(done.stderr.count("CMake Error"), 1, done.stderr)
-        self.assertIn(": gRPC, spdlog, ldns.", " ".join(done.stderr.split()))
+        self.assertIn(": gRPC, yaml-cpp, ldns.", " ".join(done.stderr.split()))
 
     def test_the_core_needs_nothing_that_is_built_on_it(self) -> None:
         done = self.configure("--preset", "core")

@@ -67,7 +67,7 @@ check_current() {
   scripts/setup.sh test
   scripts/setup.sh peers
   [ -x "$prefix/bin/clang++" ] || micromamba create -y -q -p "$prefix" -c conda-forge clangxx cmake pkg-config \
-    'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc spdlog \
+    'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc \
     nlohmann_json libutf8proc yaml-cpp zlib gtest gmock
   # conda-forge lacks these three. They get a prefix of their own, so that no other header of Debian is seen.
   if [ ! -e "$debian/usr/lib/libldns.a" ]; then

@@ -1,0 +1,30 @@
+#pragma once
+
+#include <format>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+namespace conclave {
+
+namespace format_detail {
+
+// All kinds of text become one type, so that few combinations are instantiated.
+template <class T>
+using Plain = std::conditional_t<std::is_convertible_v<T, std::string_view>, std::string_view, T>;
+
+std::string format_any(std::string_view pattern, std::format_args values);
+
+}  // namespace format_detail
+
+// std::format, with the pattern checked by the compiler. Use it in its place: a direct call
+// compiles the whole formatter into each source, which costs seconds and 100 kB.
+template <class... Values>
+std::string formatted(std::format_string<format_detail::Plain<Values>...> pattern,
+                      const Values&... values) {
+  return format_detail::format_any(
+      pattern.get(),
+      std::make_format_args(static_cast<const format_detail::Plain<Values>&>(values)...));
+}
+
+}  // namespace conclave
