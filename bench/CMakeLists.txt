@@ -2,7 +2,7 @@
 set_source_files_properties(workloads/catalog_workload.cc workloads/election_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 set_source_files_properties(workloads/rollout_workload.cc workloads/xds_workload.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-conclave_batch(locks conclave_bench_locks locks/load_run.cc locks/lock_command.cc locks/lock_rows.cc locks/lock_workloads.cc locks/zookeeper.cc
+set(locks locks/load_run.cc locks/lock_command.cc locks/lock_rows.cc locks/lock_workloads.cc locks/zookeeper.cc
   tasks/postgresql.cc tasks/task_workload.cc zones/delay_thread.cc zones/relay.cc zones/slow_disk.cc)
 set_source_files_properties(workloads/console_workload.cc PROPERTIES
   SKIP_UNITY_BUILD_INCLUSION ON COMPILE_DEFINITIONS CONCLAVE_BIN_DIR="${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
@@ -17,6 +17,11 @@ conclave_room(bench
           workloads/xds_workload.cc workloads/election_workload.cc workloads/rollout_workload.cc
   DEPENDS base api client rollout semaphore registry shards tls xds
   LIBRARIES PkgConfig::NGHTTP2 Boost::program_options nlohmann_json::nlohmann_json)
+# Names of these two groups of sources collide.
+get_target_property(sources conclave_bench SOURCES)
+set_source_files_properties(${sources} PROPERTIES UNITY_GROUP workloads)
+set_source_files_properties(${locks} PROPERTIES UNITY_GROUP locks)
+set_target_properties(conclave_bench PROPERTIES UNITY_BUILD_MODE GROUP)
 # The benchmarks start servers with the tests' helpers.
 target_include_directories(conclave_bench PUBLIC ${CMAKE_SOURCE_DIR})
 

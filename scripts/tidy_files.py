@@ -88,7 +88,7 @@ def plan(files: list[pathlib.Path], build: pathlib.Path) -> tuple[list[Unit], li
     left = [path for path in files if path.suffix == ".cc"]
     for command in json.loads((build / "compile_commands.json").read_text()):
         batch = pathlib.Path(command["file"])
-        if batch.parent.name != "batches":
+        if batch.parent.name != "Unity":
             commands.append(command)
             continue
         members = included_by(batch, build)

@@ -15,8 +15,8 @@ include(ConclaveBatches.cmake)
 add_library(product room/sum.cc)
 add_subdirectory(tests/planted)
 conclave_use_planted_copies()
-conclave_batch(sources mutant room/sum.cc main.cc)
-add_executable(mutant ${sources})
+add_executable(mutant)
+conclave_batch(mutant room/sum.cc main.cc)
 target_link_libraries(mutant bug_switches)
 """
 MAIN = r"""#include <cstdio>

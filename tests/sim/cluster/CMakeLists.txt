@@ -1,5 +1,6 @@
 # The whole cluster on one seed: the program `sim`, and what of it every change runs.
-conclave_batch(sources conclave_sim
+add_library(conclave_sim STATIC)
+conclave_batch(conclave_sim
   clients/batch_client.cc channel.cc cluster.cc drains.cc clients/election_clients.cc faults.cc
   forgotten_vote.cc member_copy.cc clients/guest_client.cc clients/kv_clients.cc
   clients/lease_clients.cc lease_deadlines.cc ledger.cc clients/lock_clients.cc network.cc member/node.cc member/node_disks.cc
@@ -7,7 +8,6 @@ conclave_batch(sources conclave_sim
   clients/semaphore_clients.cc clients/shard_clients.cc space_keeper.cc clients/turn_call_client.cc turn_checker.cc
   clients/user_process.cc clients/watch_clients.cc member/node_slices.cc member/node_empty.cc
   ../../support/registry_lines.cc ../../support/semaphore_checker.cc ../../support/simulated/sim_world.cc)
-add_library(conclave_sim STATIC ${sources})
 target_include_directories(conclave_sim PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_sim PRIVATE conclave_warnings
                       PUBLIC conclave_replica conclave_test_support conclave_test_linearizability

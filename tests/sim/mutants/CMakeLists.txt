@@ -1,24 +1,23 @@
 # The server with planted bugs, under the checks of the shipped one. Only sources have planted bugs, never headers. So
-# the batches with such sources are compiled once more, and stand before the rooms' own, while all the rest, the tests
+# the rooms with such sources are compiled once more, and stand before the rooms' own, while all the rest, the tests
 # too, is linked as it is.
 conclave_use_planted_copies()
-get_property(sources GLOBAL PROPERTY CONCLAVE_PLANTED_SOURCES)
-set(rooms)
-foreach(source IN LISTS sources)
-  if(source MATCHES "^kvcore/([a-z_]+)/")
-    set(room ${CMAKE_MATCH_1})
-    conclave_batch_of(members conclave_${room} ${source})
-    list(APPEND sources_of_${room} ${members})
-    list(APPEND rooms ${room})
-  endif()
-endforeach()
+get_property(rooms GLOBAL PROPERTY CONCLAVE_PLANTED_SOURCES)
+list(FILTER rooms INCLUDE REGEX "^kvcore/")
+list(TRANSFORM rooms REPLACE "^kvcore/([a-z_]+)/.*" "\\1")
 list(REMOVE_DUPLICATES rooms)
 set(planted)
 foreach(room IN LISTS rooms)
-  list(REMOVE_DUPLICATES sources_of_${room})
-  list(TRANSFORM sources_of_${room} PREPEND ${PROJECT_SOURCE_DIR}/)
-  conclave_batch(compiled planted_${room} ${sources_of_${room}})
-  list(APPEND planted ${compiled})
+  get_target_property(sources conclave_${room} SOURCES)
+  list(FILTER sources EXCLUDE REGEX "\\.pb\\.(cc|h)$")
+  if(room STREQUAL "transport")
+    # The simulation has none of its other sources.
+    list(FILTER sources INCLUDE REGEX "/copies\\.cc$")
+  endif()
+  add_library(planted_${room} OBJECT)
+  conclave_batch(planted_${room} ${sources})
+  target_link_libraries(planted_${room} PRIVATE conclave_warnings conclave_${room} bug_switches)
+  list(APPEND planted planted_${room})
 endforeach()
 
 # In the order in which they run.
@@ -30,8 +29,9 @@ foreach(test known_bugs_test raft_test raft_scenarios_test lease_test replica_te
 endforeach()
 
 conclave_program(mutants
-  SOURCES checks.cc child.cc main.cc ${planted} ${tests}
-  LINKS bug_switches conclave_sim conclave_test_member costly_checks GTest::gmock GTest::gtest)
+  SOURCES checks.cc child.cc main.cc
+  LINKS ${planted} bug_switches conclave_sim conclave_test_member costly_checks GTest::gmock GTest::gtest)
+target_sources(mutants PRIVATE ${tests})
 if(NOT CONCLAVE_SANITIZE)
   target_link_libraries(mutants PRIVATE PkgConfig::JEMALLOC)
 endif()

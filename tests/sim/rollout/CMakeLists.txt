@@ -15,8 +15,9 @@ conclave_test(rollout_sim_test
   LINKS bug_switches recipe_process conclave_failover conclave_registry conclave_semaphore absl::time
   LABELS sim
   TIMEOUT 900)
-conclave_batch(name_finder name_finder ${rollout}/location/name_finder.cc)
-target_sources(rollout_sim_test PRIVATE location_sim_test.cc ${name_finder})
+set(apart location_sim_test.cc ${rollout}/location/name_finder.cc)
+set_source_files_properties(${apart} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+conclave_batch(rollout_sim_test ${apart})
 # gcc 12 takes the unused alternatives of a variant within a variant for uninitialized values.
 target_compile_options(rollout_sim_test PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 

@@ -1,6 +1,6 @@
 # One suite of wire cases for conclaved, the current etcd and Debian's, and random sequences sent to two of them.
-conclave_batch(sources conclave_api_peer peer.cc render.cc)
-add_library(conclave_api_peer STATIC ${sources})
+add_library(conclave_api_peer STATIC)
+conclave_batch(conclave_api_peer peer.cc render.cc)
 target_include_directories(conclave_api_peer PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(conclave_api_peer PRIVATE conclave_warnings PUBLIC conclave_api_grpc)
 target_compile_definitions(conclave_api_peer PUBLIC

@@ -183,7 +183,7 @@ def check_advice(findings: list[str]) -> None:
             source = path.read_text()
             for token in re.finditer(CPP_TOKEN, source):
                 text = re.sub(r'"\s+"', "", token[0].strip())[1:-1]
-                has_command = verbs & set(re.findall(r"\bconclave ([a-z-]+)", text)) or re.search(r"[a-z:] conclave $", text)
+                has_command = verbs & set(re.findall(r"\bconclave ([a-z-]+)", text)) or re.search(r"[a-z:] conclave ($|\{\})", text)
                 if token[0][0] != '"' or not has_command:
                     continue
                 before = source[:token.start()]
