@@ -78,10 +78,8 @@ class Closed(Error):
 
 def is_stop(error: BaseException | None) -> bool:
     """Whether it is Stopped, or a group of nothing else, as an asyncio.TaskGroup raises."""
-    # Ask the class first, because the __getattr__() of a user's exception may raise anything.
-    parts = getattr(error, "exceptions", None) if hasattr(type(error), "exceptions") else None
-    if isinstance(parts, tuple) and parts:
-        return all(map(is_stop, parts))
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_stop, error.exceptions))
     return isinstance(error, Stopped)
 
 

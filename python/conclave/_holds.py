@@ -10,7 +10,7 @@ import weakref
 from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import FrameType, TracebackType
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 lazy import asyncio
 lazy import inspect
 
@@ -19,8 +19,6 @@ from ._errors import InvalidArgument, Lost, Timeout, is_stop
 from ._flag import Flag, Stop
 from ._keys import Transactions
 from ._link import Link, answer_of, milliseconds
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 def encoded(value: str | bytes) -> str:
@@ -346,7 +344,8 @@ class Block[H: Hold]:
             self.hold._send_release()
             return
         # A task counts its cancellations, so that none from elsewhere is lost.
-        others = getattr(self.owner, "uncancel", int)() - self.cancels[0] if self.cancels else 1
+        task = cast("asyncio.Task[Any]", self.owner)
+        others = task.uncancel() - self.cancels[0] if self.cancels else 1
         try:
             await self.hold.release_async()
         except Lost:
@@ -581,7 +580,7 @@ class Contender[H: Hold]:
                 self._blocks.remove(block)
                 return block
 
-    def __call__(self, function: Function) -> Function:
+    def __call__[Function: Callable[..., Any]](self, function: Function) -> Function:
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError("a generator would run after the release; use `with` inside it")
 
