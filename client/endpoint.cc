@@ -38,7 +38,7 @@ Result<Endpoint> parse_endpoint(const std::string& text) {
     out.scheme = Endpoint::Scheme::http;
   } else if (take_prefix(rest, "https://")) {
     out.scheme = Endpoint::Scheme::https;
-  } else if (rest.find("://") != std::string_view::npos) {
+  } else if (rest.contains("://")) {
     return malformed(text, "only http://, https://, unix:// and unixs:// are known");
   }
   if (rest.ends_with('/')) rest.remove_suffix(1);
@@ -52,7 +52,7 @@ Result<Endpoint> parse_endpoint(const std::string& text) {
   if (out.port == 0) return malformed(text, "its port is not a number from 1 to 65535");
   if (host.starts_with('[') && host.ends_with(']')) {
     host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
+  } else if (host.contains(':')) {
     return malformed(text, "an IPv6 address belongs in brackets");
   }
   if (host.empty()) return malformed(text, "it has no host");

@@ -6,6 +6,7 @@
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/core/key_namespace.h"
 
 namespace conclave::client {
@@ -30,7 +31,7 @@ bool needs_a_person(const Error& error) {
 std::string range_in_words(const std::string& key, const std::string& end) {
   if (end.empty()) return "the key " + shell_word(key);
   if (end == prefix_end(key)) return "the prefix " + shell_word(key);
-  return "the keys from " + shell_word(key) + " to " + shell_word(end);
+  return formatted("the keys from {} to {}", shell_word(key), shell_word(end));
 }
 
 // A recipe may choose new keys for each attempt, so only their prefixes show that it is a retry.
@@ -111,7 +112,7 @@ void ClientMonitor::disconnected(const std::string& endpoint, std::string_view w
   if (!listener_) return;
   listener_({.kind = ClientEvent::Kind::disconnected,
              .endpoint = endpoint,
-             .message = "disconnected from " + endpoint + ": " + std::string(why)});
+             .message = formatted("disconnected from {}: {}", endpoint, why)});
 }
 
 void ClientMonitor::could_not_connect(const std::string& endpoint, const std::string& message) {
@@ -131,10 +132,10 @@ void ClientMonitor::retried(std::string_view method, const std::string& endpoint
     return;
   }
   next_retry_event_at_ = now + retry_event_pauses_.next();
-  std::string message = "retrying " + std::string(method.substr(method.rfind('/') + 1)) +
-                        " after a failure at " + endpoint + ": " + std::string(why);
+  std::string message = formatted("retrying {} after a failure at {}: {}",
+                                  method.substr(method.rfind('/') + 1), endpoint, why);
   if (const std::int64_t others = std::exchange(unreported_retries_, 0); others > 0) {
-    message += " (retries not reported since the last such event: " + std::to_string(others) + ")";
+    message += formatted(" (retries not reported since the last such event: {})", others);
   }
   listener_({.kind = ClientEvent::Kind::retry, .endpoint = endpoint, .message = message});
 }

@@ -45,7 +45,7 @@ std::string failure_text(std::string_view endpoint, std::string_view text) {
 }
 
 bool tells_of_no_server(std::string_view message) {
-  return message.find(kNoServer) != std::string_view::npos;
+  return message.contains(kNoServer);
 }
 
 }  // namespace conclave::client

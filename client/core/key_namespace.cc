@@ -26,9 +26,8 @@ constexpr std::string_view kZeroByte("\0", 1);
 
 bool is_of_service_with_keys(std::string_view path) {
   constexpr std::string_view kServices[] = {".KV/", ".Watch/", ".Lease/", ".Lock/", ".Election/"};
-  return std::ranges::any_of(kServices, [path](std::string_view service) {
-    return path.find(service) != std::string_view::npos;
-  });
+  return std::ranges::any_of(kServices,
+                             [path](std::string_view service) { return path.contains(service); });
 }
 
 // Null: the method is unknown.

@@ -77,8 +77,8 @@ std::optional<Verdict> judge_known(std::string_view text) {
     return Verdict{Fate::refused, Errc::invalid_argument};
   }
   // gRPC itself answers this to a message above the server's limit, before any handler runs.
-  if (text.find("received message larger than max") != std::string_view::npos ||
-      text.find("Received message larger than max") != std::string_view::npos) {
+  if (text.contains("received message larger than max") ||
+      text.contains("Received message larger than max")) {
     return Verdict{Fate::refused, Errc::invalid_argument};
   }
   for (const KnownText& known : kKnownTexts) {

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/client/convert.h"
 #include "conclave/client/core/verdict.h"
@@ -461,8 +462,8 @@ void WatchHub::checked(const std::map<WatchId, std::int64_t>& doubted,
       end_in_other_cluster(id, header);
     } else if (header.revision < seen) {
       end_replaced(id, header,
-                   "the store has gone back from revision " + std::to_string(seen) + " to " +
-                       std::to_string(header.revision) + ", as after a restore");
+                   formatted("the store has gone back from revision {} to {}, as after a restore",
+                             seen, header.revision));
     }
   }
   if (!alive.expired()) check_doubted();
@@ -470,8 +471,8 @@ void WatchHub::checked(const std::map<WatchId, std::int64_t>& doubted,
 
 void WatchHub::end_in_other_cluster(WatchId id, const ResponseHeader& header) {
   end_replaced(id, header,
-               "another cluster answers: " + hex(header.cluster_id) + " instead of " +
-                   hex(entries_.at(id).cluster_id));
+               formatted("another cluster answers: {} instead of {}", hex(header.cluster_id),
+                         hex(entries_.at(id).cluster_id)));
 }
 
 void WatchHub::end_replaced(WatchId id, const ResponseHeader& header, const std::string& why) {

@@ -53,7 +53,7 @@ void AddressRotation::poll(Instant deadline) {
 
 std::string address_in_turn(std::vector<std::string> ips, std::uint64_t turn) {
   // An endpoint cannot name an address with an interface, such as "fe80::1%eth0".
-  std::erase_if(ips, [](const std::string& ip) { return ip.find('%') != std::string::npos; });
+  std::erase_if(ips, [](const std::string& ip) { return ip.contains('%'); });
   if (ips.size() < 2) return "";
   std::ranges::sort(ips);
   return ips[turn % ips.size()];

@@ -75,7 +75,7 @@ std::string to_string(const grpc::ByteBuffer& buffer) {
 bool was_sent(const grpc::Status& status, const grpc::ClientContext& context) {
   if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return true;
   const std::string peer = context.peer();
-  if (peer.find(":///") == std::string::npos && !peer.starts_with("unix:")) return true;
+  if (!peer.contains(":///") && !peer.starts_with("unix:")) return true;
   const std::string text = status.error_message();
   return !text.starts_with("failed to connect to all addresses") &&
          !text.starts_with("DNS resolution failed");
@@ -428,7 +428,7 @@ class GrpcChannel final : public Channel {
   void look_up_ahead() {
     target_.refresh();
     const Result<std::string>& known = target_.get();
-    const bool has_several = known && known->find(',') != std::string::npos;
+    const bool has_several = known && known->contains(',');
     if (has_several && rotation_) rotation_->refresh();
     lookup_timer_ =
         executor_->run_at(executor_->now() + lookup_pauses_.next(), [this] { look_up_ahead(); });

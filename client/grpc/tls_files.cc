@@ -18,6 +18,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/pem.h"
 #include "conclave/base/text/saved_text.h"
 
@@ -29,13 +30,13 @@ auto first_certificate(const std::string& text) {
 }
 
 Error unusable(const std::string& path, const std::string& why) {
-  return {Errc::io, "the TLS file " + path + " " + why};
+  return {Errc::io, formatted("the TLS file {} {}", path, why)};
 }
 
 enum class PemKind : std::uint8_t { certificate, private_key };
 
 Error lacks(const std::string& path, const std::string& text, PemKind kind) {
-  const auto has = [&text](const char* part) { return text.find(part) != std::string::npos; };
+  const auto has = [&text](const char* part) { return text.contains(part); };
   const bool wants_key = kind == PemKind::private_key;
   const std::string wanted = wants_key ? "private key" : "certificate";
   if (!has("-----BEGIN")) {
@@ -178,7 +179,7 @@ std::string TlsFiles::suspicion(std::string_view failure) const {
                          failure.ends_with("Socket closed") || failure.ends_with("Broken pipe");
   if (!certificate) return is_closed ? "the server may want a client certificate" : "";
   if (const std::string fault = time_fault(texts_.certificate); !fault.empty()) {
-    return "the certificate " + options_.cert_file + " " + fault;
+    return formatted("the certificate {} {}", options_.cert_file, fault);
   }
   if ((X509_get_extended_key_usage(certificate.get()) & (XKU_ANYEKU | XKU_SSL_CLIENT)) == 0) {
     return "the certificate " + options_.cert_file + " is not for clients: it lacks clientAuth";

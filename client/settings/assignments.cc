@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
@@ -25,9 +26,9 @@ class AssignmentReader {
       while (read_assignment()) {
       }
       if (expanded_bytes_ > kParsedBytesMax) {
-        return Error{Errc::invalid_argument, "in line " + std::to_string(line_number()) +
-                                                 ", its variables become " +
-                                                 over_limit_text(kParsedBytesMax)};
+        return Error{Errc::invalid_argument,
+                     formatted("in line {}, its variables become {}", line_number(),
+                               over_limit_text(kParsedBytesMax))};
       }
       const int line = line_number();
       if (!has_no_effect(take_until(rest_, '\n'))) found_.push_back({"", "", line, true});

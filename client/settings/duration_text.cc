@@ -34,7 +34,7 @@ double milliseconds_of(std::string_view unit) {
   if (unit == "M") return 0;
   const std::string word = " " + lower_cased(unit) + " ";
   for (const TimeUnit& known : kTimeUnits) {
-    if (known.names.find(word) != std::string_view::npos) return known.milliseconds;
+    if (known.names.contains(word)) return known.milliseconds;
   }
   return 0;
 }

@@ -13,6 +13,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
@@ -90,7 +91,7 @@ Result<void> check_units(const Variables::Reader& variable, const std::string& f
     if (closed) agrees = ours != "127.0.0.1:2379" || variable("CONCLAVE_USER");
     if (ours.empty() || agrees) continue;
     std::string text = shared;
-    text += " has " + name + "=" + shell_word(ours);
+    text += formatted(" has {}={}", name, shell_word(ours));
     text += ", but " + file;
     text += closed ? " is private; copy its settings to the first file"
                    : " has " + shell_word(theirs) + "; delete that setting from the first file";
@@ -240,7 +241,7 @@ std::string Variables::value(const std::string& name) const {
 
 std::string Variables::origin(const std::string& name) const {
   const auto found = from_file_.find(name);
-  return found != from_file_.end() ? name + " (" + found->second.place + ")" : name;
+  return found != from_file_.end() ? formatted("{} ({})", name, found->second.place) : name;
 }
 
 }  // namespace conclave::client

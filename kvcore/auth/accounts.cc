@@ -6,6 +6,7 @@
 #include <google/protobuf/io/coded_stream.h>
 
 #include "conclave/auth/record.pb.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::auth {
 namespace {
@@ -309,9 +310,9 @@ Result<void> Accounts::restore(std::string_view stored) {
   }
   record.DiscardUnknownFields();
   if (record.version() != kAccountsVersion) {
-    return Error{Errc::refused, "the users are stored in version " +
-                                    std::to_string(record.version()) +
-                                    ", which this program does not know"};
+    return Error{Errc::refused,
+                 formatted("the users are stored in version {}, which this program does not know",
+                           record.version())};
   }
   Accounts restored;
   restored.enabled_ = record.enabled();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/metrics.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::server {
 namespace {
@@ -96,7 +97,7 @@ void CertificateMonitor::check(std::time_t now) {
                          " holds a private key; if that is the CA's key, replace the CA");
     }
     if (!is_due) continue;
-    warnings.push_back("the certificate in " + flag + " " + validity.describe(now));
+    warnings.push_back(formatted("the certificate in {} {}", flag, validity.describe(now)));
     log_expiry(file, validity, now);
   }
   const std::string clients = check_clients(now, warnings);
@@ -111,8 +112,7 @@ std::string CertificateMonitor::check_clients(std::time_t now, std::vector<std::
   if (!client_port_) return {};
   auto due = client_port_->clients().expiring(now);
   if (due.size() > kNamedMax) {
-    warnings.push_back("the certificates of " + std::to_string(due.size()) +
-                       " clients expire soon");
+    warnings.push_back(formatted("the certificates of {} clients expire soon", due.size()));
     due.resize(kNamedMax);
   }
   MetricsText text;

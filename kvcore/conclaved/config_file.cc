@@ -10,6 +10,7 @@
 #include <yaml-cpp/yaml.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
@@ -29,7 +30,7 @@ constexpr std::size_t kUnknownKeysMax = 200;
 
 Error wrong(const std::string& path, const YAML::Mark& mark, const std::string& what) {
   const std::string place = mark.is_null() ? "" : ":" + std::to_string(mark.line + 1);
-  return {Errc::invalid_argument, path + place + ": " + what};
+  return {Errc::invalid_argument, formatted("{}{}: {}", path, place, what)};
 }
 
 // YAML takes an invisible character for a letter, and may complain only some lines later.
@@ -38,7 +39,7 @@ Error with_invisible_character(Error error, std::string_view text) {
     const std::string_view line = take_until(text, '\n');
     const std::string name = invisible_character_in(line.substr(0, line.find('#')));
     if (name.empty()) continue;
-    error.message += "; line " + std::to_string(number) + " has " + name;
+    error.message += formatted("; line {} has {}", number, name);
     break;
   }
   return error;

@@ -13,6 +13,7 @@
 
 #include "conclave/base/os/this_machine.h"
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/endpoint.h"
 #include "conclave/conclaved/flag_list.h"
 #include "conclave/conclaved/flag_reader.h"
@@ -168,8 +169,8 @@ bool read_tls(FlagReader& values, const TlsFlags& flags, const Flag* https_flag,
   if (!is_used) return false;
   const bool makes_own = values.get(flags.makes_own) && tls.certificate.empty();
   if (!makes_own && (tls.certificate.empty() || tls.private_key.empty())) {
-    values.fail_flag(*https_flag, std::string("https needs --") + flags.certificate.name +
-                                      " and --" + flags.private_key.name);
+    values.fail_flag(*https_flag, formatted("https needs --{} and --{}", flags.certificate.name,
+                                            flags.private_key.name));
   }
   if (!tls.trusted_ca.empty()) return makes_own;
   const std::string needs_ca = std::string("needs --") + flags.trusted_ca.name;
@@ -240,8 +241,8 @@ void read_member(FlagReader& values, Config& config) {
   const std::uint64_t heartbeat_ms = values.get(kHeartbeatInterval, 1, 10'000);
   const std::uint64_t election_ms = values.get(kElectionTimeout, 1, 50'000);
   if (election_ms < 5 * heartbeat_ms) {
-    values.fail_flag(kElectionTimeout, "must be at least 5 times --heartbeat-interval (" +
-                                           std::to_string(heartbeat_ms) + ")");
+    values.fail_flag(kElectionTimeout,
+                     formatted("must be at least 5 times --heartbeat-interval ({})", heartbeat_ms));
   }
   node.heartbeat_interval = std::chrono::milliseconds(heartbeat_ms);
   node.election_timeout = std::chrono::milliseconds(election_ms);
@@ -442,7 +443,7 @@ void read_log(FlagReader& values, Config& config) {
   for (std::string& output : split_list(values.get(kLogOutputs))) {
     // In etcd both stand for the default output.
     if (output == "default" || output == "systemd/journal") output = "stderr";
-    if (std::ranges::find(config.log.outputs, output) == config.log.outputs.end()) {
+    if (!std::ranges::contains(config.log.outputs, output)) {
       config.log.outputs.push_back(std::move(output));
     }
   }

@@ -7,6 +7,7 @@
 
 #include "conclave/base/os/path_as_meant.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
@@ -27,7 +28,7 @@ constexpr std::string_view kDefaultPrefix = "CONCLAVE_DEFAULT_";
 std::string unknown(const std::string& origin, std::string_view name, std::string_view prefix) {
   const auto nearest = nearest_flag(name);
   return naming_invisible_character(abridged_message(origin) + " is no flag of conclaved or etcd") +
-         (nearest ? "; did you mean " + std::string(prefix) + *nearest + "?" : "");
+         (nearest ? formatted("; did you mean {}{}?", prefix, *nearest) : "");
 }
 
 // Turns ETCD_DATA_DIR into data-dir.
@@ -70,7 +71,7 @@ std::vector<std::string> conflicts_among(const Flag& flag, const std::vector<Giv
     std::string notice =
         setting.origin == last.origin
             ? last.origin + " is given with different values; the last one counts"
-            : last.origin + " overrides " + setting.origin + ", which has another value";
+            : formatted("{} overrides {}, which has another value", last.origin, setting.origin);
     if (std::ranges::count(notices, notice) == 0) notices.push_back(std::move(notice));
   }
   return notices;
@@ -97,7 +98,7 @@ class Gatherer {
     CONCLAVE_CHECK(idle != nullptr, "the flag is known");
     const std::string text(without_padding(raw_text));
     if (idle->is_refused && !text.empty()) {
-      return invalid_flag(origin + "=" + text + ": " + idle->why);
+      return invalid_flag(formatted("{}={}: {}", origin, text, idle->why));
     }
     // A switch that is off has no effect, so nothing was ignored.
     if (!text.empty() && !(idle->is_boolean && parse_bool(text) == false)) {
@@ -250,7 +251,7 @@ Result<void> note_ignored(const std::string& path, std::vector<Argument> setting
     const auto in_file = gatherer.flags().values.find(name);
     if (is_guard_flag(name) && is_on(text) &&
         (in_file == gatherer.flags().values.end() || !is_on(in_file->second.text))) {
-      return invalid_flag(origin + " would keep nobody out: " + rule + "; set it there");
+      return invalid_flag(formatted("{} would keep nobody out: {}; set it there", origin, rule));
     }
     if (name != kConfigFile.name && is_known_flag(name)) ignored.insert(origin);
   }

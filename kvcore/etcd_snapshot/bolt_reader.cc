@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::etcd_snapshot::bolt {
 namespace {
@@ -44,7 +45,7 @@ PageElement element_of(std::string_view page, bool is_leaf, std::size_t index) {
 
 Error cut_short(std::uint64_t size, const std::string& lacking) {
   return {Errc::corrupt,
-          "the snapshot is damaged: it is cut short at byte " + std::to_string(size) + lacking};
+          formatted("the snapshot is damaged: it is cut short at byte {}{}", size, lacking)};
 }
 
 struct MetaPage {
@@ -71,7 +72,7 @@ Result<MetaPage> read_meta_page(ByteSource& source, std::uint64_t offset) {
                       .page_count = field_at<std::uint64_t>(meta, 40)};
   if (!std::has_single_bit(layout.page_bytes) || layout.page_bytes < kPageBytesMin ||
       layout.page_bytes > kPageBytesMax || (offset != 0 && offset != layout.page_bytes)) {
-    return damaged_at(offset, "pages of " + std::to_string(layout.page_bytes) + " bytes");
+    return damaged_at(offset, formatted("pages of {} bytes", layout.page_bytes));
   }
   return MetaPage{layout, field_at<std::uint64_t>(meta, 48)};
 }
@@ -84,7 +85,7 @@ bool has_magic(std::string_view beginning) {
 }
 
 Error damaged_at(std::uint64_t offset, const std::string& what) {
-  return {Errc::corrupt, "the snapshot is damaged at byte " + std::to_string(offset) + ": " + what};
+  return {Errc::corrupt, formatted("the snapshot is damaged at byte {}: {}", offset, what)};
 }
 
 // bbolt makes do with one good meta page, and etcd then replays its log. Without that log the last
@@ -96,9 +97,9 @@ Result<Reader> Reader::open(ByteSource& source) {
   if (!second) return second.error();
   const Layout& layout = (second->transaction > first->transaction ? second : first)->layout;
   if (layout.page_count > source.size() / layout.page_bytes) {
-    return cut_short(source.size(), ", in page " +
-                                        std::to_string(source.size() / layout.page_bytes) + " of " +
-                                        std::to_string(layout.page_count));
+    return cut_short(
+        source.size(),
+        formatted(", in page {} of {}", source.size() / layout.page_bytes, layout.page_count));
   }
   return Reader(source, layout);
 }
@@ -117,7 +118,7 @@ Cursor::Cursor(Reader& reader, const Item& bucket)
 Result<void> Cursor::enter_root() {
   const bool is_inline = bucket_.size() >= kBucketBytes && field_at<std::uint64_t>(bucket_, 0) == 0;
   if (bucket_.size() < kBucketBytes + (is_inline ? kHeaderBytes : 0)) {
-    return damaged_at(bucket_offset_, "a bucket of " + std::to_string(bucket_.size()) + " bytes");
+    return damaged_at(bucket_offset_, formatted("a bucket of {} bytes", bucket_.size()));
   }
   if (!is_inline) return enter(field_at<std::uint64_t>(bucket_, 0), bucket_offset_);
   Page& page = path_.emplace_back(
@@ -131,7 +132,7 @@ Result<void> Cursor::enter_root() {
 Result<void> Cursor::enter(std::uint64_t id, std::uint64_t named_at) {
   const Layout& layout = reader_->layout_;
   const auto wrong = [id](std::uint64_t offset, const std::string& what) {
-    return damaged_at(offset, "page " + std::to_string(id) + " " + what);
+    return damaged_at(offset, formatted("page {} {}", id, what));
   };
   if (id < kMetaPages || id >= layout.page_count) return wrong(named_at, "is outside the trees");
   if (reader_->reached_[id]) return wrong(named_at, "is reached twice");
@@ -160,7 +161,7 @@ Result<void> Cursor::read_elements(Page& page, std::uint64_t room_bytes) {
   std::uint64_t end = kHeaderBytes + page.count * kElementBytes;
   const bool may_be_empty = page.is_leaf && path_.size() == 1;
   if (end > room_bytes || (page.count == 0 && !may_be_empty)) {
-    return damaged_at(page.offset, "this page cannot have " + std::to_string(page.count) + " keys");
+    return damaged_at(page.offset, formatted("this page cannot have {} keys", page.count));
   }
   if (Result<void> read = extend(page, end); !read) return read;
   for (std::size_t i = 0; i < page.count; ++i) {

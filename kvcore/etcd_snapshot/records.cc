@@ -2,6 +2,8 @@
 
 #include <limits>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::etcd_snapshot {
 
 std::optional<std::string> HistoryCheck::add(std::string_view key, std::string_view value) {
@@ -9,7 +11,7 @@ std::optional<std::string> HistoryCheck::add(std::string_view key, std::string_v
   if (!parsed) return "the key of a record is no revision";
   const mvcc::Revision revision = parsed->revision;
   const auto wrong = [&](const char* what) {
-    return "the record of revision " + std::to_string(revision.main) + " " + what;
+    return formatted("the record of revision {} {}", revision.main, what);
   };
   if (revision <= last_ || revision.main < 1 || revision.main > kRevisionLimit ||
       revision.sub < 0 || revision.sub > std::numeric_limits<std::uint32_t>::max()) {

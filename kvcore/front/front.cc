@@ -124,7 +124,7 @@ void Front::Parts::add(std::unique_ptr<Socket> socket, const Service& service) {
 std::vector<Url> Front::Parts::urls(std::initializer_list<Offer> offers) const {
   std::vector<Url> urls;
   for (const Port& port : ports) {
-    if (std::ranges::find(offers, port.traits.offer) != offers.end()) {
+    if (std::ranges::contains(offers, port.traits.offer)) {
       urls.push_back(port.acceptor->url());
     }
   }

@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::lease {
 namespace {
@@ -40,9 +41,8 @@ Result<Record> decode_record(std::string_view key, std::string_view value) {
     return Error{Errc::corrupt, "a stored lease cannot be read"};
   }
   if (*version != kRecordVersion) {
-    return Error{Errc::refused, "lease " + hex(static_cast<std::uint64_t>(*id)) +
-                                    " is stored in an unknown form, version " +
-                                    std::to_string(*version)};
+    return Error{Errc::refused, formatted("lease {} is stored in an unknown form, version {}",
+                                          hex(static_cast<std::uint64_t>(*id)), *version)};
   }
   return Record{*id, *granted_ttl_s, *expiry_ms};
 }

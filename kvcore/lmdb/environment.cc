@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/lmdb/page_check.h"
 
 namespace conclave::lmdb {
@@ -51,8 +52,8 @@ Result<void> Environment::open(std::uint64_t map_bytes) {
   if (read && is_short) read = read_all();
   if (read || !is_short) return read;
   if (::truncate(path.c_str(), file.st_size) != 0) return system_error("cannot cut", path);
-  return Error{Errc::corrupt, path + " is cut short: it has " + std::to_string(file.st_size) +
-                                  " bytes of " + std::to_string(needed)};
+  return Error{Errc::corrupt,
+               formatted("{} is cut short: it has {} bytes of {}", path, file.st_size, needed)};
 }
 
 Result<void> Environment::copy_to(const std::string& file) {
@@ -99,7 +100,7 @@ Result<void> Environment::read_all() {
 Result<void> Environment::put(MDB_txn* transaction, MDB_cursor* records, const mvcc::Write& write) {
   // With a longer key, LMDB's own calls would cut it off or fail an assertion.
   if (write.key.empty() || write.key.size() > kKeyBytesMax) {
-    return error_of("a key of " + std::to_string(write.key.size()) + " bytes", MDB_BAD_VALSIZE);
+    return error_of(formatted("a key of {} bytes", write.key.size()), MDB_BAD_VALSIZE);
   }
   MDB_val key = view_of(write.key);
   if (!write.value) {
@@ -164,7 +165,7 @@ Result<void> Environment::enlarge_map() {
   enlarging = false;
   reads_changed.notify_all();
   if (rc == 0) return {};
-  return error_of("cannot map " + std::to_string(wanted) + " bytes for " + path, rc);
+  return error_of(formatted("cannot map {} bytes for {}", wanted, path), rc);
 }
 
 std::unique_lock<std::mutex> Environment::enter() {

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/lmdb/handles.h"
 
 namespace conclave::lmdb {
@@ -154,7 +155,7 @@ class Checker {
   }
 
   bool fail(std::uint64_t page, const std::string& what) {
-    if (!wrong_) wrong_ = "page " + std::to_string(page) + ": " + what;
+    if (!wrong_) wrong_ = formatted("page {}: {}", page, what);
     return false;
   }
 

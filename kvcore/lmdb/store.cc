@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/lmdb/environment.h"
 #include "conclave/lmdb/handles.h"
 
@@ -173,9 +174,8 @@ Result<void> Store::scan(Table table, std::string_view begin_key, std::string_vi
   MDB_stat whole{};
   mdb_stat(read.get(), environment->table(table), &whole);
   if (count != whole.ms_entries) {
-    return Error{Errc::corrupt, environment->path + " has lost records: there are " +
-                                    std::to_string(count) + " of " +
-                                    std::to_string(whole.ms_entries)};
+    return Error{Errc::corrupt, formatted("{} has lost records: there are {} of {}",
+                                          environment->path, count, whole.ms_entries)};
   }
   return {};
 }

@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/mvcc/walks/walk.h"
 #include "conclave/mvcc/walks/write_walk.h"
 
@@ -89,9 +90,9 @@ Result<void> Store::load() {
   // Compactions never remove the records of the last change, because it is at or above every
   // compact revision. A store without records is still at its first revision.
   if (current_ < compacted_) {
-    return Error{Errc::corrupt,
-                 "the store has no record of its last changes: it is compacted at revision " +
-                     std::to_string(compacted_) + " but ends at " + std::to_string(current_)};
+    return Error{Errc::corrupt, formatted("the store has no record of its last changes: it is "
+                                          "compacted at revision {} but ends at {}",
+                                          compacted_, current_)};
   }
   return {};
 }

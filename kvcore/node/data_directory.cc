@@ -19,6 +19,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/format.h"
 #include "conclave/wal/disk.h"
 #include "conclave/wal/recovery.h"
 
@@ -50,7 +51,7 @@ Result<void> remove_all(const std::string& path) {
 Result<void> rename(const std::string& from, const std::string& to) {
   std::error_code error;
   fs::rename(from, to, error);
-  if (error) return failed("cannot rename " + from + " to " + to, error);
+  if (error) return failed(formatted("cannot rename {} to {}", from, to), error);
   return {};
 }
 
@@ -159,9 +160,9 @@ Result<void> DataDirectory::make() const {
   const bool was_there = fs::is_directory(path_, error);
   wal::PosixDisk disk;
   if (Result<void> made = disk.make_directory(path_); !made) {
-    return Error{Errc::io, "data directory " + path_ + " cannot be made: " + made.error().message +
-                               "; choose another with --data-dir, or let user " +
-                               std::to_string(::geteuid()) + " write there"};
+    return Error{Errc::io, formatted("data directory {} cannot be made: {}; choose another with "
+                                     "--data-dir, or let user {} write there",
+                                     path_, made.error().message, ::geteuid())};
   }
   // An earlier process may have made the directory and ended before it synced the parent. Errors
   // are ignored, since this user may not be allowed to open the parent.
@@ -174,9 +175,9 @@ Result<bool> DataDirectory::has_log_directory() const {
   std::error_code error;
   if (!is_there || *is_there || !fs::is_symlink(log(), error)) return is_there;
   return Error{Errc::io,
-               "the log of this member lies in " + fs::read_symlink(log(), error).string() +
-                   ", which does not exist: is its disk mounted? If the log is lost for " +
-                   "good, remove the link " + log()};
+               formatted("the log of this member lies in {}, which does not exist: is its disk "
+                         "mounted? If the log is lost for good, remove the link {}",
+                         fs::read_symlink(log(), error).string(), log())};
 }
 
 Result<std::optional<std::string>> DataDirectory::read_log_metadata() const {

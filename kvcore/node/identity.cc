@@ -8,6 +8,7 @@
 #include "conclave/base/digest.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave::server {
@@ -60,7 +61,7 @@ std::uint64_t founder_id(const NodeOptions& options, const std::vector<std::stri
 std::uint64_t founded_cluster_id(const NodeOptions& options) {
   std::vector<std::string> all;
   for (const auto& member : options.initial_cluster) {
-    all.insert(all.end(), member.peer_urls.begin(), member.peer_urls.end());
+    all.append_range(member.peer_urls);
   }
   if (all.empty()) all = options.peer_urls;
   return id_of("cluster " + options.cluster_token + joined(all));
@@ -70,7 +71,7 @@ std::vector<std::string> urls_of_others(const NodeOptions& options) {
   std::vector<std::string> others;
   for (const auto& member : options.initial_cluster) {
     if (member.name == options.name) continue;
-    others.insert(others.end(), member.peer_urls.begin(), member.peer_urls.end());
+    others.append_range(member.peer_urls);
   }
   return others;
 }
@@ -157,9 +158,7 @@ std::vector<replica::Member> initial_members(const NodeOptions& options) {
 
 Result<void> check_member_texts(const NodeOptions& options) {
   std::vector<std::string> texts{options.name};
-  const auto add = [&texts](const std::vector<std::string>& urls) {
-    texts.insert(texts.end(), urls.begin(), urls.end());
-  };
+  const auto add = [&texts](const std::vector<std::string>& urls) { texts.append_range(urls); };
   add(options.client_urls);
   add(options.peer_urls);
   for (const NodeOptions::InitialMember& member : options.initial_cluster) {
@@ -197,11 +196,11 @@ Result<void> check_not_alone(const NodeOptions& options, const replica::Membersh
   if (options.initial_cluster.size() < 2 || members.empty() || members.has_had_others()) return {};
   return Error{
       Errc::refused,
-      "--initial-cluster names " + std::to_string(options.initial_cluster.size()) +
-          " members, but the data in " + options.data_dir +
-          " are of a cluster of one, which shares no key or lock with the others. To found "
-          "that cluster, move the data away, or restore with the same --initial-cluster. "
-          "To keep this one, start without the flag, and grow it with conclave member add"};
+      formatted("--initial-cluster names {} members, but the data in {} are of a cluster of one, "
+                "which shares no key or lock with the others. To found that cluster, move the data "
+                "away, or restore with the same --initial-cluster. To keep this one, start without "
+                "the flag, and grow it with conclave member add",
+                options.initial_cluster.size(), options.data_dir)};
 }
 
 Result<void> check_no_former_log(const NodeOptions& options, const DataDirectory& directory,

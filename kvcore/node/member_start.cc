@@ -555,7 +555,7 @@ std::vector<std::string> Start::urls_for_repair() const {
   for (const replica::Member& each : known.all()) {
     if (each.id == member_.identity.member_id) continue;
     for (const std::string& url : each.peer_urls) {
-      if (std::ranges::find(urls, url) == urls.end()) urls.push_back(url);
+      if (!std::ranges::contains(urls, url)) urls.push_back(url);
     }
   }
   return urls;

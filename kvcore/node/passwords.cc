@@ -33,7 +33,7 @@ std::string hashed(const std::string& password, const std::string& setting) {
 }
 
 bool is_hashable(const std::string& password) {
-  return password.size() <= kPasswordBytesMax && password.find('\0') == std::string::npos;
+  return password.size() <= kPasswordBytesMax && !password.contains('\0');
 }
 
 bool equal(const std::string& left, const std::string& right) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/replica/membership/forced_member.h"
 
 namespace conclave::server {
@@ -153,7 +154,7 @@ void PeerLinks::set_peers(const replica::Membership& membership) {
 void PeerLinks::notice_leader(const replica::Replica& replica) {
   if (replica.raft().leader() == leader_) return;
   leader_ = replica.raft().leader();
-  const std::string term = " in term " + std::to_string(replica.raft().term());
+  const std::string term = formatted(" in term {}", replica.raft().term());
   if (leader_ == 0) {
     core_.notice("there is no Raft leader" + term);
   } else {
@@ -255,7 +256,7 @@ void PeerLinks::refused(transport::MemberId peer, transport::LinkRefusal refusal
 }
 
 void PeerLinks::copy_refused(transport::MemberId peer, const std::string& text) {
-  core_.notice("a second process calls as " + name_of(peer) + ", and is refused: " + text);
+  core_.notice(formatted("a second process calls as {}, and is refused: {}", name_of(peer), text));
 }
 
 void PeerLinks::accepted(transport::MemberId peer) {
@@ -278,10 +279,10 @@ std::optional<transport::LinkRefusal> PeerLinks::refuse_level(transport::MemberI
                                                               Level level) {
   const std::lock_guard guard(mutex_);
   if (level >= membership_.level()) return std::nullopt;
-  return transport::LinkRefusal{"the cluster has level " + std::to_string(membership_.level()) +
-                                    ", and the program of member " + hex(peer) + " only level " +
-                                    std::to_string(level) + ": upgrade it",
-                                /*is_final=*/true};
+  return transport::LinkRefusal{
+      formatted("the cluster has level {}, and the program of member {} only level {}: upgrade it",
+                membership_.level(), hex(peer), level),
+      /*is_final=*/true};
 }
 
 std::unique_ptr<transport::SnapshotSink> PeerLinks::snapshot_begins(

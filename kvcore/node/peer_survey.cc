@@ -84,7 +84,7 @@ PeerSurvey::PeerSurvey(const NodeOptions& options) : options_(options) {
       member_.founder = founder;
       continue;
     }
-    urls_.insert(urls_.end(), founder.peer_urls.begin(), founder.peer_urls.end());
+    urls_.append_range(founder.peer_urls);
     peer_of_url_.resize(urls_.size(), peers_.size());
     peers_.push_back({founder});
   }
@@ -163,7 +163,7 @@ std::vector<std::string> outlasting_peers(const replica::Membership& restored, s
   if (own == nullptr || restored.dating() == replica::Dating::done) return {};
   std::vector<std::string> urls;
   for (const replica::Member& each : restored.all()) {
-    if (each.id != self) urls.insert(urls.end(), each.peer_urls.begin(), each.peer_urls.end());
+    if (each.id != self) urls.append_range(each.peer_urls);
   }
   std::vector<std::string> found;
   const auto take = [&](std::size_t url, const Result<std::string>& bytes) {

@@ -8,6 +8,7 @@
 #include "conclave/auth/accounts.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/format.h"
 #include "conclave/etcd_snapshot/export.h"
 #include "conclave/etcd_snapshot/records.h"
 #include "conclave/lmdb/store.h"
@@ -52,7 +53,7 @@ class BatchedCommits final : public etcd_snapshot::NullStorage {
   explicit BatchedCommits(mvcc::Storage& storage) : storage_(&storage) {}
 
   Result<void> commit(const mvcc::Batch& batch) override {
-    batch_.writes.insert(batch_.writes.end(), batch.writes.begin(), batch.writes.end());
+    batch_.writes.append_range(batch.writes);
     batch_.byte_count += batch.byte_count;
     if (batch_.byte_count < kBatchBytes) return {};
     return storage_->commit(std::exchange(batch_, {}));
@@ -88,7 +89,7 @@ Result<void> make_log(const DataDirectory& directory, const Identity& identity,
 // one. So all of this becomes part of the cluster's id.
 std::string token_of(const std::string& token, const replica::SnapshotReader& reader,
                      std::int64_t revision_bump) {
-  return token + " restored " + hex(reader.checksum()) + " " + std::to_string(revision_bump);
+  return formatted("{} restored {} {}", token, hex(reader.checksum()), revision_bump);
 }
 
 Result<SnapshotSummary> restore_into(const DataDirectory& directory, SnapshotInput& input,
@@ -104,7 +105,7 @@ Result<SnapshotSummary> restore_into(const DataDirectory& directory, SnapshotInp
   const auto [revision_bump, dating] = bump_for(saved, first);
   // Two restores must be different clusters even if the clock does not decide their bump.
   if (first.time != Time())
-    options.cluster_token += " at " + std::to_string(microseconds_of(first.time));
+    options.cluster_token += formatted(" at {}", microseconds_of(first.time));
   options.cluster_token = token_of(options.cluster_token, reader, revision_bump);
   replica::Membership members(initial_members(options));
   members.set_dating(dating);
@@ -170,8 +171,7 @@ Result<void> add_cluster_facts(SnapshotSummary& summary, const replica::Snapshot
   summary.history = crc32c(hex(head.cluster_id()) + hex(members.lineage()));
   for (const replica::Member& member : members.all()) {
     summary.history = crc32c(hex(member.data_incarnation), summary.history);
-    summary.peer_urls.insert(summary.peer_urls.end(), member.peer_urls.begin(),
-                             member.peer_urls.end());
+    summary.peer_urls.append_range(member.peer_urls);
   }
   return {};
 }

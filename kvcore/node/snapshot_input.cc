@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/format.h"
 #include "conclave/etcd_snapshot/bolt_reader.h"
 #include "conclave/node/snapshot_seal.h"
 #include "conclave/replica/storage/alarms.h"
@@ -115,8 +116,7 @@ Result<void> SnapshotInput::read(std::uint64_t offset, std::size_t count, std::s
     const ssize_t got = ::pread(file_.get(), out.data() + before + done, count - done,
                                 static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
-    if (got < 0)
-      return input_failure("read " + path_ + " at byte " + std::to_string(offset + done));
+    if (got < 0) return input_failure(formatted("read {} at byte {}", path_, offset + done));
     if (got == 0) return Error{Errc::io, path_ + " has become shorter while it was read"};
     done += static_cast<std::size_t>(got);
   }
@@ -162,7 +162,7 @@ Result<void> SnapshotInput::copy_to_temporary_file() {
   std::error_code error;
   const std::string folder = std::filesystem::temp_directory_path(error).string();
   if (error) return Error{Errc::io, "cannot keep a copy in $TMPDIR: " + error.message()};
-  const std::string what = "keep a copy of " + path_ + " in " + folder + " ($TMPDIR)";
+  const std::string what = formatted("keep a copy of {} in {} ($TMPDIR)", path_, folder);
   std::string name = folder + "/conclave-snapshot-XXXXXX";
   UniqueFd copy(::mkostemp(name.data(), O_CLOEXEC));
   if (!copy.valid() || ::unlink(name.c_str()) != 0) return input_failure(what);
@@ -223,7 +223,7 @@ Result<SnapshotSummary> SnapshotInput::finish(replica::SnapshotReader& reader,
   if (!finished) {
     Error error = finished.error();
     if (error.code == Errc::corrupt) {
-      error.message += ", at byte " + std::to_string(reader.byte_count());
+      error.message += formatted(", at byte {}", reader.byte_count());
     }
     return with_path(std::move(error));
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/core/refusals.h"
 #include "conclave/client/core/verdict.h"
 #include "conclave/client/core/watch_hub.h"
@@ -184,8 +185,8 @@ void StoreWatch::created(const WatchResponse& response) {
   }
   upstream_.endpoints.answered_by(header.cluster_id());
   if (cluster_id_ != 0 && header.cluster_id() != cluster_id_) {
-    return end_replaced(header, "another cluster answers: " + hex(header.cluster_id()) +
-                                    " instead of " + hex(cluster_id_));
+    return end_replaced(header, formatted("another cluster answers: {} instead of {}",
+                                          hex(header.cluster_id()), hex(cluster_id_)));
   }
   cluster_id_ = header.cluster_id();
   if (next_revision_ == 0) next_revision_ = header.revision() + 1;
@@ -241,9 +242,9 @@ void StoreWatch::checked(const Result<std::string>& reply, std::int64_t seen_bef
   if (!response.ParseFromString(*reply)) return;
   const std::int64_t revision = response.header().revision();
   if (revision >= seen_before) return;
-  end_replaced(response.header(), "the store has gone back from revision " +
-                                      std::to_string(seen_before) + " to " +
-                                      std::to_string(revision) + ", as after a restore");
+  end_replaced(response.header(),
+               formatted("the store has gone back from revision {} to {}, as after a restore",
+                         seen_before, revision));
 }
 
 void StoreWatch::end_replaced(const ResponseHeader& header, const std::string& why) {

@@ -12,6 +12,7 @@
 
 #include "conclave/api/limits.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/replica/membership/cluster_start.h"
 #include "conclave/replica/membership/promotion.h"
 
@@ -76,9 +77,9 @@ Result<std::unique_ptr<Replica>> Replica::create(Options options, const mvcc::St
                 untouched ? 1 : state.applied_term());
   }
   if (previous.index > state.applied_index()) {
-    return Error{Errc::corrupt, "log: begins after index " + std::to_string(previous.index) +
-                                    ", but the store has applied only " +
-                                    std::to_string(state.applied_index())};
+    return Error{Errc::corrupt,
+                 formatted("log: begins after index {}, but the store has applied only {}",
+                           previous.index, state.applied_index())};
   }
   raft::InitialState initial;
   initial.voteless = options.repairs;

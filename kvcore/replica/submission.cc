@@ -43,7 +43,7 @@ bool are_urls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
 bool is_version(std::string_view text) {
   const auto points = std::ranges::count(text, '.');
   const bool has_digits_between =
-      !text.starts_with('.') && !text.ends_with('.') && text.find("..") == std::string_view::npos;
+      !text.starts_with('.') && !text.ends_with('.') && !text.contains("..");
   return (points == 1 || points == 2) && has_digits_between &&
          text.find_first_not_of("0123456789.") == std::string_view::npos;
 }

@@ -7,6 +7,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/tls/common_name.h"
 #include "conclave/tls/revocation_gate.h"
 
@@ -97,14 +98,14 @@ std::string ClientRules::explain(const Chain& shown, int fault) const {
   if (fault == X509_V_ERR_CERT_REVOKED) {
     const std::string entry = revocation_of(*shown.front());
     if (!entry.empty()) return subject + "is revoked by " + entry;
-    return subject + "--" + flags_.revoked + " lists as revoked";
+    return formatted("{}--{} lists as revoked", subject, flags_.revoked);
   }
   if (fault == X509_V_ERR_HOSTNAME_MISMATCH) {
     const char* flag = allows_name_of(*shown.front()) ? flags_.allowed_hosts : flags_.allowed_names;
-    return subject + "--" + flag + " does not allow";
+    return formatted("{}--{} does not allow", subject, flag);
   }
-  return subject + "fails the check against --" + flags_.trusted_ca + ": " +
-         X509_verify_cert_error_string(fault);
+  return formatted("{}fails the check against --{}: {}", subject, flags_.trusted_ca,
+                   X509_verify_cert_error_string(fault));
 }
 
 std::string ClientRules::explain_absence() const {

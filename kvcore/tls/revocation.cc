@@ -9,6 +9,7 @@
 #include <openssl/x509v3.h>
 
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
@@ -140,7 +141,7 @@ Result<RevocationList> RevocationList::decode(std::string_view text) {
     if (line.ends_with('\r')) line.remove_suffix(1);
     if (line.empty() || line.starts_with('#')) continue;
     if (!is_revocation_entry(line)) {
-      return Error{Errc::invalid_argument, "line " + std::to_string(number) + " is no revocation"};
+      return Error{Errc::invalid_argument, formatted("line {} is no revocation", number)};
     }
     list.add(line);
   }

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::transport {
@@ -94,11 +95,11 @@ Greeting read_greeting(const Metadata& server_metadata) {
 std::optional<LinkRefusal> refusal_of(const Hello& hello, const Identity& self) {
   if (self.member == 0) return LinkRefusal{"this member has no data yet, and waits to start"};
   if (hello.from.cluster_id != self.cluster_id) {
-    return LinkRefusal{"this member is of the cluster " + hex(self.cluster_id) + ", not of " +
-                       hex(hello.from.cluster_id)};
+    return LinkRefusal{formatted("this member is of the cluster {}, not of {}",
+                                 hex(self.cluster_id), hex(hello.from.cluster_id))};
   }
   if (hello.to != self.member) {
-    return LinkRefusal{"this is the member " + hex(self.member) + ", not " + hex(hello.to)};
+    return LinkRefusal{formatted("this is the member {}, not {}", hex(self.member), hex(hello.to))};
   }
   return std::nullopt;
 }

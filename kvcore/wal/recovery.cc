@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::wal {
@@ -51,9 +52,9 @@ class Reader {
 
  private:
   Error damaged(Position at, const std::string& why) const {
-    return Error{Errc::corrupt, "the log is damaged: " + path_of(at.segment) + " at offset " +
-                                    std::to_string(at.offset) + ": " + why +
-                                    "; nothing was changed"};
+    return Error{Errc::corrupt,
+                 formatted("the log is damaged: {} at offset {}: {}; nothing was changed",
+                           path_of(at.segment), at.offset, why)};
   }
   std::string path_of(std::uint64_t id) const { return directory_ + "/" + segment_name(id); }
 
@@ -165,10 +166,10 @@ class Reader {
         return {};
       }
     }
-    return Error{Errc::refused, path_of(recovery_.end.segment) + " has at offset " +
-                                    std::to_string(recovery_.end.offset) + " a record of type " +
-                                    std::to_string(record.type) +
-                                    ", which this program does not know"};
+    return Error{
+        Errc::refused,
+        formatted("{} has at offset {} a record of type {}, which this program does not know",
+                  path_of(recovery_.end.segment), recovery_.end.offset, record.type)};
   }
 
   Error malformed(const std::string& what) const {
@@ -192,24 +193,22 @@ class Reader {
   Result<Recovery> check_reach(std::optional<raft::Index> applied_index) {
     const raft::Index last = recovery_.last_index();
     if (last < recovery_.hard_state.commit) {
-      return damaged(recovery_.end, "it ends at index " + std::to_string(last) + ", but index " +
-                                        std::to_string(recovery_.hard_state.commit) +
-                                        " was committed");
+      return damaged(recovery_.end, formatted("it ends at index {}, but index {} was committed",
+                                              last, recovery_.hard_state.commit));
     }
     const std::string applied =
-        "the store has applied index " + std::to_string(applied_index.value_or(0));
+        formatted("the store has applied index {}", applied_index.value_or(0));
     if (recovery_.segments.empty() && applied_index.value_or(0) > 0) {
-      return Error{Errc::corrupt, "there is no log in " + directory_ + ", but " + applied +
-                                      "; nothing was changed"};
+      return Error{Errc::corrupt, formatted("there is no log in {}, but {}; nothing was changed",
+                                            directory_, applied)};
     }
     if (last < applied_index.value_or(last)) {
-      return damaged(recovery_.end,
-                     "it ends at index " + std::to_string(last) + ", but " + applied);
+      return damaged(recovery_.end, formatted("it ends at index {}, but {}", last, applied));
     }
     if (recovery_.previous_index > applied_index.value_or(recovery_.previous_index)) {
       return damaged({recovery_.segments.front().id, 0},
-                     "it begins after index " + std::to_string(recovery_.previous_index) +
-                         ", but " + applied + " as its last");
+                     formatted("it begins after index {}, but {} as its last",
+                               recovery_.previous_index, applied));
     }
     return std::move(recovery_);
   }

@@ -55,7 +55,7 @@ void Streams::wake_postponed() {
     const auto found = streams_.find(id);
     if (found == streams_.end()) continue;
     Stream& stream = found->second;
-    stream.ready.insert(stream.ready.end(), stream.roomless.begin(), stream.roomless.end());
+    stream.ready.append_range(stream.roomless);
     stream.roomless = {};
     activate(id, stream);
   }

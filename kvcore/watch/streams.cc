@@ -284,7 +284,7 @@ void Streams::collect_stream(StreamId id, Stream& stream, std::vector<Delivery>&
       if (!hold_back(round)) take(round);
     }
     can_go_on = !stream.ready.empty();
-    stream.ready.insert(stream.ready.end(), round.held.begin(), round.held.end());
+    stream.ready.append_range(round.held);
     if (stream.progress_wanted && stream.ready.empty() && !is_full(round)) {
       answer_progress_request(round);
     }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/failover/rules/demotion.h"
 #include "conclave/failover/rules/eligibility.h"
 
@@ -45,7 +46,7 @@ bool is_stray_lock(const CandidateStatus& candidate) {
 
 std::string stray_lock_text(const Contender& lock) {
   return "the lock " + lock.key +
-         (lock.info ? " of " + lock.info->host + ":" + std::to_string(lock.info->pid) : "");
+         (lock.info ? formatted(" of {}:{}", lock.info->host, lock.info->pid) : "");
 }
 
 // A candidate that is unhealthy publishes that reason, even if it has --never-lead.
@@ -83,7 +84,7 @@ void add_troubles(summary::Summary& out, const CandidateList& all) {
 
 // For example: "b:1 (300 behind, out of sync)".
 std::string described(const ElectionStatus& status, const CandidateStatus& candidate) {
-  return candidate.contender.value + " (" + condition_text(status, candidate) + ")";
+  return formatted("{} ({})", candidate.contender.value, condition_text(status, candidate));
 }
 
 // Returns the leader's value, or VALUE@HOST if a candidate on another host has the same value.
@@ -122,7 +123,7 @@ std::string causes_text(const ElectionStatus& status) {
   for (const CandidateStatus* one : running_with(status, &CandidateStatus::takes_part)) {
     const bool cannot_demote = reason_of(*one) == election::Reason::cannot_demote;
     const std::string cause = cannot_demote ? one->hindrance : cause_of(status, *one);
-    if (!cause.empty()) text += "; " + one->contender.value + ": " + cause;
+    if (!cause.empty()) text += formatted("; {}: {}", one->contender.value, cause);
   }
   return text;
 }
@@ -157,8 +158,8 @@ void add_hook_findings(summary::Summary& out, const ElectionStatus& status) {
     std::vector<std::string> own;
     for (const std::string& text : one->warnings) {
       if (text.starts_with(kNoteMark)) {
-        out.notice("hook_note", "has a note from " + one->contender.value + ": " +
-                                    text.substr(kNoteMark.size()));
+        out.notice("hook_note", formatted("has a note from {}: {}", one->contender.value,
+                                          text.substr(kNoteMark.size())));
       } else {
         own.push_back(text);
       }
@@ -208,8 +209,7 @@ void add_standby_findings(summary::Summary& out, const ElectionStatus& status) {
             !one.in_sync);
   });
   if (!unfit.empty()) {
-    const std::string others =
-        unfit.size() > 1 ? " and " + std::to_string(unfit.size() - 1) + " more" : "";
+    const std::string others = unfit.size() > 1 ? formatted(" and {} more", unfit.size() - 1) : "";
     add(true, "unfit",
         "has a candidate that is not ready: " + described(status, *unfit.front()) + others);
     add_subjects(out, unfit);
@@ -264,15 +264,15 @@ void add_waiting_writes_findings(summary::Summary& out, const ElectionStatus& st
     const CandidateList joining = running_with(
         status, [](const CandidateStatus& one) { return one.follow_runs && !one.follow_fails; });
     const bool can_wait = current + std::ssize(joining) >= status.copies;
-    out.problem("too_few_copies", text + "only " + std::to_string(current) +
-                                      (current == 1 ? " copy is" : " copies are") + " current; " +
-                                      (can_wait ? "wait for a replica to follow"
-                                                : "bring a replica back, or use --go-alone"));
+    out.problem("too_few_copies", formatted("{}only {}{} current; {}", text, current,
+                                            current == 1 ? " copy is" : " copies are",
+                                            can_wait ? "wait for a replica to follow"
+                                                     : "bring a replica back, or use --go-alone"));
     out.add_origin("the lack of copies", status.copies - current);
   } else if (lacks_acknowledgers) {
-    out.problem("too_few_copies", text + "only " + std::to_string(*status.acknowledgers) +
-                                      " of its replicas can acknowledge writes; check which "
-                                      "replicas the leader's service waits for");
+    out.problem("too_few_copies", formatted("{}only {} of its replicas can acknowledge writes; "
+                                            "check which replicas the leader's service waits for",
+                                            text, *status.acknowledgers));
     out.add_subject("the lack of acknowledgements");
   }
   if (lacks_acknowledgers)
@@ -297,7 +297,7 @@ void add_layout_findings(summary::Summary& out, const ElectionStatus& status,
 
 void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   if (status.copies == 0) return;
-  const std::string flag = "--copies " + std::to_string(status.copies);
+  const std::string flag = formatted("--copies {}", status.copies);
   const CandidateList others = running_with(status, [&](const CandidateStatus& one) {
     // While failover is paused, the leader's key outlives its process. Skip a leader whose process
     // is down, because its --copies setting is unknown.
@@ -306,10 +306,9 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
   });
   if (!others.empty()) {
     out.problem("ignores_copies",
-                "may lose acknowledged writes: " + subject_and(others, "campaigns", "campaign") +
-                    " without " + flag +
-                    ", or with another client; that flag protects writes "
-                    "only if all candidates have it");
+                formatted("may lose acknowledged writes: {} without {}, or with another client; "
+                          "that flag protects writes only if all candidates have it",
+                          subject_and(others, "campaigns", "campaign"), flag));
     add_subjects(out, others);
   }
   add_waiting_writes_findings(out, status, flag);
@@ -322,8 +321,8 @@ void add_copies_findings(summary::Summary& out, const ElectionStatus& status) {
     return;
   }
   if (!status.lacks_successor) return;
-  std::string text = "would have no leader if " + status.candidates.front().contender.value +
-                     " failed, because of " + flag;
+  std::string text = formatted("would have no leader if {} failed, because of {}",
+                               status.candidates.front().contender.value, flag);
   for (const auto* group : {&status.absent, &status.aside}) {
     for (const CandidateStatus& one : *group) text += "; " + described(status, one);
   }
@@ -377,9 +376,8 @@ void add_election_findings(summary::Summary& out, const ElectionStatus& status) 
   add_hook_findings(out, status);
   const auto differs = [](const CandidateStatus& one) { return !one.differences.empty(); };
   if (const CandidateList all = running_with(status, differs); !all.empty()) {
-    out.notice("flags_differ",
-               "has candidates with different flags: " + all.front()->contender.value + " has " +
-                   all.front()->differences);
+    out.notice("flags_differ", formatted("has candidates with different flags: {} has {}",
+                                         all.front()->contender.value, all.front()->differences));
   }
   if (!status.max_lag) return;
   const CandidateList unbound = running_with(status, [&](const CandidateStatus& one) {
@@ -441,10 +439,9 @@ std::string condition_text(const ElectionStatus& status, const CandidateStatus& 
   // Show the lag only with max_lag or --copies. Without them, positions are allowed to decrease, so
   // a difference between two of them may mean nothing.
   if ((candidate.max_lag || candidate.copies != 0) && candidate.lag > 0 && !acts) {
-    parts.push_back(std::to_string(candidate.lag.value_or(0)) + " behind");
+    parts.push_back(formatted("{} behind", candidate.lag.value_or(0)));
   }
-  if (candidate.replay_lag != 0)
-    parts.push_back(std::to_string(candidate.replay_lag) + " to replay");
+  if (candidate.replay_lag != 0) parts.push_back(formatted("{} to replay", candidate.replay_lag));
   if (candidate.follow_fails) {
     parts.emplace_back("its follow hook fails");
   } else if (candidate.follow_runs) {
@@ -470,8 +467,8 @@ std::string unreplicated_text(const ElectionStatus& status) {
     return leader + " goes on alone until a replica has caught up" +
            (waits ? "; first " + status.candidates.front().waiting : "");
   }
-  const std::string text = leader + " has acknowledged writes with fewer copies than --copies " +
-                           std::to_string(status.copies);
+  const std::string text = formatted(
+      "{} has acknowledged writes with fewer copies than --copies {}", leader, status.copies);
   const auto is_leader = [&](const CandidateStatus* one) { return one->contender.value == leader; };
   if (!status.leader_acts &&
       std::ranges::any_of(running_with(status, &CandidateStatus::has_lost_data), is_leader)) {
@@ -519,7 +516,7 @@ std::string vacancy_text(const ElectionStatus& status) {
     parts.push_back(unreplicated_text(status));
   } else if (status.copies != 0 && std::ranges::any_of(held, &CandidateStatus::held_by_max_lag)) {
     const bool lags = is_any_held_for(election::Reason::behind);
-    parts.push_back((lags ? "--max-lag" : "--copies " + std::to_string(status.copies)) +
+    parts.push_back((lags ? "--max-lag" : formatted("--copies {}", status.copies)) +
                     " is not met, and --hand-over VALUE --force would accept the loss");
   } else if (status.max_lag && is_any_held_for(election::Reason::may_lack_writes)) {
     parts.emplace_back(
@@ -527,8 +524,8 @@ std::string vacancy_text(const ElectionStatus& status) {
         "--force");
   }
   if (status.max_lag && status.mark) {
-    parts.push_back("the last leader reached " + std::to_string(*status.mark) +
-                    ", and --max-lag is " + std::to_string(*status.max_lag));
+    parts.push_back(formatted("the last leader reached {}, and --max-lag is {}", *status.mark,
+                              *status.max_lag));
   }
   if (!missing.empty()) parts.push_back("missing: " + joined(missing, ", "));
   for (const CandidateStatus* one : held) parts.push_back("waiting: " + described(status, *one));

@@ -88,7 +88,7 @@ Result<std::string> surviving_name(Store& store, const std::string& name, const 
   }
   // If `name` is not among the token's locks, it is probably a typo, so report no lock to release.
   const HolderInfo info = HolderInfo::decode(read->kvs.front().value).value_or(HolderInfo());
-  if (std::ranges::find(info.names, name) == info.names.end()) return std::string();
+  if (!std::ranges::contains(info.names, name)) return std::string();
   return key.substr(0, key.rfind('/'));
 }
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/machine/operation.h"
@@ -213,10 +214,9 @@ class TokenMachine {
 
   Error not_held() const {
     return {Errc::not_held,
-            "the lock " + (missing_.empty() ? name_ : missing_) + " is not held with fence " +
-                std::to_string(request_.held.fence().revision) +
-                ": it has expired, was released or taken away, or the token is that "
-                "of another lock"};
+            formatted("the lock {} is not held with fence {}: it has expired, was released or "
+                      "taken away, or the token is that of another lock",
+                      missing_.empty() ? name_ : missing_, request_.held.fence().revision)};
   }
 
   TokenRequest request_;

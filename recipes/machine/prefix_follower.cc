@@ -93,7 +93,7 @@ void PrefixFollower::on_page(Instant now, const Result<GetResult>& answer) {
   backoff_.reset();
   if (resumes && assumes_keys_ && answer->count != digest_.size()) return reload(now);
   if (revision_ == 0) revision_ = answer->revision;
-  next_.kvs.insert(next_.kvs.end(), answer->kvs.begin(), answer->kvs.end());
+  next_.kvs.append_range(answer->kvs);
   if (answer->more && !answer->kvs.empty()) return read_page(now);
   if (!resumes || !assumes_keys_) {
     digest_.assign(next_.kvs, next_.kvs.empty() ? answer->count : std::ssize(next_.kvs));

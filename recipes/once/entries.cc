@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/key_part.h"
 
@@ -56,9 +57,9 @@ std::string skipped_text(const SkippedStart& start) {
   const auto flag = [](std::int64_t ms) {
     for (const auto& [unit_ms, unit] :
          {std::pair(86'400'000, "d"), {3'600'000, "h"}, {60'000, "m"}, {1'000, "s"}}) {
-      if (ms % unit_ms == 0) return "--every " + std::to_string(ms / unit_ms) + unit;
+      if (ms % unit_ms == 0) return formatted("--every {}{}", ms / unit_ms, unit);
     }
-    return "--every " + std::to_string(ms) + "ms";
+    return formatted("--every {}ms", ms);
   };
   return "has two schedules: " + flag(start.every_ms) + " on " + printable(start.info.host) +
          " did not run because of a run with " + flag(start.run_every_ms) +

@@ -19,7 +19,7 @@ std::string canonical_host(std::string host) {
 }
 
 Result<std::string> checked_host(const std::string& host) {
-  const bool needs_brackets = host.find(':') != std::string::npos && !host.starts_with('[');
+  const bool needs_brackets = host.contains(':') && !host.starts_with('[');
   const Result<HostPort> at = parse_host_port((needs_brackets ? "[" + host + "]" : host) + ":1");
   if (at) return canonical_host(at->host);
   return Error{Errc::invalid_argument,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/base/text/url.h"
 #include "conclave/session/key_part.h"
@@ -31,26 +32,25 @@ bool is_broken_number(const std::string& host) {
 
 Result<void> check_weight(std::int64_t weight) {
   if (weight >= 0 && weight <= kWeightMax) return {};
-  return wrong("weight", "must be from 0 to " + std::to_string(kWeightMax) + ", not " +
-                             std::to_string(weight));
+  return wrong("weight", formatted("must be from 0 to {}, not {}", kWeightMax, weight));
 }
 
 Result<void> check_metadata(const std::map<std::string, std::string>& metadata) {
   std::size_t size = 0;
   for (const auto& [name, value] : metadata) {
     if (Result<void> good = session::check_part("a name in metadata", name); !good) return good;
-    if (name.find('=') != std::string::npos) return wrong("metadata " + name, "must not have a =");
+    if (name.contains('=')) return wrong("metadata " + name, "must not have a =");
     size += name.size() + value.size();
   }
   if (size > kTextMax) {
-    return wrong("metadata", "must not be longer than " + std::to_string(kTextMax) + " bytes");
+    return wrong("metadata", formatted("must not be longer than {} bytes", kTextMax));
   }
   return {};
 }
 
 Result<void> check_tags(const std::vector<std::string>& tags) {
   if (tags.size() > kTagsMax) {
-    return wrong("tags", "must not be more than " + std::to_string(kTagsMax));
+    return wrong("tags", formatted("must not be more than {}", kTagsMax));
   }
   std::size_t size = 0;
   for (const std::string& tag : tags) {
@@ -58,7 +58,7 @@ Result<void> check_tags(const std::vector<std::string>& tags) {
     size += tag.size();
   }
   if (size <= kTextMax) return {};
-  return wrong("tags", "must not be longer than " + std::to_string(kTextMax) + " bytes together");
+  return wrong("tags", formatted("must not be longer than {} bytes together", kTextMax));
 }
 
 }  // namespace
@@ -104,7 +104,7 @@ Result<void> Instance::check() const {
 
 bool InstanceSelector::matches(const Instance& instance) const {
   const auto has_tag = [&](const std::string& tag) {
-    return std::ranges::find(instance.tags, tag) != instance.tags.end();
+    return std::ranges::contains(instance.tags, tag);
   };
   return (zone.empty() || zone == instance.zone) &&
          (version.empty() || version == instance.version) && std::ranges::all_of(tags, has_tag) &&
@@ -114,7 +114,7 @@ bool InstanceSelector::matches(const Instance& instance) const {
 Result<void> InstanceOverride::check() const {
   if (!status && !weight) return wrong("an override", "must have a status or a weight");
   if (reason.size() > kTextMax) {
-    return wrong("reason", "must not be longer than " + std::to_string(kTextMax) + " bytes");
+    return wrong("reason", formatted("must not be longer than {} bytes", kTextMax));
   }
   return weight ? check_weight(*weight) : Result<void>{};
 }

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/registry/own_origin.h"
 
@@ -110,7 +111,7 @@ Result<void> RegistrationCore::change(Instance instance) {
   const std::lock_guard lock(mutex_);
   if (instance.service != instance_.service || instance.id != instance_.id) {
     return Error{Errc::invalid_argument,
-                 "service and id stay those of " + instance_.service + "/" + instance_.id};
+                 formatted("service and id stay those of {}/{}", instance_.service, instance_.id)};
   }
   instance_ = instance;
   executor().post([self = shared_from_this(), instance = std::move(instance),
@@ -151,8 +152,8 @@ Result<void> RegistrationCore::wait_withdrawn(Instant deadline) {
   if (told) return {};
   const std::string why =
       standing_.problem ? standing_.problem->message : "no answer from the cluster";
-  return Error{Errc::timed_out, why + "; " + instance_.service + "/" + instance_.id +
-                                    " is removed when its lease expires"};
+  return Error{Errc::timed_out, formatted("{}; {}/{} is removed when its lease expires", why,
+                                          instance_.service, instance_.id)};
 }
 
 }  // namespace conclave::registry

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/rollout/orders/keep_up_advice.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/session/key_part.h"
@@ -23,8 +24,8 @@ Error bad_plan(std::string why) {
 }
 
 Error lacks_fleet(const std::string& flag, const Share& share) {
-  return bad_plan(flag + " " + share.text() +
-                  " needs --fleet or --hosts, to say how many 100% are");
+  return bad_plan(
+      formatted("{} {} needs --fleet or --hosts, to say how many 100% are", flag, share.text()));
 }
 
 Result<void> check_waves(const RolloutPlan& plan) {
@@ -61,8 +62,7 @@ Result<void> check_canaries(const RolloutPlan& plan) {
 
 Result<void> check_keep_up(const RolloutPlan& plan) {
   if (plan.keep_up.size() > rollout::kMostKeptServices) {
-    return bad_plan("a plan keeps up at most " + std::to_string(rollout::kMostKeptServices) +
-                    " services");
+    return bad_plan(formatted("a plan keeps up at most {} services", rollout::kMostKeptServices));
   }
   std::set<std::string_view> seen;
   for (const auto& [service, instances] : plan.keep_up) {
@@ -136,7 +136,7 @@ Result<void> RolloutPlan::check(std::int64_t now_ms) const {
        {std::pair("waves", waves.size()), std::pair("canaries", canaries.size()),
         std::pair("windows", windows.size()), std::pair("blackouts", blackouts.size())}) {
     if (count > kLongestPlanList) {
-      return bad_plan("a plan has at most " + std::to_string(kLongestPlanList) + " " + what);
+      return bad_plan(formatted("a plan has at most {} {}", kLongestPlanList, what));
     }
   }
   if (Result<void> good = check_waves(*this); !good) return good;

@@ -10,6 +10,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
@@ -470,10 +471,9 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
     if (done) done = end_drains(*store_, std::string(roots::kElections), name_, order.host);
     if (done) return done;
-    return Error{done.error().code, order.host + " is retired, but drains may be left in '" +
-                                        std::string(roots::kServices) + "' or '" +
-                                        std::string(roots::kElections) +
-                                        "': " + done.error().message};
+    return Error{done.error().code,
+                 formatted("{} is retired, but drains may be left in '{}' or '{}': {}", order.host,
+                           roots::kServices, roots::kElections, done.error().message)};
   }
   if (done || order.kind != RolloutOrder::Kind::erase || !machine::is_store_full(done.error())) {
     return done;

@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/status/status.h"
@@ -17,7 +18,7 @@ constexpr std::int64_t kLongPermitMs = 86'400'000;
 std::string remedy(const std::string& when, const std::string& verb,
                    const std::vector<std::string>& names,
                    const std::vector<AdvisedFlag>& flags = {}) {
-  return "; " + when + ", run " + advised_command("rollout " + verb, names, flags);
+  return formatted("; {}, run {}", when, advised_command("rollout " + verb, names, flags));
 }
 
 // A host that is retired is never upgraded, although the rollout may succeed.
@@ -207,8 +208,8 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
   using Outcome = RolloutState::Outcome;
   const RolloutState& state = rollout.state;
   const RolloutPlan& plan = state.plan;
-  const std::string done = ": " + std::to_string(state.done) +
-                           (plan.fleet > 0 ? " of " + std::to_string(plan.fleet) : "") + " done";
+  const std::string done =
+      formatted(": {}{} done", state.done, plan.fleet > 0 ? formatted(" of {}", plan.fleet) : "");
   const std::int64_t silent = std::ranges::count_if(state.hosts, is_silent);
   summary::Summary out{
       .line = {summary::Name{plan.version}, plan.is_standing() ? "standing" : done,
@@ -254,7 +255,7 @@ summary::Summary summarize(RolloutRecord rollout, std::int64_t now_ms) {
                 first.since_ms);
     // These warnings have no kinds, so that of each run counts as another one.
     for (const RolloutState::Warning& one : state.warnings)
-      out.add_subject("run " + std::to_string(one.since_ms) + " of " + one.host);
+      out.add_subject(formatted("run {} of {}", one.since_ms, one.host));
   }
   out.changes_at(rollout.find_windows(now_ms), now_ms);
   for (const RolloutHost& host : state.hosts) out.changes_at(host.deadline_ms, now_ms);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::semaphore {
 namespace {
@@ -23,7 +24,7 @@ const Holder* holder_of_run(const std::vector<Holder>& holders, const std::strin
 
 Error too_heavy(const Demand& demand, const std::string& what) {
   return {Errc::invalid_argument,
-          "weight " + std::to_string(demand.weight) + " is above " + what + " of " + demand.name};
+          formatted("weight {} is above {} of {}", demand.weight, what, demand.name)};
 }
 
 }  // namespace
@@ -66,16 +67,16 @@ Result<StoredLimit> limit_for(const Demand& demand, const std::optional<StoredLi
     return Error{Errc::not_found, demand.name + " has no limit yet: name one"};
   }
   if (stored && demand.limit && !demand.limit_is_initial && stored->limit != *demand.limit) {
-    return Error{Errc::invalid_argument, "limit of " + demand.name + " is " + stored->limit.text() +
-                                             ", not " + demand.limit->text() +
-                                             ": name none, or have an operator change it"};
+    return Error{Errc::invalid_argument,
+                 formatted("limit of {} is {}, not {}: name none, or have an operator change it",
+                           demand.name, stored->limit.text(), demand.limit->text())};
   }
   const StoredLimit limit = stored ? *stored : StoredLimit{.limit = *demand.limit};
   const std::int64_t total = limit.limit.total_weight();
-  if (demand.weight > total) return too_heavy(demand, "the limit " + std::to_string(total));
+  if (demand.weight > total) return too_heavy(demand, formatted("the limit {}", total));
   const std::optional<std::int64_t> zone = limit.limit.zone_weight();
   if (zone && !demand.zone.empty() && demand.weight > *zone) {
-    return too_heavy(demand, "the zone limit " + std::to_string(*zone));
+    return too_heavy(demand, formatted("the zone limit {}", *zone));
   }
   return limit;
 }
@@ -96,8 +97,8 @@ const Holder* holder_of_id(const std::vector<Holder>& holders, const std::string
 
 Result<void> check_pin(const Demand& demand, const PermitPin& pin, const HolderInfo& who) {
   if (pin.machine.empty() || pin.machine == demand.pin.machine || demand.take_over) return {};
-  return Error{Errc::refused,
-               demand.id + " holds a permit of " + demand.name + " that is pinned to " + who.host};
+  return Error{Errc::refused, formatted("{} holds a permit of {} that is pinned to {}", demand.id,
+                                        demand.name, who.host)};
 }
 
 Compare none_admitted_since(const Keys& keys, std::int64_t revision) {
@@ -159,7 +160,7 @@ StoredLimit with_failures(StoredLimit limit, const std::vector<Run>& failures) {
   if (limit.failures == 1) {
     limit.reason = (last.empty() ? "1" : last) + " has failed";
   } else {
-    limit.reason = std::to_string(limit.failures) + " have failed";
+    limit.reason = formatted("{} have failed", limit.failures);
     if (!last.empty()) limit.reason += ", the last one " + last;
   }
   limit.reason += of_operator;

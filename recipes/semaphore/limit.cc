@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave {
@@ -17,8 +18,8 @@ Error wrong(std::string_view field, const std::string& what) {
 Result<void> check_share(std::string_view field, const Share& share, std::int64_t fleet) {
   const std::int64_t most = share.percent ? 100 : kLargest;
   if (share.value < 1 || share.value > most) {
-    return wrong(field, "must be from 1 to " + std::to_string(most) + (share.percent ? "%" : "") +
-                            ", not " + share.text());
+    return wrong(field, formatted("must be from 1 to {}{}, not {}", most, share.percent ? "%" : "",
+                                  share.text()));
   }
   if (share.percent && fleet == 0) {
     return wrong(field, share.text() + " needs --fleet, which says how many 100% are");
@@ -46,10 +47,10 @@ std::int64_t Share::of(std::int64_t fleet) const {
 
 Result<void> SemaphoreLimit::check() const {
   if (fleet < 0 || fleet > kLargest) {
-    return wrong("fleet", "must be from 0 to " + std::to_string(kLargest));
+    return wrong("fleet", formatted("must be from 0 to {}", kLargest));
   }
   if (failure_budget < 0 || failure_budget > kLargest) {
-    return wrong("failure budget", "must be from 0 to " + std::to_string(kLargest));
+    return wrong("failure budget", formatted("must be from 0 to {}", kLargest));
   }
   if (Result<void> good = check_share("limit", total, fleet); !good) return good;
   if (zone) return check_share("zone limit", *zone, fleet);
@@ -64,13 +65,13 @@ std::optional<std::int64_t> SemaphoreLimit::zone_weight() const {
 std::string SemaphoreLimit::text() const {
   const auto with_share = [this](const Share& share) {
     std::string text = std::to_string(share.of(fleet));
-    if (share.percent) text += " (" + share.text() + " of " + std::to_string(fleet) + ")";
+    if (share.percent) text += formatted(" ({} of {})", share.text(), fleet);
     return text;
   };
   std::string text = with_share(total);
   if (zone) text += ", " + with_share(*zone) + " in each zone";
   if (failure_budget == 1) text += ", until 1 has failed";
-  if (failure_budget > 1) text += ", until " + std::to_string(failure_budget) + " have failed";
+  if (failure_budget > 1) text += formatted(", until {} have failed", failure_budget);
   return text;
 }
 

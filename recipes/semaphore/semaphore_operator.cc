@@ -196,7 +196,7 @@ Result<void> Semaphore::forget(Store& store, const std::string& name, const std:
   if (!stored) return stored.error();
   const Result<Picture> picture = semaphore::picture_of(keys, stored->kvs);
   if (!picture) return picture.error();
-  if (std::ranges::find(picture->holders, id, &Holder::run) != picture->holders.end()) {
+  if (std::ranges::contains(picture->holders, id, &Holder::run)) {
     return Error{Errc::refused, id + " holds a permit of " + name + ": release it first"};
   }
   const auto run = std::ranges::find(picture->runs, id, &Run::id);

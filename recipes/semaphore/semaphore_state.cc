@@ -82,8 +82,7 @@ Result<SemaphoreState> read_state(Store& store, const std::string& name, bool wi
                        .failures = limit.failures};
   for (Holder& holder : picture->holders) add_holder(state, std::move(holder), now_ms);
   for (Run& run : picture->runs) {
-    const bool held =
-        std::ranges::find(state.holders, run.id, &PermitHolder::id) != state.holders.end();
+    const bool held = std::ranges::contains(state.holders, run.id, &PermitHolder::id);
     // Nobody can take up a run without an id.
     if (held || semaphore::is_generated_id(run.id)) continue;
     // A holder that leaves while the store is full can only delete, which looks like its death.

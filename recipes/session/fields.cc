@@ -22,7 +22,7 @@ void append_escaped(std::string& out, std::string_view text) {
 }
 
 std::string unescape(std::string_view text) {
-  if (text.find('\\') == std::string_view::npos) return std::string(text);
+  if (!text.contains('\\')) return std::string(text);
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '\\' && i + 1 < text.size()) {

@@ -5,6 +5,7 @@
 #include <absl/strings/str_cat.h>
 #include <absl/strings/str_replace.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/url.h"
 #include "conclave/base/text/utf8.h"
 
@@ -30,7 +31,7 @@ Result<void> check_part(std::string_view field, std::string_view text) {
   };
   if (text.empty()) return wrong("must not be empty");
   if (text.size() > kLongestPart) {
-    return wrong("must not be longer than " + std::to_string(kLongestPart) + " bytes");
+    return wrong(formatted("must not be longer than {} bytes", kLongestPart));
   }
   if (std::ranges::any_of(text, is_ascii_control))
     return wrong("must not contain control characters");

@@ -9,6 +9,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/costly_check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/key_part.h"
@@ -206,10 +207,10 @@ void ShardsMachine::act(Instant now) {
   done_at_ = 0;
   if (!leaving_ && has_other_number()) {
     out_ = true;
-    actions_.emplace_back(
-        OutOfGroup{.refused = Error{Errc::mismatch, "the members of " + config_.group +
-                                                        " share another number of shards than " +
-                                                        std::to_string(config_.shards)}});
+    actions_.emplace_back(OutOfGroup{
+        .refused = Error{Errc::mismatch,
+                         formatted("the members of {} share another number of shards than {}",
+                                   config_.group, config_.shards)}});
     return;
   }
   Txn txn;

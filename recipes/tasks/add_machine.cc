@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/terminal_text.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
@@ -49,17 +50,16 @@ Result<void> check_task(const NewTask& task) {
   // Reject invalid UTF-8, because JSON output and the Python client would alter the id.
   if (!is_utf8(task.id)) return Error{Errc::invalid_argument, "the id is not UTF-8"};
   if (task.payload.size() <= Task::kLargestPayload) return {};
-  return Error{Errc::invalid_argument, "the payload has " + std::to_string(task.payload.size()) +
-                                           " bytes, and the limit is " +
-                                           std::to_string(Task::kLargestPayload)};
+  return Error{Errc::invalid_argument, formatted("the payload has {} bytes, and the limit is {}",
+                                                 task.payload.size(), Task::kLargestPayload)};
 }
 
 Result<void> check_tasks(const std::vector<NewTask>& tasks) {
   for (std::size_t i = 0; i < tasks.size(); ++i) {
     if (const Result<void> valid = check_task(tasks[i]); !valid) {
-      return Error{Errc::invalid_argument, "task " + std::to_string(i + 1) + ", " +
-                                               quoted_excerpt(tasks[i].id) + ": " +
-                                               valid.error().message + "; nothing was added"};
+      return Error{Errc::invalid_argument,
+                   formatted("task {}, {}: {}; nothing was added", i + 1,
+                             quoted_excerpt(tasks[i].id), valid.error().message)};
     }
   }
   return {};
@@ -174,9 +174,9 @@ void AddMachine::plan_write(Instant now, const TxnResult& answer) {
   // changes the receipt key, which makes the delayed write fail its compare.
   if (added.empty() && !is_in_doubt_) {
     if (!write.outcomes.empty()) return finish_batch(now, write.outcomes);
-    return fail({Errc::resource_exhausted, "the queue " + keys_.name() +
-                                               " has reached its limit of " +
-                                               std::to_string(options_.max_backlog) + " tasks"});
+    return fail(
+        {Errc::resource_exhausted, formatted("the queue {} has reached its limit of {} tasks",
+                                             keys_.name(), options_.max_backlog)});
   }
 
   // Other producers may add tasks before this write. Fail only if that could exceed max_backlog.
@@ -244,8 +244,8 @@ Result<AddReport> AddMachine::result_of(Error error) {
     std::fill_n(report_.outcomes.begin() + static_cast<std::ptrdiff_t>(first_), batch_size_,
                 AddOutcome::unknown);
   }
-  error.message += "; " + std::to_string(report_.count(AddOutcome::added)) + " of " +
-                   std::to_string(tasks_.size()) + " tasks were added";
+  error.message +=
+      formatted("; {} of {} tasks were added", report_.count(AddOutcome::added), tasks_.size());
   report_.error = std::move(error);
   return std::move(report_);
 }

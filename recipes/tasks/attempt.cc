@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/tasks/save_machine.h"
 #include "conclave/tasks/task.h"
@@ -47,9 +48,9 @@ void save_checkpoint(Store& store, const Guard& claim, std::string key, std::str
                      std::shared_ptr<session::WriteOrder> order, const AsyncOptions& options,
                      Handler<void> done) {
   if (bytes.size() > Task::kLargestCheckpoint) {
-    return done(Error{Errc::invalid_argument, "the checkpoint has " + std::to_string(bytes.size()) +
-                                                  " bytes, and the limit is " +
-                                                  std::to_string(Task::kLargestCheckpoint)});
+    return done(
+        Error{Errc::invalid_argument, formatted("the checkpoint has {} bytes, and the limit is {}",
+                                                bytes.size(), Task::kLargestCheckpoint)});
   }
   if (options.stop.stop_requested()) return done(stopped());
   machine::start_txn_loop(

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/session/key_part.h"
@@ -31,7 +32,7 @@ std::int64_t start_of(const KeyValue& generation) {
 }
 
 Put put_generation(const Keys& keys, std::int64_t folder, std::int64_t start) {
-  return {keys.generation(), std::to_string(folder) + " " + std::to_string(start)};
+  return {keys.generation(), formatted("{} {}", folder, start)};
 }
 
 Compare unchanged(const GetResult& state, const std::string& key) {

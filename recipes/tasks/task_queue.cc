@@ -11,6 +11,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/condition_variable.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/wait_until.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/key_roots.h"
@@ -41,7 +42,7 @@ Result<TxnResult> read_task(Store& store, const std::string& name, const std::st
   more.emplace(more.begin(), Get{.key = Keys(name).task(id)});
   Result<TxnResult> answer = commit(store, name, {.success = std::move(more)});
   if (!answer || key_at(*answer, 0).version != 0) return answer;
-  return Error{Errc::not_found, "the queue " + name + " has no task " + id};
+  return Error{Errc::not_found, formatted("the queue {} has no task {}", name, id)};
 }
 
 std::string id_in(const KeyValue& kv, const std::string& prefix) {
@@ -310,7 +311,7 @@ Result<void> TaskQueue::retry(const std::string& id) const {
     const TaskState state = Record::of(task).state();
     if (state == TaskState::waiting || state == TaskState::running) {
       const char* what = state == TaskState::waiting ? " is waiting" : " is running";
-      return Error{Errc::refused, "the task " + id + what + ", so it needs no retry"};
+      return Error{Errc::refused, formatted("the task {}{}, so it needs no retry", id, what)};
     }
     answer = session::commit(*store_, tasks::retry_txn(Keys(name_), task));
     if (!answer) return answer.error();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/format.h"
 #include "conclave/session/await.h"
 #include "conclave/session/session_source.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -24,7 +25,7 @@ Result<void> check(const tasks::WorkerConfig& config) {
   }
   if (options.label.size() > kLongestLabel) {
     return Error{Errc::invalid_argument,
-                 "a label must not be longer than " + std::to_string(kLongestLabel) + " bytes"};
+                 formatted("a label must not be longer than {} bytes", kLongestLabel)};
   }
   return tasks::check_name(config.name);
 }

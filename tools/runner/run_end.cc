@@ -7,6 +7,8 @@
 
 #include <sys/wait.h>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::runner {
 namespace {
 
@@ -19,9 +21,9 @@ int fatal_signal(int wait_status) {
 }
 
 std::string failure_of(int wait_status) {
-  if (WIFSIGNALED(wait_status)) return "killed by signal " + std::to_string(WTERMSIG(wait_status));
+  if (WIFSIGNALED(wait_status)) return formatted("killed by signal {}", WTERMSIG(wait_status));
   const int status = WEXITSTATUS(wait_status);
-  return status == 0 ? "" : "exit status " + std::to_string(status);
+  return status == 0 ? "" : formatted("exit status {}", status);
 }
 
 // A command that handles the signal of a shutdown may exit with any status in mid-work, also 0. A
@@ -87,7 +89,7 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
   };
   if (end.cause == EndCause::abandoned && !handed_over.empty()) {
     return report(ExitStatus::lost,
-                  "handing over " + handed_over + "; " + command + " was terminated");
+                  formatted("handing over {}; {} was terminated", handed_over, command));
   }
   const std::string fate = command + (!end.started       ? " was not started"
                                       : end.out_of_reach ? " runs on as another user"
@@ -105,7 +107,7 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
   if (!end.started) {
     return report(
         end.error_number == ENOENT ? ExitStatus::not_found : ExitStatus::cannot_execute,
-        "cannot run " + command + ": " + std::generic_category().message(end.error_number));
+        formatted("cannot run {}: {}", command, std::generic_category().message(end.error_number)));
   }
   if (end.shared_key != 0) return {death_by(end.shared_key)};
   if (WIFSIGNALED(end.wait_status)) return {death_by(WTERMSIG(end.wait_status))};
@@ -117,8 +119,7 @@ Report report_of(const CommandEnd& end, const std::string& command, const std::s
   }
   const int status = WEXITSTATUS(end.wait_status);
   if (!is_ambiguous(status)) return {{.status = status}};
-  return {{.status = status},
-          "exit status " + std::to_string(status) + " is that of " + command + " itself"};
+  return {{.status = status}, formatted("exit status {} is that of {} itself", status, command)};
 }
 
 Outcome outcome_of_work(const CommandEnd& end, const Outcome& outcome) {

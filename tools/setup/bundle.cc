@@ -55,7 +55,7 @@ Result<Member> Member::parse(const std::string& text) {
   Member member{text.substr(0, equals), text.substr(equals + 1)};
   if (Result<void> good = check_name(member.name); !good) return good.error();
   if (!is_alphanumeric_or(member.host, ".-_:[]")) return wrong;
-  if (std::ranges::count(member.host, ':') == 1 || member.host.find("]:") != std::string::npos) {
+  if (std::ranges::count(member.host, ':') == 1 || member.host.contains("]:")) {
     const Result<Url> url = parse_url("https://" + member.host);
     if (!url || url->port == 0 || url->port > UINT16_MAX - kPortsOfMember) return wrong;
     member.host = url->host;

@@ -15,6 +15,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/write_all.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/saved_text.h"
 #include "conclave/node/data_directory.h"
 #include "conclave/wal/disk.h"
@@ -24,8 +25,8 @@ namespace {
 
 Error failure_of(const std::string& what, int number) {
   const bool is_denied = number == EACCES || number == EPERM;
-  return {Errc::io, "cannot " + what + ": " + std::generic_category().message(number) +
-                        (is_denied && ::geteuid() != 0 ? "; run this as root" : "")};
+  return {Errc::io, formatted("cannot {}: {}{}", what, std::generic_category().message(number),
+                              is_denied && ::geteuid() != 0 ? "; run this as root" : "")};
 }
 
 // The file is private until it has its group.
@@ -100,7 +101,7 @@ Result<void> make(const WriteFile& file, bool is_dry_run) {
 }
 
 Result<void> make(const MoveFile& move, bool is_dry_run) {
-  tell(is_dry_run, "move " + move.from.string() + " to " + move.to.string());
+  tell(is_dry_run, formatted("move {} to {}", move.from.string(), move.to.string()));
   if (is_dry_run) return {};
   Result<void> done = wal::PosixDisk().make_directory(move.to.parent_path());
   if (done) done = rename_over(move.from, move.to);

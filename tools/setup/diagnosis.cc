@@ -38,7 +38,7 @@ std::vector<std::string> closed_ports(const Site& site, Url (Member::*url)() con
     const std::string& why = open.error().message;
     closed.push_back("the member " + member.name + " at " + address);
     closed.back() +=
-        why.find("refused") != std::string::npos
+        why.contains("refused")
             ? " is not started yet, or a firewall rejects that port"
             : " cannot be reached (" + why + "); check the address, and open that port";
   }

@@ -157,9 +157,9 @@ Result<MachineFacts> gather_facts(const Bundle* bundle, const std::filesystem::p
   const bool is_member = bundle == nullptr || bundle->kind == Bundle::Kind::member;
   if (is_member && bundle != nullptr) {
     machine.has_member_address = !runner::is_foreign_host(bundle->host());
-    machine.member_has_ipv6 = std::ranges::any_of(
-        runner::with_addresses(bundle->host()),
-        [](const std::string& one) { return one.find(':') != std::string::npos; });
+    machine.member_has_ipv6 =
+        std::ranges::any_of(runner::with_addresses(bundle->host()),
+                            [](const std::string& one) { return one.contains(':'); });
   }
   machine.has_server_user =
       ::getpwnam(kServerUser) != nullptr;  // NOLINT(concurrency-mt-unsafe): one thread yet

@@ -11,6 +11,7 @@
 
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
@@ -34,7 +35,7 @@ Result<std::vector<std::filesystem::path>> files_in(const std::filesystem::path&
       paths.push_back(file.path());
   }
   if (error && error != std::errc::no_such_file_or_directory)
-    return Error{Errc::io, "cannot read " + directory.string() + ": " + error.message()};
+    return Error{Errc::io, formatted("cannot read {}: {}", directory.string(), error.message())};
   std::ranges::sort(paths);
   return paths;
 }
@@ -155,7 +156,7 @@ Error Issuer::unusable_authority(const Error& cause) const {
                    " lacks ca.pem or ca.key; --dir names the directory that conclave setup "
                    "cluster has made");
   }
-  return refusal("the CA in " + directory.string() + " cannot be used: " + cause.message);
+  return refusal(formatted("the CA in {} cannot be used: {}", directory.string(), cause.message));
 }
 
 Result<void> Issuer::ensure_authority(bool is_new) {
@@ -422,9 +423,8 @@ Result<void> Issuer::share_revocations(Client& client) {
       const Error& error = added.error();
       // A refusal with a known reason, such as a missing right, is not about this entry.
       if (!rest || error.code != Errc::refused || error.reason != ErrorReason::none) {
-        return Error{error.code, "the cluster has not taken " + entry + " from " +
-                                     (directory / kRevocationsFile).string() + ": " +
-                                     error.message};
+        return Error{error.code, formatted("the cluster has not taken {} from {}: {}", entry,
+                                           (directory / kRevocationsFile).string(), error.message)};
       }
       objection = error.message;
     }

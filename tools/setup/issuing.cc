@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
@@ -47,10 +48,10 @@ Result<std::vector<Right>> give_rights(Issuer& issuer, Client& client, const std
   const bool has_role = roles && std::ranges::count(*roles, role) > 0;
   Result<std::vector<Right>> rights = has_role ? rights_of(client, role) : std::vector<Right>();
   if (!rights) return rights;
-  if (!roles) issuer.announce("add the user " + name + " with the role " + role);
+  if (!roles) issuer.announce(formatted("add the user {} with the role {}", name, role));
   if (roles && !roles->empty() && !issuer.is_only_if_needed)
     tell(issuer.is_dry_run, "keep the roles " + joined(*roles, ", "));
-  if (roles && !has_role) issuer.announce("give the user " + name + " the role " + role);
+  if (roles && !has_role) issuer.announce(formatted("give the user {} the role {}", name, role));
   if (!issuer.is_dry_run) {
     if (Result<void> made = ensure_user_with_role(client, name, role); !made) return made.error();
   }
@@ -152,7 +153,7 @@ Result<void> set_up_certificate(const IssuingOptions& options,
     const std::string rest = host.substr(wildcard.size());
     const Result<Member> parsed = Member::parse("member=" + rest);
     // Clients do not match a wildcard that only one label follows.
-    const bool is_domain = rest.find('.') != std::string::npos && !is_bindable_host(rest);
+    const bool is_domain = rest.contains('.') && !is_bindable_host(rest);
     if (!parsed || parsed->host != lower_cased(rest) || (!wildcard.empty() && !is_domain)) {
       return invalid("\"" + printable(host) +
                      "\" is no host: write an address or a name without a port, such as "
@@ -190,9 +191,9 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
       former && !options.changes_namespace ? former->key_namespace : options.key_namespace;
   const std::string prefix = key_namespace.value_or("");
   if (former && former->key_namespace.value_or("") != prefix) {
-    const std::string change = name + " would move from the namespace " +
-                               shell_word(former->key_namespace.value_or("")) + " to " +
-                               shell_word(prefix);
+    const std::string change =
+        formatted("{} would move from the namespace {} to {}", name,
+                  shell_word(former->key_namespace.value_or("")), shell_word(prefix));
     if (!wanted)
       return refusal(change + "; if you mean that, say with --for what it will run there");
     remark("warning: with this bundle, " + change + "; it keeps its former rights");
@@ -216,10 +217,10 @@ Result<void> set_up_client(const IssuingOptions& options, const std::string& nam
       give_rights(*issuer, *client, name, roles, wanted ? wanted(prefix) : std::vector<Right>());
   if (!rights) return rights.error();
   if (!roles && has_unrevoked_login(name, issuer->record, issuer->revocations)) {
-    remark("warning: the earlier certificates of " + name +
-           " are still valid, and have these rights too. If that was another machine, repeat this "
-           "command after: conclave setup revoke " +
-           name);
+    remark(formatted(
+        "warning: the earlier certificates of {} are still valid, and have these rights too. If "
+        "that was another machine, repeat this command after: conclave setup revoke {}",
+        name, name));
   }
   return issuer->finish(issuer->write_bundle(Bundle::Kind::client, name, *std::move(rights),
                                              /*needs_new_key=*/false, key_namespace),

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
 #include "conclave/lmdb/store.h"
@@ -108,8 +109,7 @@ Result<RestoreFacts> gather_restore_facts(const RestoreOptions& options, const M
 
 Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target,
                       const RestoreFacts& facts, const std::string& id) {
-  tell(false,
-       "The snapshot is intact, and has revision " + std::to_string(facts.snapshot.revision) + ".");
+  tell(false, formatted("The snapshot is intact, and has revision {}.", facts.snapshot.revision));
   tell(false, "The members will be " + target.members());
   if (!facts.recorded_id.empty())
     tell(false, "The last restore of this member had the id " + facts.recorded_id + ".");
@@ -120,7 +120,7 @@ Result<void> offer_id(const RestoreOptions& options, const RestoreTarget& target
        std::string(
            "To discard all that was written since, run this on every member within an hour") +
            (options.bundle_path.empty() ? ":" : ", each with its own bundle:"));
-  tell(false, "  " + line + (options.is_forced ? " --force" : "") + " --id " + id);
+  tell(false, formatted("  {}{} --id {}", line, options.is_forced ? " --force" : "", id));
   if (options.is_dry_run) return {};
   return with_nothing_changed(refusal("--id is missing"));
 }
@@ -132,7 +132,7 @@ Result<void> unpack(const RestoreOptions& options, const RestoreTarget& target,
   const std::vector<Change> tidy{RemovePath{target.unpacked()}};
   if (Result<void> done = carry_out(tidy, options.is_dry_run, data); !done) return done;
   tell(options.is_dry_run,
-       "unpack " + options.snapshot_path + " into " + target.unpacked().string());
+       formatted("unpack {} into {}", options.snapshot_path, target.unpacked().string()));
   if (options.is_dry_run) return {};
   {
     const server::AsDataOwner as_owner(data, /*is_repair=*/false);
@@ -183,7 +183,7 @@ Result<void> try_server(const RestoreTarget& target) {
   const char* const state = *is_healthy ? "is healthy."
                             : is_alone  ? "runs."
                                         : "waits for the other members.";
-  tell(false, "The member " + target.member.name + " is restored, and " + state);
+  tell(false, formatted("The member {} is restored, and {}", target.member.name, state));
   return {};
 }
 

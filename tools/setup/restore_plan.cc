@@ -7,6 +7,7 @@
 #include "conclave/base/crc32c.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave::setup {
@@ -219,8 +220,8 @@ std::time_t earliest_id_time(const RestoreFacts& facts, std::time_t now) {
 
 std::string restore_id(std::time_t time, const server::SnapshotSummary& snapshot,
                        const RestoreTarget& target) {
-  const std::string agreed = std::to_string(time) + " " + std::to_string(snapshot.revision) + " " +
-                             hex(snapshot.checksum) + " " + target.members();
+  const std::string agreed =
+      formatted("{} {} {} {}", time, snapshot.revision, hex(snapshot.checksum), target.members());
   return std::to_string(time) + "-" + hex(crc32c(agreed));
 }
 
@@ -295,7 +296,7 @@ Result<RestorePlan> plan_restore(const std::string& id, const RestoreTarget& tar
     return refusal("conclaved is running, and systemd does not manage it; stop it first");
   plan.stop.emplace_back(data_file(target.mark(), id + "\n"));
   // With the tarball, these files include the unit that is stopped next.
-  plan.stop.insert(plan.stop.end(), target.files.begin(), target.files.end());
+  plan.stop.append_range(target.files);
   add_systemctl(plan.stop, machine, {"stop", "conclaved"});
   plan.exchange = plan_exchange(id, target, facts);
   return plan;

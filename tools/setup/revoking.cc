@@ -11,6 +11,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/text/address_spelling.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/client/api_call.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/setup/diagnosis.h"
@@ -46,11 +47,11 @@ std::optional<Error> partial_confirmation(const std::vector<MemberAnswer>& answe
     (answer.has_answered ? confirming : silent).push_back(answer.member);
   }
   if (confirming.empty()) return std::nullopt;
-  return refusal("the cluster has stored the revocations, and they are confirmed by " +
-                 joined(confirming, ", ") + ", but this machine cannot reach " +
-                 joined(silent, ", ") +
-                 "; to check such a member, forward the port to it, and run conclave setup revoke "
-                 "without a name");
+  return refusal(
+      formatted("the cluster has stored the revocations, and they are confirmed by {}, but this "
+                "machine cannot reach {}; to check such a member, forward the port to it, and run "
+                "conclave setup revoke without a name",
+                joined(confirming, ", "), joined(silent, ", ")));
 }
 
 // `except` is a member whose own certificates are revoked, and which therefore cannot confirm.
@@ -76,7 +77,7 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
   }
   if (faults.empty()) {
     if (!listed && !issuer.authority.key.empty())
-      remark("warning: " + std::string(kCrlFile) + " is not written: " + listed.error().message);
+      remark(formatted("warning: {} is not written: {}", kCrlFile, listed.error().message));
     tell(false, "Every member refuses the revoked certificates.");
     return issuer.finish({}, "");
   }
@@ -92,8 +93,8 @@ Result<void> verify_members(Issuer& issuer, Client& client, const std::string& e
            "certificates of which the directory has no copy. Also copy the file revocations beside "
            "the --trusted-ca-file of each bridge and console";
   }
-  return refusal("not every member confirms the revocations: " + joined(faults, "; ") + ". " +
-                 cure);
+  return refusal(
+      formatted("not every member confirms the revocations: {}. {}", joined(faults, "; "), cure));
 }
 
 Result<void> take_rights(Issuer& issuer, Client& client, const std::string& name) {
@@ -179,7 +180,7 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   };
   if (!address.empty() && address != listed_host && !has_host(address)) {
     const std::string doubt =
-        "the CA's directory knows no certificate of " + name + " for " + address;
+        formatted("the CA's directory knows no certificate of {} for {}", name, address);
     // A renewal of the members' certificates hides that release 0.5 has used the directory.
     const auto is_renewed = [&](const Member& member) {
       return std::ranges::count_if(issuer.record, [&](const IssuedCertificate& one) {
@@ -204,10 +205,10 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   if (listed != nullptr && !spares) {
     if (!is_forced && address.empty() &&
         std::ranges::count(issuer.site.former_members, name, &Member::name) > 0) {
-      return refusal("nothing is revoked, because " + name +
-                     " is the name of a former member and of a listed one; write " + name + "=" +
-                     request.hosts.back() +
-                     " for the former member, or add --force to revoke both");
+      return refusal(
+          formatted("nothing is revoked, because {} is the name of a former member and of a listed "
+                    "one; write {}={} for the former member, or add --force to revoke both",
+                    name, name, request.hosts.back()));
     }
     if (!is_forced && client == nullptr) {
       return refusal("nothing is revoked, because the cluster does not answer, and its member " +
@@ -261,8 +262,8 @@ Result<void> record_revocation(Issuer& issuer, Client* client, RevocationRequest
   for (const std::string& line : plan->remarks) remark(line);
   for (const IssuedCertificate& one : issuer.record) {
     if (one.machine == name && plan->revocations.covering(one.facts).empty())
-      remark("stays valid: certificate " + one.facts.serial + " for " +
-             joined(one.facts.hosts, ", "));
+      remark(formatted("stays valid: certificate {} for {}", one.facts.serial,
+                       joined(one.facts.hosts, ", ")));
   }
   if (spares) {
     remark("the present member " + name +
@@ -295,7 +296,7 @@ Result<Client> reconnect_as_administrator(Issuer& issuer, const tls::RevocationL
 
 Result<RevocationRequest> request_for(const std::string& machine) {
   RevocationRequest request{.machine = machine, .now = std::time(nullptr)};
-  if (machine.find('=') != std::string::npos) {
+  if (machine.contains('=')) {
     const Result<Member> member = Member::parse(machine);
     if (!member) return member.error();
     request.machine = member->name;
@@ -353,8 +354,8 @@ Result<void> revoke_machine(const IssuingOptions& options, const std::string& ma
   }
   if (!client) {
     return Error{client.error().code,
-                 "the revocation is only in " + issuer->directory.string() +
-                     " so far, so repeat this command: " + client.error().message};
+                 formatted("the revocation is only in {} so far, so repeat this command: {}",
+                           issuer->directory.string(), client.error().message)};
   }
   // With --if-needed, the rights may be a successor's, and then stay. Otherwise they go, even if
   // the cluster does not take the revocation.
@@ -384,11 +385,11 @@ Result<void> check_revocation_holds(Issuer& issuer, Client& client, const std::s
   const auto unaware = std::ranges::find_if(*answers, &MemberAnswer::is_without_revocations);
   if (must_hold && unaware != answers->end()) {
     if (Result<void> written = write_crl(issuer); !written) return written;
-    return refusal("the revoked keys of " + name + " would get these rights too, because " +
-                   unaware->fault(issuer.revocations) +
-                   ". Choose another name, or upgrade the members. If they have loaded " +
-                   (issuer.directory / kCrlFile).string() +
-                   ", and that list has every certificate of " + name + ", add --crl-installed");
+    return refusal(formatted(
+        "the revoked keys of {} would get these rights too, because {}. Choose another name, or "
+        "upgrade the members. If they have loaded {}, and that list has every certificate of {}, "
+        "add --crl-installed",
+        name, unaware->fault(issuer.revocations), (issuer.directory / kCrlFile).string(), name));
   }
   for (const MemberAnswer& answer : *answers) {
     if (const std::string fault = answer.fault(issuer.revocations); !fault.empty())

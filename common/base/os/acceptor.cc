@@ -20,6 +20,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave {
 namespace {
@@ -83,10 +84,10 @@ bool is_abandoned(const sockaddr_un& address) {
 std::string shortage_text(const Url& url) {
   rlimit limit{};
   getrlimit(RLIMIT_NOFILE, &limit);
-  return "new connections to " + url.text() + " have to wait, because the limit of " +
-         std::to_string(limit.rlim_cur) +
-         " open files is nearly reached; look for a client that leaks connections, or raise the "
-         "limit (LimitNOFILE, ulimit -n)";
+  return formatted(
+      "new connections to {} have to wait, because the limit of {} open files is nearly reached; "
+      "look for a client that leaks connections, or raise the limit (LimitNOFILE, ulimit -n)",
+      url.text(), limit.rlim_cur);
 }
 
 }  // namespace

@@ -50,7 +50,7 @@ DialTarget::DialTarget(std::string host, std::uint16_t port)
 }
 
 std::string DialTarget::by_name(const std::string& host, std::uint16_t port) {
-  const bool is_ipv6 = host.find(':') != std::string::npos;
+  const bool is_ipv6 = host.contains(':');
   return "dns:///" + (is_ipv6 ? "%5B" + host + "%5D" : host) + ":" + std::to_string(port);
 }
 

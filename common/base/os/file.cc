@@ -18,6 +18,7 @@
 #include "conclave/base/os/file_access.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 
 namespace conclave {
@@ -29,7 +30,7 @@ constexpr int kLinksMax = 40;  // the kernel follows no more links either
 constexpr char kPosixList[] = "system.posix_acl_access";
 
 Error cannot_write(const fs::path& path, const std::string& why) {
-  return {Errc::io, "cannot write " + path.string() + ": " + why};
+  return {Errc::io, formatted("cannot write {}: {}", path.string(), why)};
 }
 Error cannot_write(const fs::path& path, int error) {
   return errno_error("cannot write " + path.string(), error);
@@ -76,8 +77,8 @@ Result<void> copy_access_lists(int file, const fs::path& old) {
       continue;
     }
     if (::fsetxattr(file, name, wanted.data(), wanted.size(), 0) != 0) {
-      return errno_error("cannot write " + old.string() + ": a new file cannot get its " + name,
-                         errno);
+      return errno_error(
+          formatted("cannot write {}: a new file cannot get its {}", old.string(), name), errno);
     }
   }
   return {};
@@ -148,8 +149,8 @@ Result<void> create_file(const fs::path& path, std::string_view text, const File
   const UniqueFd file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode ? 0600 : 0666));
   const auto failure = [&path](const char* what) {
-    return Error{Errc::io, what + path.parent_path().string() + ": " +
-                               std::generic_category().message(errno)};
+    return Error{Errc::io, formatted("{}{}: {}", what, path.parent_path().string(),
+                                     std::generic_category().message(errno))};
   };
   if (!file.valid()) return failure("cannot write a file in ");
   if (::fchown(file.get(), user.value_or(static_cast<uid_t>(-1)),
@@ -187,15 +188,15 @@ std::string read_failure_text(const fs::path& path, int error_number) {
   group entry{};
   group* found = nullptr;
   ::getgrgid_r(status.st_gid, &entry, buffer.data(), buffer.size(), &found);
-  return text + "; this process is not in the group " +
-         (found != nullptr ? found->gr_name : std::to_string(status.st_gid)) + ", which may " +
-         (is_folder ? "enter " + obstacle.string() : "read the file");
+  return formatted("{}; this process is not in the group {}, which may {}", text,
+                   found != nullptr ? found->gr_name : std::to_string(status.st_gid),
+                   is_folder ? "enter " + obstacle.string() : "read the file");
 }
 
 Result<std::string> read_file(const fs::path& path, std::size_t bytes_max) {
   const auto failed = [&path](int error) {
     return Error{error == ENOENT ? Errc::not_found : Errc::io,
-                 "cannot read " + path.string() + ": " + read_failure_text(path, error)};
+                 formatted("cannot read {}: {}", path.string(), read_failure_text(path, error))};
   };
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.valid()) return failed(errno);
@@ -208,8 +209,8 @@ Result<std::string> read_file(const fs::path& path, std::size_t bytes_max) {
     if (size < 0) return failed(errno);
     // Pipes and devices do not tell their size beforehand.
     if (static_cast<std::size_t>(size) > bytes_max - text.size()) {
-      return Error{Errc::io,
-                   "cannot read " + path.string() + ": it is " + over_limit_text(bytes_max)};
+      return Error{Errc::io, formatted("cannot read {}: it is {}", path.string(),
+                                       over_limit_text(bytes_max))};
     }
     text.append(bytes, static_cast<std::size_t>(size));
   }
@@ -267,7 +268,7 @@ Result<void> check_replaceable(const fs::path& old) {
   if (file < 0) {
     const int error = errno;
     const std::string folder = old.has_parent_path() ? old.parent_path().string() : ".";
-    return errno_error("cannot write " + old.string() + ": " + folder, error);
+    return errno_error(formatted("cannot write {}: {}", old.string(), folder), error);
   }
   ::close(file);
   ::unlink(trial.c_str());

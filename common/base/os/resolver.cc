@@ -84,8 +84,7 @@ std::vector<std::string> setting_in(const char* path, std::string_view keyword) 
 bool may_hide_outage() {
   const auto is_dns = [](const std::string& word) { return word == "dns" || word == "resolve"; };
   std::vector<std::string> sources = setting_in("/etc/nsswitch.conf", "hosts");
-  std::erase_if(sources,
-                [](const std::string& word) { return word.find('=') != std::string::npos; });
+  std::erase_if(sources, [](const std::string& word) { return word.contains('='); });
   return std::ranges::any_of(sources, is_dns) && !is_dns(sources.back()) &&
          !setting_in("/etc/resolv.conf", "nameserver").empty();
 }

@@ -7,6 +7,7 @@
 #include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/terminal_text.h"
 
 namespace conclave {
@@ -58,10 +59,10 @@ std::string utc_text(std::int64_t seconds, const char* format) {
 
 std::string age_text(std::chrono::milliseconds age) {
   const std::int64_t seconds = std::max<std::int64_t>(0, age.count() / 1000);
-  if (seconds < 60) return std::to_string(seconds) + " s";
-  if (seconds < 3600) return std::to_string(seconds / 60) + " min";
-  if (seconds < 86'400) return std::to_string(seconds / 3600) + " h";
-  return std::to_string(seconds / 86'400) + " d";
+  if (seconds < 60) return formatted("{} s", seconds);
+  if (seconds < 3600) return formatted("{} min", seconds / 60);
+  if (seconds < 86'400) return formatted("{} h", seconds / 3600);
+  return formatted("{} d", seconds / 86'400);
 }
 
 }  // namespace conclave

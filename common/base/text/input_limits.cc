@@ -2,24 +2,24 @@
 
 #include <istream>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/utf8.h"
 
 namespace conclave {
 
 std::string over_limit_text(std::size_t bytes_max) {
-  return "larger than the limit of " + std::to_string(bytes_max >> 20) + " MiB";
+  return formatted("larger than the limit of {} MiB", bytes_max >> 20);
 }
 
 Result<void> check_line_limits(std::string_view text) {
   for (std::size_t line = 1; !text.empty(); ++line) {
     if (line > kInputLinesMax) {
-      return Error{Errc::invalid_argument,
-                   "it has more than " + std::to_string(kInputLinesMax) + " lines"};
+      return Error{Errc::invalid_argument, formatted("it has more than {} lines", kInputLinesMax)};
     }
     if (take_until(text, '\n').size() > std::size_t{64} << 10) {
       return Error{Errc::invalid_argument,
-                   "line " + std::to_string(line) + " is longer than the limit of 64 KiB"};
+                   formatted("line {} is longer than the limit of 64 KiB", line)};
     }
   }
   return {};

@@ -36,7 +36,7 @@ std::string saved_text(std::string_view bytes) {
 }
 
 Result<void> check_encoding(std::string_view text) {
-  if (!has_utf16_mark(text) && text.find('\0') == text.npos) return {};
+  if (!has_utf16_mark(text) && !text.contains('\0')) return {};
   return Error{Errc::invalid_argument, "it is in UTF-16, or is no text; save it as UTF-8"};
 }
 

@@ -40,7 +40,7 @@ Result<std::vector<Url>> parse_list(std::string_view text, Result<Url> (*parse)(
 
 std::string Url::address() const {
   if (is_local()) return socket_path;
-  const bool is_ipv6 = host.find(':') != std::string::npos;
+  const bool is_ipv6 = host.contains(':');
   return (is_ipv6 ? "[" + host + "]" : host) + ":" + std::to_string(port);
 }
 
@@ -120,7 +120,7 @@ Url advertised_url(Url url) {
 std::string percent_encoded(std::string_view text, std::string_view also) {
   std::string encoded;
   for (const char c : text) {
-    if (absl::ascii_isprint(c) && also.find(c) == also.npos) {
+    if (absl::ascii_isprint(c) && !also.contains(c)) {
       encoded += c;
     } else {
       encoded += '%' + absl::AsciiStrToUpper(hex_encoded({&c, 1}));

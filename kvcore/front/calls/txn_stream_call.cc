@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/api/txn_stream.h"
+#include "conclave/base/text/format.h"
 #include "conclave/front/calls/streams.h"
 #include "conclave/front/calls/txn_carrier.h"
 #include "conclave/front/grpc/grpc_call.h"
@@ -39,9 +40,9 @@ class TxnStreamCall final : public TxnCarrier {
 
   void on_message(std::string_view message) override {
     if (message.size() > api::kStreamedTxnBytesMax) {
-      return end({api::StatusCode::invalid_argument, "a transaction of more than " +
-                                                         std::to_string(api::kStreamedTxnBytesMax) +
-                                                         " bytes needs a call of its own"});
+      return end({api::StatusCode::invalid_argument,
+                  formatted("a transaction of more than {} bytes needs a call of its own",
+                            api::kStreamedTxnBytesMax)});
     }
     hold_back();
     carry(txn_, message);

@@ -8,6 +8,7 @@
 #include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/url.h"
 #include "conclave/front/grpc/grpc_head.h"
@@ -39,9 +40,9 @@ OpenCall::Terms terms_of(const Fields& head, Time now, bool is_endless) {
 
 // It begins with gRPC's text, which clients know.
 GrpcStatus too_long_request(std::size_t bytes_max) {
-  return {api::StatusCode::resource_exhausted, "grpc: received message larger than max (" +
-                                                   std::to_string(bytes_max) +
-                                                   " bytes, by --max-request-bytes)"};
+  return {api::StatusCode::resource_exhausted,
+          formatted("grpc: received message larger than max ({} bytes, by --max-request-bytes)",
+                    bytes_max)};
 }
 
 GrpcStatus unreadable_request() {
@@ -58,7 +59,7 @@ GrpcStatus too_many_fields(const google::protobuf::Descriptor& type, std::size_t
     return status_of(api::Refusal::too_many_operations);
   }
   return {api::StatusCode::resource_exhausted,
-          "the request has more than " + std::to_string(fields_max) + " fields (--max-txn-ops)"};
+          formatted("the request has more than {} fields (--max-txn-ops)", fields_max)};
 }
 
 }  // namespace

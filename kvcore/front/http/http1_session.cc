@@ -9,6 +9,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/status.hpp>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 
@@ -25,8 +26,8 @@ std::string_view view(boost::beast::string_view text) {
 }
 
 std::string status_line(int status) {
-  return "HTTP/1.1 " + std::to_string(status) + " " +
-         std::string(view(http::obsolete_reason(static_cast<http::status>(status)))) + "\r\n";
+  return formatted("HTTP/1.1 {} {}\r\n", status,
+                   view(http::obsolete_reason(static_cast<http::status>(status))));
 }
 
 // Requests may also name a whole URL.
@@ -313,7 +314,7 @@ void Http1Session::refuse(std::string_view why) {
 }
 
 void Http1Session::refuse_with(int status, std::string_view why) {
-  fault_ = "HTTP/1.1 status " + std::to_string(status) + ": " + std::string(why);
+  fault_ = formatted("HTTP/1.1 status {}: {}", status, why);
   // An answer that has begun cannot become another one; the connection just ends.
   if (!is_begun_) {
     due_ += status_line(status) + "content-type: text/plain; charset=utf-8\r\ncontent-length: " +

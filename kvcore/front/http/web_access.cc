@@ -22,7 +22,7 @@ std::string_view as_browsers_write(std::string_view origin) {
 }  // namespace
 
 bool WebAccess::allows_any_origin() const {
-  return std::ranges::find(origins, "*") != origins.end();
+  return std::ranges::contains(origins, "*");
 }
 
 bool WebAccess::allows_origin(std::string_view origin) const {

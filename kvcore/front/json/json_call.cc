@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/api/errors.h"
+#include "conclave/base/text/format.h"
 #include "conclave/front/json/json_message.h"
 #include "conclave/front/json/json_request.h"
 
@@ -38,9 +39,9 @@ std::string json_of_status(const GrpcStatus& status) {
 }
 
 GrpcStatus too_long_text(std::size_t bytes_max) {
-  return {api::StatusCode::resource_exhausted, "the request is too long: more than " +
-                                                   std::to_string(bytes_max) +
-                                                   " bytes of JSON (--max-request-bytes)"};
+  return {api::StatusCode::resource_exhausted,
+          formatted("the request is too long: more than {} bytes of JSON (--max-request-bytes)",
+                    bytes_max)};
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/front/grpc/unknown_fields.h"
 
@@ -71,7 +72,7 @@ bool fits(const WholeNumber& number, FieldDescriptor::Type type) {
 std::optional<std::string> bytes_in_base64(const std::string& text) {
   // Abseil would skip blanks as it skips line ends, and take a dot for padding.
   for (const char wrong : {' ', '\t', '\v', '\f', '.'}) {
-    if (text.find(wrong) != std::string::npos) return std::nullopt;
+    if (text.contains(wrong)) return std::nullopt;
   }
   std::string bytes;
   if (absl::Base64Unescape(text, &bytes) || absl::WebSafeBase64Unescape(text, &bytes)) return bytes;
@@ -160,7 +161,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
   // The parser's own text would quote any amount of the request.
   bool parse_error(std::size_t position, const std::string&,
                    const nlohmann::json::exception&) override {
-    return fail("the request is not valid JSON, at byte " + std::to_string(position));
+    return fail(formatted("the request is not valid JSON, at byte {}", position));
   }
 
  private:
@@ -185,8 +186,8 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     return true;
   }
   bool descend() {
-    return ++depth_ <= kJsonDepthMax || fail("the request is nested more than " +
-                                             std::to_string(kJsonDepthMax) + " levels deep");
+    return ++depth_ <= kJsonDepthMax ||
+           fail(formatted("the request is nested more than {} levels deep", kJsonDepthMax));
   }
   // Returns whether the level that ends was ignored.
   bool ascend() {
@@ -240,8 +241,7 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
                   "\" excludes one that is given before it");
     }
     return ++fields_ <= fields_max_ ||
-           fail("the request has more than " + std::to_string(fields_max_) +
-                " fields (--max-txn-ops)");
+           fail(formatted("the request has more than {} fields (--max-txn-ops)", fields_max_));
   }
 
   bool wrong_value() {
@@ -251,8 +251,8 @@ class RequestEncoder final : public nlohmann::json::json_sax_t {
     if (field.type() == FieldDescriptor::TYPE_BYTES) wanted = "base64";
     if (field.type() == FieldDescriptor::TYPE_MESSAGE) wanted = "{...}";
     if (field.type() == FieldDescriptor::TYPE_ENUM) wanted = field.enum_type()->name();
-    return fail("invalid value for the field \"" + std::string(field.name()) + "\": expected " +
-                (field.is_repeated() ? "a list of " : "") + wanted);
+    return fail(formatted("invalid value for the field \"{}\": expected {}{}", field.name(),
+                          field.is_repeated() ? "a list of " : "", wanted));
   }
   bool fail(std::string why) {
     error_ = std::move(why);

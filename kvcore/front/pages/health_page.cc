@@ -131,9 +131,8 @@ void HealthPage::read(bool is_serializable) {
 
 std::string HealthPage::failure_of(Check check) const {
   const auto has_alarm = [this](std::string_view name) {
-    return std::any_of(
-        status_.errors().begin(), status_.errors().end(),
-        [name](const std::string& error) { return error.find(name) != std::string::npos; });
+    return std::any_of(status_.errors().begin(), status_.errors().end(),
+                       [name](const std::string& error) { return error.contains(name); });
   };
   switch (check) {
     case Check::leader:

@@ -227,7 +227,7 @@ void KeyTree::merge_small(std::size_t index) {
   blocks_[index].existing |= blocks_[index + 1].existing << slots.size();
   blocks_[index].newest_revision =
       std::max(blocks_[index].newest_revision, blocks_[index + 1].newest_revision);
-  slots.insert(slots.end(), following.begin(), following.end());
+  slots.append_range(following);
   blocks_.erase(blocks_.begin() + static_cast<std::ptrdiff_t>(index) + 1);
   blocks_[index].tighten_prefix();
 }

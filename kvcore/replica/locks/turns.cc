@@ -369,7 +369,7 @@ void Turns::expire(Instant now) {
       interrupt(*contender, Refusal::timeout);
     }
   }
-  due_.insert(due_.end(), later_.begin(), later_.end());
+  due_.append_range(later_);
   later_.clear();
 }
 

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/replica/core.h"
 #include "conclave/replica/membership/cluster_level.h"
 #include "conclave/replica/membership/empty_start.h"
@@ -26,9 +27,9 @@ Result<void> apply_change_of_members(StateMachine& state, const raft::Entry& ent
 
 Result<void> apply(StateMachine& state, const raft::Entry& entry) {
   if (entry.index != state.applied_index() + 1) {
-    return Error{Errc::corrupt, "log: entry " + std::to_string(entry.index) +
-                                    " follows, but the store has applied only " +
-                                    std::to_string(state.applied_index())};
+    return Error{Errc::corrupt,
+                 formatted("log: entry {} follows, but the store has applied only {}", entry.index,
+                           state.applied_index())};
   }
   if (entry.kind == raft::EntryKind::config_change) return apply_change_of_members(state, entry);
   if (entry.payload.empty()) {

@@ -6,6 +6,7 @@
 
 #include "conclave/base/costly_check.h"
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
 #include "conclave/replica/peer_message.h"
 
 namespace conclave::replica {
@@ -207,9 +208,9 @@ Result<void> Membership::restore(std::string_view stored) {
   }
   dating_ = static_cast<Dating>(record.dating());
   if (!is_known_format(record.version() - version_offset(dating_))) {
-    return Error{Errc::refused, "the membership is stored in version " +
-                                    std::to_string(record.version()) +
-                                    ", which this program does not know: use a later release"};
+    return Error{Errc::refused, formatted("the membership is stored in version {}, which this "
+                                          "program does not know: use a later release",
+                                          record.version())};
   }
   members_.clear();
   for (const MemberRecord& each : record.members()) {

@@ -5,6 +5,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/format.h"
 #include "conclave/mvcc/revision.h"
 #include "conclave/replica/peer_message.h"
 #include "conclave/replica/writes/state_machine.h"
@@ -132,14 +133,14 @@ Result<void> SnapshotReader::add(std::string_view bytes) {
     ByteReader reader(rest);
     const std::uint8_t kind = *reader.le<std::uint8_t>();
     const std::uint32_t size = *reader.le<std::uint32_t>();
-    if (size > kFrameBytesMax) return corrupt("a frame of " + std::to_string(size) + " bytes");
+    if (size > kFrameBytesMax) return corrupt(formatted("a frame of {} bytes", size));
     const auto payload = reader.take(size);
     const auto crc = reader.le<std::uint32_t>();
     if (!payload || !crc) break;
     crc_ = crc32c(rest.substr(0, kFrameHeadBytes + size), crc_);
     if (crc_ != *crc) {
-      return corrupt("the checksum of the frame before byte " +
-                     std::to_string(byte_count_ - reader.rest().size()) + " is wrong");
+      return corrupt(formatted("the checksum of the frame before byte {} is wrong",
+                               byte_count_ - reader.rest().size()));
     }
     if (Result<void> taken = take_frame(kind, *payload); !taken) return taken;
     rest.remove_prefix(kFrameHeadBytes + size + kFrameTailBytes);
@@ -219,9 +220,8 @@ Result<void> SnapshotReader::begin_anew(const NewBeginning& beginning) {
   if (!ended_) return corrupt("it is cut short");
   constexpr std::int64_t kRevisionMax = std::int64_t{1} << 62;
   if (beginning.revision_bump > kRevisionMax - head_->revision()) {
-    return Error{Errc::invalid_argument, "revisions cannot go on " +
-                                             std::to_string(beginning.revision_bump) + " above " +
-                                             std::to_string(head_->revision())};
+    return Error{Errc::invalid_argument, formatted("revisions cannot go on {} above {}",
+                                                   beginning.revision_bump, head_->revision())};
   }
   Alarms alarms;
   if (Result<void> restored = alarms.restore(head_->alarms()); !restored) return restored;

@@ -38,7 +38,7 @@ void SnapshotExchange::ended(std::uint64_t number, bool sent) {
   // The leader sends a second snapshot if the follower reports a lost log during the first. The
   // follower accepts only one, so report no failure while the other is in flight: raft would start
   // a third.
-  const bool may_arrive = std::ranges::find(sending_, to, &Sending::to) != sending_.end();
+  const bool may_arrive = std::ranges::contains(sending_, to, &Sending::to);
   if (to != 0 && (sent || !may_arrive)) core_.raft.report_snapshot(to, sent);
 }
 

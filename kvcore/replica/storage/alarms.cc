@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::replica {
 namespace {
@@ -139,7 +140,7 @@ AlarmChange alarm_change(AlarmType type, std::uint64_t member, bool raises) {
 
 std::string text_of(const AlarmMember& alarm) {
   std::string text;
-  if (alarm.memberid() != 0) text += "memberID:" + std::to_string(alarm.memberid()) + " ";
+  if (alarm.memberid() != 0) text += formatted("memberID:{} ", alarm.memberid());
   return text + "alarm:" + etcdserverpb::AlarmType_Name(alarm.alarm());
 }
 

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::replica {
 namespace {
 
@@ -112,10 +114,10 @@ void HashChecks::judge_start(const View& view, Instant now) {
   if (!is_settled && !all_answered && now < round_->ends) return;
   if (differ > 0 && differ >= agree) {
     failure_ = Error{Errc::refused,
-                     "the data of this member differ from those of " + std::to_string(differ) +
-                         " others at revision " + std::to_string(round_->revision) +
-                         ": remove it from the cluster, and add it again with an empty data "
-                         "directory; or start it without the check"};
+                     formatted("the data of this member differ from those of {} others at revision "
+                               "{}: remove it from the cluster, and add it again with an empty "
+                               "data directory; or start it without the check",
+                               differ, round_->revision)};
   }
   starts_ = false;
   round_.reset();
@@ -132,7 +134,7 @@ void HashChecks::judge(const View& view, Instant now, Work& work) {
   } else if (by_hash.size() > 1) {
     for (const auto& group : by_hash) {
       if (is_majority(group)) continue;
-      work.differ.insert(work.differ.end(), group.second.begin(), group.second.end());
+      work.differ.append_range(group.second);
     }
   }
   round_.reset();

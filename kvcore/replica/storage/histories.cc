@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/crc32c.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::replica {
 namespace {
@@ -138,8 +139,7 @@ std::string Histories::describe() const {
   std::multimap<std::pair<std::int64_t, raft::Index>, std::string, std::greater<>> by_length;
   for (const Member& member : core_.state.membership().all()) {
     const Landmark& seen = known[member.id];
-    const std::string length =
-        std::to_string(seen.index()) + " entries, revision " + std::to_string(seen.revision());
+    const std::string length = formatted("{} entries, revision {}", seen.index(), seen.revision());
     by_length.emplace(std::pair(seen.revision(), seen.index()),
                       (member.name.empty() ? hex(member.id) : member.name) + ": " +
                           (seen.index() == 0 ? "unknown" : length));

@@ -1,6 +1,7 @@
 #include "conclave/replica/storage/stall_detector.h"
 
 #include "conclave/api/stall.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::replica {
 
@@ -20,15 +21,15 @@ std::string describe(const Stall& stall) {
   } else {
     text += "no majority has acknowledged the Raft leader's new entries";
   }
-  text += " for " + std::to_string(kStallTimeout.count()) + " s or more";
+  text += formatted(" for {} s or more", kStallTimeout.count());
   if (stall.is_behind) text += "; it applies nothing, and sends its clients to other members";
   return text;
 }
 
 std::string describe_slow_disk() {
-  return "its disk is slow: a write to the log has taken " +
-         std::to_string(kSlowWriteTime.count()) + " s or more within the last " +
-         std::to_string(kSlowDiskMemory.count()) + " s";
+  return formatted(
+      "its disk is slow: a write to the log has taken {} s or more within the last {} s",
+      kSlowWriteTime.count(), kSlowDiskMemory.count());
 }
 
 Duration StallDetector::Wait::count(std::uint64_t current, Duration tick) {

@@ -2,6 +2,8 @@
 
 #include <google/protobuf/io/coded_stream.h>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::replica {
 
 bool parse_proposal(const std::string& payload, Proposal& proposal) {
@@ -16,7 +18,7 @@ bool parse_proposal(const std::string& payload, Proposal& proposal) {
 }
 
 Error unreadable_entry(std::uint64_t index) {
-  return {Errc::corrupt, "log entry " + std::to_string(index) + " cannot be read"};
+  return {Errc::corrupt, formatted("log entry {} cannot be read", index)};
 }
 
 std::optional<api::AnyCall> call_of(const Proposal& proposal) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/replica/answer.h"
 #include "conclave/replica/peer_message.h"
 
@@ -133,9 +134,9 @@ Result<StateMachine::Outcome> StateMachine::apply(const raft::Entry& entry,
                                                   google::protobuf::Message* response) {
   CONCLAVE_CHECK(entry.index == applied_index_ + 1, "entries are applied in order, each once");
   if (!is_known_format(proposal.version())) {
-    return Error{Errc::corrupt, "log entry " + std::to_string(entry.index) + " has version " +
-                                    std::to_string(proposal.version()) +
-                                    ", which this program does not know"};
+    return Error{Errc::corrupt,
+                 formatted("log entry {} has version {}, which this program does not know",
+                           entry.index, proposal.version())};
   }
   membership_.raise_level(proposal.level());
   membership_.set_dating(Dating::done);  // by this entry, or never
@@ -221,8 +222,8 @@ Result<StateMachine::Outcome> StateMachine::apply_request(const Proposal& propos
     default:  // a member_change comes in entries of kind config_change
       break;
   }
-  return Error{Errc::corrupt, "log entry " + std::to_string(applied_index_ + 1) +
-                                  " is of a kind that this program does not know"};
+  return Error{Errc::corrupt, formatted("log entry {} is of a kind that this program does not know",
+                                        applied_index_ + 1)};
 }
 
 std::optional<api::Refusal> StateMachine::refusal_of(const Proposal& proposal) const {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/failover/rules/alone.h"
 
 namespace conclave::election {
@@ -71,8 +72,7 @@ void CandidateCopies::advance(Instant now) {
     if (goal_ && context_.is_due_else_wake(now, goal_->since + kCatchUpTimeMax)) goal_.reset();
     if (expects_departure(now, *snapshot)) {
       const auto left = std::chrono::ceil<std::chrono::minutes>(expects_departure_until_ - now);
-      wait_text_ =
-          "it waits up to " + std::to_string(left.count()) + " min for a replica to go down";
+      wait_text_ = formatted("it waits up to {} min for a replica to go down", left.count());
       return;
     }
     if (lacks_acknowledgers(role_.notes(), copies)) {

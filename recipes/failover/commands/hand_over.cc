@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/followers.h"
@@ -52,8 +53,8 @@ bool is_ambiguous(const Snapshot& snapshot, const std::string& successor) {
 // Returns a text such as ", by 300 (700 against 1000)", or "" if `position` is not behind.
 std::string lag_text(const Rank& position, const Rank& leader_position) {
   if (!position || !leader_position || *position >= *leader_position) return {};
-  return ", by " + std::to_string(lag_of(*position, *leader_position)) + " (" +
-         std::to_string(*position) + " against " + std::to_string(*leader_position) + ")";
+  return formatted(", by {} ({} against {})", lag_of(*position, *leader_position), *position,
+                   *leader_position);
 }
 
 std::string why_absent(const Snapshot& snapshot, const Memory& memory, const std::string& value) {
@@ -215,8 +216,8 @@ void HandOverMachine::invite(Instant now, const Snapshot& snapshot) {
   }
   for (const Place& place : snapshot.queue) {
     if (place.entry) continue;
-    return fail(Errc::mismatch, place.label() + " cannot let " + best->process.label +
-                                    " pass: it is another client");
+    return fail(Errc::mismatch, formatted("{} cannot let {} pass: it is another client",
+                                          place.label(), best->process.label));
   }
   const Signal* pending = snapshot.pending_request();
   if (pending != nullptr && pending->by_operator && pending->entry != best->key) {
@@ -295,7 +296,7 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
     const std::string next = snapshot.queue.empty()
                                  ? "nobody leads"
                                  : "the next candidate is " + snapshot.queue[0].label();
-    return end(Error{Errc::refused, config_.successor + what + "; " + next});
+    return end(Error{Errc::refused, formatted("{}{}; {}", config_.successor, what, next)});
   }
   const std::optional<Signal>& request = snapshot.request;
   const bool is_ours =
@@ -313,10 +314,10 @@ void HandOverMachine::check_outcome(Instant now, const Snapshot& snapshot) {
     return ask(now, snapshot);
   }
   if (is_ours && request->outcome() == RequestOutcome::behind) {
-    return end(Error{Errc::refused, "the hand-over is cancelled: " + config_.successor +
-                                        " has not reached the final position of " +
-                                        snapshot.queue.front().label() +
-                                        " in time, which is promoted again"});
+    return end(
+        Error{Errc::refused, formatted("the hand-over is cancelled: {} has not reached the final "
+                                       "position of {} in time, which is promoted again",
+                                       config_.successor, snapshot.queue.front().label())});
   }
   end(Error{Errc::refused, "the hand-over is cancelled: " + why_cancelled(snapshot, is_ours)});
 }

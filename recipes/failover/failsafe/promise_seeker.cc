@@ -54,7 +54,7 @@ void PromiseSeeker::observe(Instant now, const Snapshot& snapshot) {
     may_record_nobody_ = false;
     const std::vector<Peer> peers = is_recorded_ ? stored_.value().peers : std::vector<Peer>();
     std::erase_if(contacts_, [&](const auto& contact) {
-      return std::ranges::find(peers, contact.first, &Peer::run) == peers.end();
+      return !std::ranges::contains(peers, contact.first, &Peer::run);
     });
     add_contacts(now, peers);
   }

@@ -83,7 +83,7 @@ void add_knowledge(Term& term, const Term& known) {
 }  // namespace
 
 bool Renumbering::had_name(const std::string& name) const {
-  return std::ranges::find(earlier_names, name) != earlier_names.end();
+  return std::ranges::contains(earlier_names, name);
 }
 
 void Renumbering::describe(FieldCodec& codec) {

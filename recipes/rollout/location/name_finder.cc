@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/registry/host_match.h"
 
 namespace conclave::rollout {
@@ -195,9 +196,9 @@ void NameFinder::learn_forwarded_address(Entries foreign) {
 void NameFinder::warn(const Entries& entries, const std::string& text) {
   if (entries.empty()) return;
   const Instance& first = entries.front()->instance;
-  const std::string more = " (and " + std::to_string(entries.size() - 1) + " more)";
-  found_.warnings.push_back(first.service + "/" + first.id + " at " + first.address +
-                            (entries.size() > 1 ? more : "") + " " + text);
+  const std::string more = formatted(" (and {} more)", entries.size() - 1);
+  found_.warnings.push_back(formatted("{}/{} at {}{} {}", first.service, first.id, first.address,
+                                      entries.size() > 1 ? more : "", text));
 }
 
 // Nobody knows where these instances run: the rest of `foreign`, and those that somebody else has

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/location/location.h"
@@ -16,7 +17,7 @@ std::string how_to_set(const std::string& name, std::vector<RolloutPlan::KeepUp>
   std::string text;
   if (terms.size() > kMostKeptServices) {
     terms.resize(kMostKeptServices);
-    text = "a plan can keep " + std::to_string(kMostKeptServices) + " services up; ";
+    text = formatted("a plan can keep {} services up; ", kMostKeptServices);
   }
   std::vector<AdvisedFlag> flags;
   flags.reserve(terms.size());
@@ -50,10 +51,10 @@ std::string KeepUpAdvice::text(const std::string& name, const RolloutPlan& plan)
   }
   if (lacking.empty() || plan.keep_up.size() >= kMostKeptServices) return "";
   std::string text = "this plan has no minimum for " + lacking.front().service;
-  if (lacking.size() > 1) text += " and " + std::to_string(lacking.size() - 1) + " more";
+  if (lacking.size() > 1) text += formatted(" and {} more", lacking.size() - 1);
   text += ", so a host may start while other instances are down; ";
   auto terms = plan.keep_up;
-  terms.insert(terms.end(), lacking.begin(), lacking.end());
+  terms.append_range(lacking);
   return text + how_to_set(name, std::move(terms));
 }
 
@@ -69,8 +70,8 @@ std::string advice_for_standing_plan(const std::string& name, RolloutPlan other,
     }
   }
   if (!other.is_standing() || other.keep_up == before) return "";
-  return "the standing plan " + name + " does not obey this plan's minimum; " +
-         how_to_set(name, std::move(other.keep_up));
+  return formatted("the standing plan {} does not obey this plan's minimum; {}", name,
+                   how_to_set(name, std::move(other.keep_up)));
 }
 
 }  // namespace conclave::rollout

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "conclave/base/text/format.h"
 #include "conclave/rollout/plan/time_zones.h"
 
 namespace conclave::rollout {
@@ -44,9 +45,9 @@ Result<RolloutPlan> PlanChange::plan_after(RolloutOrder::Kind kind,
   if (!plan.hosts.empty()) plan.fleet = std::ssize(plan.hosts);
   if (own.fleet != 0 && own.fleet != plan.fleet) {
     return Error{Errc::invalid_argument,
-                 "--fleet is " + std::to_string(own.fleet) + ", but the list has " +
-                     std::to_string(plan.fleet) +
-                     " hosts: leave --fleet out, or change the list with --hosts"};
+                 formatted("--fleet is {}, but the list has {} hosts: leave --fleet out, or change "
+                           "the list with --hosts",
+                           own.fleet, plan.fleet)};
   }
   // --soak without a version is also wrong, but RolloutPlan::check() has a better message for that.
   if (own.soak.count() != 0 && !plan.is_standing() && plan.wave_sizes().empty()) {

@@ -4,6 +4,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
 #include "conclave/rollout/plan/windows.h"
 #include "conclave/rollout/rules/obstacles.h"
@@ -379,9 +380,8 @@ void AcquireMachine::join_queue(Clocks clocks, const Snapshot& snapshot, QueueTi
 void AcquireMachine::report_waiting(Clocks clocks, const Reading& reading) {
   RolloutRefusal refusal{RolloutReason::queued, "other hosts come first"};
   if (clocks.now < grace_until_) {
-    refusal.text = "after an outage, hosts at work have " +
-                   std::to_string(semaphore::kReinstatementGrace.count()) +
-                   " s to put their permits back";
+    refusal.text = formatted("after an outage, hosts at work have {} s to put their permits back",
+                             semaphore::kReinstatementGrace.count());
   }
   if (!reading.obstacles.empty()) refusal = reading.obstacles.front();
   if (done_refusal_)
@@ -616,7 +616,7 @@ void AcquireMachine::admit(Clocks clocks, const Reading& reading, const GroupSur
   const bool costs_capacity = reading.capacity && !services_.own_instances().empty();
   const auto& guards =
       survey.needs_all_guards || costs_capacity ? survey.guards : survey.machine_guards;
-  txn.compares.insert(txn.compares.end(), guards.begin(), guards.end());
+  txn.compares.append_range(guards);
   // An operator's retry would revive a run that this host has passed because it had failed.
   for (const OtherRun& run : survey.own_runs) {
     const Holder& other = run.permit;

@@ -9,6 +9,7 @@
 #include <absl/time/civil_time.h>
 #include <absl/time/time.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
@@ -161,8 +162,8 @@ Result<void, std::string> read_days(std::span<const std::string_view> words, Win
 Result<Window, std::string> window_of(const std::string& given, std::string_view local_zone) {
   const std::string text = with_plain_dashes(given);
   const std::vector<std::string_view> words = pieces_of(text, " \t,");
-  const auto hours = std::ranges::find_if(
-      words, [](std::string_view word) { return word.find(':') != std::string_view::npos; });
+  const auto hours =
+      std::ranges::find_if(words, [](std::string_view word) { return word.contains(':'); });
   if (hours == words.end() || words.end() - hours > 2) {
     return std::string("write it as in 'Mon-Thu 02:00-05:00 Europe/Berlin'");
   }
@@ -220,13 +221,13 @@ Result<void> read_calendar_list(const char* kind, const std::vector<std::string>
                                 std::string_view local_zone, std::vector<Entry>& entries) {
   entries.reserve(texts.size());
   for (const std::string& text : texts) {
-    if (text.size() > kLongestWindowText || text.find('\n') != std::string::npos) {
+    if (text.size() > kLongestWindowText || text.contains('\n')) {
       return Error{Errc::invalid_argument, std::string("a ") + kind + " is one short line"};
     }
     const Result<Entry, std::string> entry = read(text, local_zone);
     if (!entry) {
       return Error{Errc::invalid_argument,
-                   std::string("the ") + kind + " '" + text + "' is wrong: " + entry.error()};
+                   formatted("the {} '{}' is wrong: {}", kind, text, entry.error())};
     }
     entries.push_back(*entry);
   }
@@ -249,7 +250,7 @@ std::vector<std::string> readings_of_window(const std::string& given, const Wind
         "Monday and the first Tuesday");
   }
   const std::string text = lower_cased(with_plain_dashes(given));
-  if (window.weeks[kLastWeek] && window.weeks.count() > 1 && text.find(',') == std::string::npos) {
+  if (window.weeks[kLastWeek] && window.weeks.count() > 1 && !text.contains(',')) {
     readings.emplace_back("opens in each week that it names, so 'second last' is second and last");
   }
   const std::vector<std::string_view> words = pieces_of(text, " \t,");
@@ -347,7 +348,7 @@ std::vector<std::string> Windows::warnings(const std::vector<std::string>& windo
                               });
   std::vector<std::string> warnings;
   const auto add = [&warnings](const char* kind, const std::string& text, const std::string& how) {
-    if (!how.empty()) warnings.push_back(std::string("the ") + kind + " '" + text + "' " + how);
+    if (!how.empty()) warnings.push_back(formatted("the {} '{}' {}", kind, text, how));
   };
   const std::string in_utc = has_other_zone ? "names no time zone, so it is read in UTC" : "";
   for (std::size_t i = 0; i < open.size(); ++i) {
@@ -390,7 +391,7 @@ std::vector<std::string> Windows::split(std::string_view list) {
       } else {
         windows.back().append(",").append(trimmed(piece));
       }
-      complete = piece.find(':') != std::string_view::npos;
+      complete = piece.contains(':');
     }
   }
   return windows;

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/rules/groups.h"
@@ -142,7 +143,7 @@ std::vector<std::int64_t> Capacity::instances_up() const {
 std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
                                                  const Machine& machine) const {
   const std::string rule =
-      "keep-up " + service.term.service + "=" + std::to_string(service.term.instances) + ": ";
+      formatted("keep-up {}={}: ", service.term.service, service.term.instances);
   if (!unknown_holder_.empty()) {
     return RolloutRefusal{RolloutReason::keep_up,
                           rule + unknown_holder_ + " is at work, and has named no --drain-host"};
@@ -150,9 +151,9 @@ std::optional<RolloutRefusal> Capacity::obstacle(const Service& service,
   const std::int64_t left =
       service.staying - machine.staying() - (machine.has_other_permit ? 0 : service.leaving);
   if (left >= service.term.instances) return std::nullopt;
-  return RolloutRefusal{RolloutReason::keep_up, rule + "only " + std::to_string(left) +
-                                                    (left == 1 ? " instance" : " instances") +
-                                                    " would stay up" + service.stuck};
+  return RolloutRefusal{RolloutReason::keep_up,
+                        formatted("{}only {}{} would stay up{}", rule, left,
+                                  left == 1 ? " instance" : " instances", service.stuck)};
 }
 
 std::optional<RolloutRefusal> Capacity::obstacle(const std::string& drain_host,

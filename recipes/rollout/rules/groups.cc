@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/rules/obstacles.h"
@@ -57,7 +58,7 @@ std::optional<RolloutRefusal> obstacle_in_group(const Group& group,
       permits, [&](const Holder& permit) { return is_permit_of_other_member(permit, group); });
   std::optional<RolloutRefusal> busy;
   if (other != permits.end()) {
-    busy = {RolloutReason::group_busy, refuses + "while " + other->id + " holds a permit"};
+    busy = {RolloutReason::group_busy, formatted("{}while {} holds a permit", refuses, other->id)};
   }
   if (busy && group.has_positions) return busy;
   // The end of a pause lets a leader hand over, which helps only if another machine can lead.
@@ -101,10 +102,9 @@ std::optional<RolloutRefusal> leader_cooldown(const Keys& keys, const Snapshot& 
       continue;
     }
     return RolloutRefusal{RolloutReason::group_busy,
-                          "this host leads " + group.election +
-                              ", and its command has said \"not now\" within the last hour; to try "
-                              "again at once, run " +
-                              advised_command("rollout resume", {keys.name}),
+                          formatted("this host leads {}, and its command has said \"not now\" "
+                                    "within the last hour; to try again at once, run {}",
+                                    group.election, advised_command("rollout resume", {keys.name})),
                           since_ms + kLeaderCooldownMs};
   }
   return std::nullopt;
@@ -195,7 +195,7 @@ std::optional<RolloutRefusal> group_obstacle(const Keys& keys, const Snapshot& s
   if (auto busy = machine_obstacle(snapshot, survey, now_ms)) return busy;
   if (plan.ignore_groups) return std::nullopt;
   std::vector<Holder> permits = snapshot.holders;
-  permits.insert(permits.end(), survey.other_permits.begin(), survey.other_permits.end());
+  permits.append_range(survey.other_permits);
   for (const Group& group : survey.groups) {
     std::optional<RolloutRefusal> refusal = obstacle_in_group(group, permits);
     if (!refusal) continue;

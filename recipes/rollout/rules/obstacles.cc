@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::rollout {
 namespace {
 
@@ -62,14 +64,14 @@ std::optional<RolloutRefusal> wave_obstacle(const Snapshot& snapshot, const Roll
   const bool has_place =
       tally.past_first ? snapshot.record.begun : snapshot.record.state == RolloutHost::State::done;
   if (has_place || !is_wave_full(sizes, tally)) return std::nullopt;
-  const std::string name = "wave " + std::to_string(present_wave(sizes, tally) + 1);
+  const std::string name = formatted("wave {}", present_wave(sizes, tally) + 1);
   if (is_wave_at_work(snapshot)) {
     return RolloutRefusal{Reason::wave_at_work, name + " is full, and still at work"};
   }
   if (!snapshot.record.begun && tally.begun >= sizes.back()) {
-    return RolloutRefusal{Reason::waves_over, "the last wave ends at " +
-                                                  std::to_string(sizes.back()) +
-                                                  " hosts; more waves have to be set"};
+    return RolloutRefusal{
+        Reason::waves_over,
+        formatted("the last wave ends at {} hosts; more waves have to be set", sizes.back())};
   }
   if (is_soaking(snapshot, plan, now_ms)) {
     const std::int64_t soaked_ms = snapshot.ended_ms + plan.soak.count();
@@ -87,14 +89,12 @@ void add_limits(const Snapshot& snapshot, const RolloutPlan& plan, const std::st
                 std::vector<RolloutRefusal>& found) {
   const std::int64_t limit = plan.limit.of(plan.fleet);
   if (snapshot.permits() >= limit) {
-    found.push_back(
-        {Reason::full, "the limit of " + std::to_string(limit) + " at once is reached"});
+    found.push_back({Reason::full, formatted("the limit of {} at once is reached", limit)});
   }
   if (zone.empty() || !plan.zone_limit) return;
   const std::int64_t cap = plan.zone_limit->of(plan.fleet);
   if (std::ranges::count(snapshot.holders, zone, &Holder::zone) >= cap) {
-    found.push_back(
-        {Reason::zone_full, "the limit of " + std::to_string(cap) + " in " + zone + " is reached"});
+    found.push_back({Reason::zone_full, formatted("the limit of {} in {} is reached", cap, zone)});
   }
 }
 
@@ -145,8 +145,8 @@ std::optional<RolloutRefusal> final_refusal(const Keys& keys, const Snapshot& sn
   if (!snapshot.plan->terms.keep_up.empty() && request.drain_host.empty()) {
     return RolloutRefusal{
         Reason::no_drain_host,
-        keys.name + " keeps " + snapshot.plan->terms.keep_up.front().service +
-            " up, so it admits only hosts that drain, and none with --drain=false"};
+        formatted("{} keeps {} up, so it admits only hosts that drain, and none with --drain=false",
+                  keys.name, snapshot.plan->terms.keep_up.front().service)};
   }
   return std::nullopt;
 }

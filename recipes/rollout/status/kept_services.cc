@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "conclave/base/text/format.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_override.h"
 #include "conclave/rollout/rules/capacity.h"
@@ -100,8 +101,8 @@ RolloutShortage shortage_of(const KeptServices::Service& service) {
       if (auto read = registry::decode_override(*next)) decided = *std::move(read);
     }
     if (registry::gets_requests(*instance, decided)) continue;
-    shortage.causes.push_back(name->service + "/" + name->id + " " +
-                              why_no_requests(*instance, decided));
+    shortage.causes.push_back(
+        formatted("{}/{} {}", name->service, name->id, why_no_requests(*instance, decided)));
   }
   // The caller has found a shortage, so if no instance is down, report at least one as missing. The
   // count above can be too low, because upgrading one machine can take several instances down.
@@ -154,7 +155,7 @@ void add_lost_instances(RolloutState& state, const std::vector<std::string>& ids
   RolloutShortage& shortage = *state.shortage;
   obstacle->text.resize(obstacle->text.size() - causes_text(shortage).size());
   for (const std::string& id : ids) {
-    shortage.causes.push_back(shortage.service + "/" + id + " is gone");
+    shortage.causes.push_back(formatted("{}/{} is gone", shortage.service, id));
   }
   obstacle->text += causes_text(shortage);
 }
@@ -166,7 +167,7 @@ std::string causes_text(const RolloutShortage& shortage) {
     text.append(i == 0 ? "; " : ", ").append(causes[i]);
   }
   if (causes.size() <= kCausesShownMax) return text;
-  return text + ", and " + std::to_string(causes.size() - kCausesShownMax) + " more";
+  return formatted("{}, and {} more", text, causes.size() - kCausesShownMax);
 }
 
 }  // namespace conclave::rollout

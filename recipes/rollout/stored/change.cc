@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/store_timer.h"
 #include "conclave/rollout/rules/obstacles.h"
 #include "conclave/session/fields.h"
@@ -192,11 +193,11 @@ void Change::count_failure(const Holder& holder, const std::string& why) {
   const bool always_stops = is_canary(holder.id) || holder.first_wave;
   if (always_stops && failures_.stop.empty()) {
     failures_.stop = is_canary(holder.id)
-                         ? "the canary " + holder.id + " has failed (" + why + ")"
-                         : holder.id + " has failed in the first wave (" + why + ")";
+                         ? formatted("the canary {} has failed ({})", holder.id, why)
+                         : formatted("{} has failed in the first wave ({})", holder.id, why);
   }
   apply_budget(snapshot_.plan.value().terms.failure_budget,
-               ", last " + holder.id + " (" + why + ")");
+               formatted(", last {} ({})", holder.id, why));
 }
 
 void Change::forgive() {

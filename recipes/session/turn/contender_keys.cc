@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/session/fields.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -50,7 +51,7 @@ Result<void> ContenderKeys::check_names() const {
   }
   if (size() <= kMostNames) return {};
   return Error{Errc::invalid_argument,
-               "at most " + std::to_string(kMostNames) + " locks can be taken at once"};
+               formatted("at most {} locks can be taken at once", kMostNames)};
 }
 
 // The read fetches values too, because a server may omit leases from a keys-only response.

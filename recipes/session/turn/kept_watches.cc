@@ -59,7 +59,7 @@ struct KeptWatches::Kept {
   Executor::TimerId timer = 0;
 
   void remember(const std::vector<Event>& events) {
-    recent.insert(recent.end(), events.begin(), events.end());
+    recent.append_range(events);
     auto first = recent.end();
     for (int kept = 0; kept < kRecentRevisions && first != recent.begin(); ++kept) {
       const std::int64_t revision = std::prev(first)->kv.mod_revision;

@@ -21,7 +21,7 @@ Txn removal_of(const RemoveKey& what) {
         {.key = what.key, .target = Compare::Target::lease, .number = what.lease});
   }
   txn.success.emplace_back(Delete{what.key});
-  txn.success.insert(txn.success.end(), what.with.begin(), what.with.end());
+  txn.success.append_range(what.with);
   if (!what.prerequisite.empty()) {
     txn.success.emplace_back(Delete{what.prerequisite});
     txn.failure.emplace_back(Delete{what.prerequisite});

@@ -45,8 +45,7 @@ bool is_claim_key(const std::string& key, LeaseId lease) {
 
 bool is_reader(std::string_view prefix, const KeyValue& kv) {
   // A substring search is enough: each field has its own line, and "mode" is never the first field.
-  return kv.value.find("\nmode=shared\n") != std::string::npos &&
-         kind_of_key(prefix, kv.key) == TurnKind::lock;
+  return kv.value.contains("\nmode=shared\n") && kind_of_key(prefix, kv.key) == TurnKind::lock;
 }
 
 Get read_queue(std::string_view name, SortOrder order, std::int64_t limit) {

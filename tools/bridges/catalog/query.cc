@@ -76,7 +76,7 @@ std::string take_parameter(Query& query, const std::string& name, const std::str
     if (*seconds > 0) query.wait = std::chrono::duration_cast<Duration>(wait);
   } else if (name == "tag") {
     auto& tags = query.selector.tags;
-    if (std::ranges::find(tags, value) == tags.end()) tags.push_back(value);
+    if (!std::ranges::contains(tags, value)) tags.push_back(value);
   } else if (name == "node-meta") {
     if (!value.starts_with("zone:") || value == "zone:" || !query.selector.zone.empty()) {
       return "the only one is zone:NAME";

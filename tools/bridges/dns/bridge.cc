@@ -13,6 +13,7 @@
 #include "conclave/base/os/host_lookups.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/format.h"
 #include "conclave/dns/server.h"
 #include "conclave/http/directory_source.h"
 #include "conclave/http/refusal_log.h"
@@ -70,7 +71,7 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   if (Result<void> good = source.open(store, options.directory, stop); !good) return good;
   source.set_ready();
   const Url address{"http", options.listen.host, server->port()};
-  options.log.inform("answers for " + options.zone.domain + " on " + address.address());
+  options.log.inform(formatted("answers for {} on {}", options.zone.domain, address.address()));
   DnsOptions zone_options = options.zone;
   zone_options.own_addresses = server->addresses();
   const std::string& host = options.listen.host;
@@ -81,8 +82,8 @@ Result<void> serve(Store& store, const ServeOptions& options, const std::stop_to
   http::RefusalLog refusals(options.log.warn);
   zone_options.on_refused = [&](const std::string& name) {
     refusals.add(BootClock::now(), "a query for " + name,
-                 "no such address is known in ." + name.substr(name.rfind('.') + 1) +
-                     ", and --domain is " + options.zone.domain);
+                 formatted("no such address is known in .{}, and --domain is {}",
+                           name.substr(name.rfind('.') + 1), options.zone.domain));
   };
   DnsZone zone(zone_options, random_seed());
   std::mutex mutex;  // for the zone

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 
 #include "conclave/base/os/resolver.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::dns {
 namespace {
@@ -39,8 +40,7 @@ std::size_t dns_connections_that_fit() {
 constexpr std::size_t kDelayedMax = 1000;
 
 Error cannot_listen(const HostPort& at, const std::string& why) {
-  return {Errc::io,
-          "cannot listen on " + at.host + " port " + std::to_string(at.port) + ": " + why};
+  return {Errc::io, formatted("cannot listen on {} port {}: {}", at.host, at.port, why)};
 }
 
 Result<std::unique_ptr<Socket>> open_socket(const HostPort& at, int type) {

@@ -57,8 +57,7 @@ std::vector<Record> records_of(const Instance& instance, const std::string& zone
 // A tag such as "v1.2" is also a name of several labels. Tags that hold a gateway's rules are not.
 bool is_dotted_tag(const std::string& tag) {
   constexpr std::size_t kBytesMax = 63;
-  return tag.find('.') != std::string::npos && tag.size() <= kBytesMax &&
-         is_alphanumeric_or(tag, ".-_");
+  return tag.contains('.') && tag.size() <= kBytesMax && is_alphanumeric_or(tag, ".-_");
 }
 
 // The tag "v1.2" gives "v1-2" and "v1.2", and also ".2" for has_tag_below().

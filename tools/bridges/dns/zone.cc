@@ -8,6 +8,7 @@
 #include <ldns/ldns.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
 #include "conclave/registry/other_forms.h"
@@ -333,7 +334,7 @@ Result<void> DnsOptions::check() const {
     return wrong("--name-server must be a name such as ns1.example.org, not \"" + *bad + "\"");
   }
   if (udp_bytes_max < kUdpBytesMin || udp_bytes_max > kUdpBytesMax) {
-    return wrong("--max-udp-size must be from 512 to 65507, not " + std::to_string(udp_bytes_max));
+    return wrong(formatted("--max-udp-size must be from 512 to 65507, not {}", udp_bytes_max));
   }
   return {};
 }

@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/http/thread_pool.h"
@@ -43,7 +44,7 @@ struct Call {
   std::string address{};  // from which the call came
 
   // For people, since Zincati's ids are hashes: "ID (ADDRESS)".
-  std::string host() const { return address.empty() ? id : id + " (" + address + ")"; }
+  std::string host() const { return address.empty() ? id : formatted("{} ({})", id, address); }
 };
 
 // Empty if it is absent or no string.
@@ -59,8 +60,8 @@ http::Response error_response(int status, std::string_view kind, std::string_vie
 
 http::Response unknown_group(const Call& call) {
   return error_response(400, "unknown_group",
-                        "the group " + call.group + " has no plan; to make one, run " +
-                            advised_command("rollout start", {call.group}));
+                        formatted("the group {} has no plan; to make one, run {}", call.group,
+                                  advised_command("rollout start", {call.group})));
 }
 
 // The error is the answer to a malformed request.
@@ -113,10 +114,10 @@ Result<Call, http::Response> read_call(const http::Request& request) {
 // The reason, in words that fit a FleetLock host.
 std::string text_of(const Call& call, const RolloutRefusal& refusal) {
   if (refusal.reason != RolloutReason::no_drain_host) return refusal.text;
-  return "the plan of " + call.group +
-         " has --keep-up, which FleetLock hosts cannot honor, because they cannot be drained; "
-         "remove it with: " +
-         advised_command("rollout set", {call.group}, {{"--keep-up", "none"}});
+  return formatted(
+      "the plan of {} has --keep-up, which FleetLock hosts cannot honor, because they cannot be "
+      "drained; remove it with: {}",
+      call.group, advised_command("rollout set", {call.group}, {{"--keep-up", "none"}}));
 }
 
 http::Response response_to(const Call& call, const RolloutRefusal& refusal) {
@@ -184,7 +185,7 @@ class Bridge {
     Result<Call, http::Response> call = read_call(request);
     if (!call) return reply.send(std::move(call).error());
     const auto& groups = options_.groups;
-    if (std::ranges::find(groups, call->group) == groups.end()) {
+    if (!std::ranges::contains(groups, call->group)) {
       const std::string why = "the group " + call->group + " is not in --groups";
       options_.log.warn(call->host() + " is refused: " + why);
       return reply.send(error_response(400, "unknown_group", why));
@@ -269,15 +270,15 @@ class Bridge {
       // `rollout status` does not show these hosts, and only an operator can help them.
       const RolloutReason reason = asked->refusal.reason;
       if (reason == RolloutReason::not_listed || reason == RolloutReason::no_drain_host) {
-        options_.log.warn(job.call.group + ": " + job.call.host() +
-                          " is refused: " + text_of(job.call, asked->refusal));
+        options_.log.warn(formatted("{}: {} is refused: {}", job.call.group, job.call.host(),
+                                    text_of(job.call, asked->refusal)));
       }
       return;
     }
     if (!permit->resumed) ++given_;
     job.reply.send({});
     if (!permit->resumed)
-      options_.log.inform(job.call.group + ": " + job.call.host() + " may reboot");
+      options_.log.inform(formatted("{}: {} may reboot", job.call.group, job.call.host()));
   }
 
   void release(const Job& job) {
@@ -286,7 +287,7 @@ class Bridge {
     if (!freed) return job.reply.send(response_to(job.call, freed.error()));
     if (*freed) ++returned_;
     job.reply.send({});
-    if (*freed) options_.log.inform(job.call.group + ": " + job.call.host() + " is back");
+    if (*freed) options_.log.inform(formatted("{}: {} is back", job.call.group, job.call.host()));
   }
 
   Store& store_;

@@ -9,6 +9,7 @@
 #include <boost/beast/http/status.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
 
@@ -59,7 +60,7 @@ RequestReader::Step RequestReader::next() {
     const std::size_t head_bytes =
         error == beast_http::error::need_more ? held_bytes() : parsed_bytes_;
     if (in_head && (head_bytes > head_bytes_max_ || error == beast_http::error::header_limit)) {
-      return Refused{431, "the head is longer than " + std::to_string(head_bytes_max_) + " bytes"};
+      return Refused{431, formatted("the head is longer than {} bytes", head_bytes_max_)};
     }
   }
   if (error == beast_http::error::body_limit) return too_long();
@@ -83,7 +84,7 @@ void RequestReader::clear() {
 }
 
 RequestReader::Refused RequestReader::too_long() const {
-  return {413, "the body is longer than " + std::to_string(body_bytes_max_) + " bytes"};
+  return {413, formatted("the body is longer than {} bytes", body_bytes_max_)};
 }
 
 RequestReader::Step RequestReader::finish() {
@@ -110,7 +111,7 @@ RequestReader::Step RequestReader::finish() {
 
 std::string head_of(const Response& response, Framing framing) {
   const auto status = beast_http::int_to_status(static_cast<unsigned>(response.status));
-  std::string head = "HTTP/1.1 " + std::to_string(response.status) + " ";
+  std::string head = formatted("HTTP/1.1 {} ", response.status);
   head += std::string(beast_http::obsolete_reason(status));
   const auto add = [&head](std::string_view name, std::string_view value) {
     head += "\r\n";

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/actions.h"
 #include "conclave/mirror/rules.h"
 #include "conclave/mirror/target.h"
@@ -124,8 +125,7 @@ class ClusterTarget final : public MirrorTarget {
     const Result<std::int64_t> keys = count_keys();
     if (!keys) return keys.error();
     if (*keys == keys_) return {};
-    return Error{Errc::mismatch,
-                 "--to has " + std::to_string(*keys) + " keys instead of " + std::to_string(keys_)};
+    return Error{Errc::mismatch, formatted("--to has {} keys instead of {}", *keys, keys_)};
   }
 
   // Cluster ids cannot tell a cycle, since different clusters may have the same id. Nor can a state
@@ -195,16 +195,15 @@ class ClusterTarget final : public MirrorTarget {
     constexpr char kWayOn[] = "; choose another --dest-prefix, or remove them with --replace";
     const std::optional<std::string> other = state.other_than(origin);
     if (other && !options_.replaces) {
-      return Error{Errc::refused, where + " has keys that are " + *other + kWayOn};
+      return Error{Errc::refused, formatted("{} has keys that are {}{}", where, *other, kWayOn)};
     }
     if (!was_open_) is_first_mirror_ = !stored_;
     if (!stored_ && !was_open_ && !options_.replaces) {
       const Result<std::int64_t> keys = count_keys();
       if (!keys) return keys.error();
       if (*keys > 0) {
-        return Error{Errc::refused, where + " has " + std::to_string(*keys) +
-                                        (*keys == 1 ? " key" : " keys") +
-                                        " that no mirror has written" + kWayOn};
+        return Error{Errc::refused, formatted("{} has {}{} that no mirror has written{}", where,
+                                              *keys, *keys == 1 ? " key" : " keys", kWayOn)};
       }
     }
     if (other || (!stored_ && !was_open_)) state = {.own_sum = 0};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/actions.h"
 
 namespace conclave::mirror {
@@ -46,7 +47,7 @@ void Differences::report(Process& process, const std::string& prefix) {
     process.warn(key_text(prefix + news[i]) + " is " + reason);
   }
   if (news.size() > kNamesMax) {
-    process.warn("and so are " + std::to_string(news.size() - kNamesMax) + " more keys");
+    process.warn(formatted("and so are {} more keys", news.size() - kNamesMax));
   }
 }
 
@@ -86,13 +87,13 @@ Result<void> Copier::run() {
   const auto lacking =
       std::ssize(too_large_.names) + std::ranges::count_if(left_.names, is_in_source);
   if (lacking > 0) {
-    return Error{Errc::refused, "the copy lacks " + std::to_string(lacking) + " of " +
-                                    std::to_string(source_keys_.keys().size()) + " keys"};
+    return Error{Errc::refused,
+                 formatted("the copy lacks {} of {} keys", lacking, source_keys_.keys().size())};
   }
   const std::size_t kept = kept_.names.size();
   if (kept == 0) return {};
-  return Error{Errc::refused, "the copy has " + std::to_string(kept) +
-                                  (kept == 1 ? " key" : " keys") + " that the source lacks"};
+  return Error{Errc::refused, formatted("the copy has {}{} that the source lacks", kept,
+                                        kept == 1 ? " key" : " keys")};
 }
 
 Result<void> Copier::compare() {
@@ -134,12 +135,11 @@ Result<void> Copier::compare() {
   count_interval_ =
       std::clamp<Duration>((process_.now() - begun) * 10, kCountInterval, std::chrono::minutes(1));
   count_at_ = process_.now() + count_interval_;
-  const std::string revision = "revision " + std::to_string(source_keys_.revision());
+  const std::string revision = formatted("revision {}", source_keys_.revision());
   const bool has_all = left_.names.empty() && too_large_.names.empty();
-  process_.inform(replays
-                      ? "goes on from " + revision
-                      : (has_all ? "has all " : "has compared ") +
-                            std::to_string(source_keys_.keys().size()) + " keys of " + revision);
+  process_.inform(replays ? "goes on from " + revision
+                          : formatted("{}{} keys of {}", has_all ? "has all " : "has compared ",
+                                      source_keys_.keys().size(), revision));
   return {};
 }
 
@@ -494,8 +494,7 @@ Progress Copier::progress(const char* doing) {
     target_.renew_leases();
     if (process_.now() < progress_at_) return;
     progress_at_ = process_.now() + kProgressInterval;
-    process_.inform(std::string(doing) + " " + std::to_string(done) + " of " + std::to_string(all) +
-                    " keys");
+    process_.inform(formatted("{} {} of {} keys", doing, done, all));
   };
 }
 

@@ -68,7 +68,7 @@ FileRecords decode_records(std::string_view text) {
   FileRecords records;
   std::string name;
   // A last line without its end is what a crash has left.
-  while (text.find('\n') != std::string_view::npos) {
+  while (text.contains('\n')) {
     const std::string_view line = take_until(text, '\n');
     if (line == "%-") {
       records.erase(name);

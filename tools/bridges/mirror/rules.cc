@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::mirror {
 namespace {
 
@@ -74,8 +76,8 @@ Result<History> classify_history(const MirrorState& state, const Snapshot& now,
   const SourcePoint& point = state.point;
   const std::string revision = std::to_string(point.revision);
   if (now.revision() < point.revision) {
-    return broken("the source has gone back from revision " + revision + " to " +
-                  std::to_string(now.revision()));
+    return broken(
+        formatted("the source has gone back from revision {} to {}", revision, now.revision()));
   }
   const Error other = broken("the source was wiped or restored: its keys of revision " + revision +
                              " are not those that were copied");

@@ -11,6 +11,7 @@
 
 #include "conclave/base/overloaded.h"
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/format.h"
 #include "conclave/machine/actions.h"
 #include "conclave/pipe/subprocesses.h"
 #include "conclave/runner/guardian/deadline.h"
@@ -337,7 +338,7 @@ void Holds::fail(const Wait& wait, Error error) {
   if (!wait.machine.tries_once()) end = std::min(end, wait.machine.deadline().value_or(end));
   error = session::error_of_wait(std::move(error), end - wait.began);
   if (error.code == Errc::would_block) error.code = Errc::timed_out;
-  error.message = "cannot get " + wait.what + ": " + error.message;
+  error.message = formatted("cannot get {}: {}", wait.what, error.message);
   calls_.answer(wait.call, std::move(error));
 }
 
@@ -408,7 +409,7 @@ void Holds::lose(RequestId id) {
   const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, *hold.handle);
   const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
-      {{"event", "lost"}, {"of", id}, {"message", "lost " + hold.what + ": " + why}});
+      {{"event", "lost"}, {"of", id}, {"message", formatted("lost {}: {}", hold.what, why)}});
   auto* const lock = std::get_if<ReadWriteLock>(hold.handle.get());
   if (lock == nullptr) return give_back(id, [](const Result<void>&) {});
   // The program may still be at work, so the key of a broken lock stays until its lease has ended.
@@ -506,7 +507,7 @@ Result<void> Holds::commit_and_release(const Call& call, Request& request) {
   }
   for (const std::string& key : deletes) writes.success.emplace_back(Delete{.key = key});
   for (const Op& write : writes.success) last->then(write);
-  keys.insert(keys.end(), deletes.begin(), deletes.end());
+  keys.append_range(deletes);
   if (!held_.at(id).run_keys.empty()) {
     // The run ends together with the write, so no successor repeats that if the release fails.
     for (const std::string& key : held_.at(id).run_keys) last->then(Delete{.key = key});

@@ -19,7 +19,7 @@ namespace {
 // A candidate's key has our tag, or names its lease. Any other key only keeps candidates waiting.
 bool leads(const Leader& leader) {
   const std::string& key = leader.key;
-  const auto has = [&key](const std::string& id) { return key.find(id) != std::string::npos; };
+  const auto has = [&key](const std::string& id) { return key.contains(id); };
   return key.empty() || session::has_our_tag(key.substr(0, key.rfind('/') + 1), key) ||
          has(hex(static_cast<std::uint64_t>(leader.lease))) || has(std::to_string(leader.lease));
 }

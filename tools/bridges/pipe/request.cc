@@ -20,7 +20,7 @@ bool has_only_texts(const Json& values) {
 
 Result<Request> Request::parse(std::string_view line) {
   // The parser would take a zero byte for the end of the line.
-  const bool has_zero = line.find('\0') != std::string_view::npos;
+  const bool has_zero = line.contains('\0');
   Json fields = Json::parse(line, nullptr, /*allow_exceptions=*/false);
   if (has_zero || !fields.is_object()) {
     return Error{Errc::invalid_argument, "a line must be one JSON object, in UTF-8"};

@@ -19,6 +19,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/pipe/caches.h"
 #include "conclave/pipe/calls.h"
@@ -134,8 +135,7 @@ class Server {
 
   void handle(Result<Request>& request) {
     if (request && is_in_use(request->id())) {
-      request =
-          Error{Errc::invalid_argument, "the id " + std::to_string(request->id()) + " is in use"};
+      request = Error{Errc::invalid_argument, formatted("the id {} is in use", request->id())};
     }
     if (!request)
       return calls_.output().send({{"id", nullptr}, {"error", json_of(request.error())}});

@@ -131,7 +131,7 @@ class Filler {
   bool may_be_absent(const Part& part) const {
     const auto has_it = [&part](const Value* owner) {
       return owner->type == Type::object ||
-             std::ranges::find(part.fields, owner->type, &Field::owner) != part.fields.end();
+             std::ranges::contains(part.fields, owner->type, &Field::owner);
     };
     return std::ranges::any_of(scopes_, has_it);
   }

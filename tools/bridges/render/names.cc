@@ -162,7 +162,7 @@ Value member_of(const Value& object, std::string_view name) {
   }
   if (object.type == Type::tag_by_name) {
     const std::vector<std::string>& tags = object.known->instance.tags;
-    return flag(std::ranges::find(tags, name) != tags.end());
+    return flag(std::ranges::contains(tags, name));
   }
   if (object.values == nullptr) return {};
   std::string path = object.text + std::string(name);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/url.h"
 
 namespace conclave::render {
@@ -31,8 +32,7 @@ std::shared_ptr<const DirectoryView> with_services(const DirectoryView& view,
 std::set<std::string> named_hosts(const RenderInput& input) {
   std::set<std::string> hosts;
   for (const auto& [name, service] : input.view->services()) {
-    const bool wanted =
-        input.services.empty() || std::ranges::find(input.services, name) != input.services.end();
+    const bool wanted = input.services.empty() || std::ranges::contains(input.services, name);
     if (!wanted) continue;
     for (const InstancePointer& known : service->instances()) {
       if (std::string host = host_name_of(known); !host.empty()) hosts.insert(std::move(host));
@@ -84,8 +84,8 @@ AdjustedView LastInstances::add_to(const std::shared_ptr<const DirectoryView>& v
     instances.reserve(all.size());
     for (const auto& [id, known] : all) instances.push_back(known);
     services[name] = std::make_shared<const ServiceView>(std::move(instances));
-    out.notes.push_back(name + " keeps its last instances: only " + std::to_string(count) +
-                        " get requests, and --min is " + std::to_string(min_));
+    out.notes.push_back(formatted(
+        "{} keeps its last instances: only {} get requests, and --min is {}", name, count, min_));
   }
   std::ranges::sort(out.notes);
   out.view = view;

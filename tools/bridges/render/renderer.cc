@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::render {
 namespace {
 
@@ -157,8 +159,8 @@ Result<void> Renderer::replace(const Filled& filled, const std::optional<std::st
   file_.remove_fallback();
   for (const auto& [name, missing] : filled.missing_keys) {
     if (record.missing_keys.contains(name)) continue;
-    warnings_.insert("value." + name + " in line " + std::to_string(missing.template_line) +
-                     " of the template has no key, and is empty in " + options_.path);
+    warnings_.insert(formatted("value.{} in line {} of the template has no key, and is empty in {}",
+                               name, missing.template_line, options_.path));
   }
   for (const auto& [name, has_items] : filled.lists) {
     if (!has_items && !record.lists.contains(name))
@@ -210,8 +212,8 @@ Result<void> Renderer::roll_back(const std::string& refused, const std::optional
   if (good && old) good = file_.install();
   if (!good) {
     reload_.is_done = false;
-    return Error{good.error().code,
-                 "the old " + options_.path + " cannot be put back: " + good.error().message};
+    return Error{good.error().code, formatted("the old {} cannot be put back: {}", options_.path,
+                                              good.error().message)};
   }
   static_cast<void>(file_.write_record(record.encode()));
   file_.remove_fallback();

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/session/fields.h"
 
@@ -74,8 +75,7 @@ Record Record::decode(std::string_view text) {
 
 Result<void> check_enough(const RenderInput& input, std::int64_t min) {
   const auto too_few = [min](std::int64_t count, const std::string& what) {
-    return Error{Errc::refused, "only " + std::to_string(count) + " " + what + ", and --min is " +
-                                    std::to_string(min)};
+    return Error{Errc::refused, formatted("only {} {}, and --min is {}", count, what, min)};
   };
   if (!input.view && input.keys != nullptr && std::ssize(*input.keys) < min) {
     return too_few(std::ssize(*input.keys), "keys begin with \"" + input.prefix + "\"");
@@ -125,7 +125,7 @@ Result<void> check_values(const Filled& filled, const std::optional<std::string>
     if (line == OldLine::without_value) continue;
     const bool may_be_typo = loses_all || (loses_some && !has_word(before));
     if (line == OldLine::none && !may_be_typo) continue;
-    std::string why = "value." + name + " in line " + std::to_string(missing.template_line);
+    std::string why = formatted("value.{} in line {}", name, missing.template_line);
     why += " of the template has no key";
     if (line == OldLine::with_value) why += ", and the file has a value there";
     why += "; if it may be absent, ask with {{#value." + name + "}}, or give --allow-missing";

@@ -156,7 +156,7 @@ class Reader {
   std::string hint() const {
     std::string names;
     for (const Field& field : fields()) {
-      if (!has(field) || std::ranges::find(scopes_, field.owner) == scopes_.end()) continue;
+      if (!has(field) || !std::ranges::contains(scopes_, field.owner)) continue;
       const std::string name = " " + std::string(field.name);
       if (names.find(name + ",") != std::string::npos) continue;
       names += name + (has_members(field) ? ".NAME," : ",");

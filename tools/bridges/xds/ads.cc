@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/xds/envoy.pb.h"
@@ -157,7 +158,7 @@ void Ads::open(Instant now, StreamId id, std::string peer) {
   const auto idle = std::ranges::min_element(
       streams_, {}, [](const auto& one) { return std::pair(one.second.has_asked, one.first); });
   end(idle->first, {Errc::resource_exhausted,
-                    "the bridge serves at most " + std::to_string(limits_.streams) + " streams"});
+                    formatted("the bridge serves at most {} streams", limits_.streams)});
 }
 
 void Ads::on_request(StreamId id, std::string_view bytes) {
@@ -189,9 +190,9 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
   const auto is_long = [this](const std::string& name) { return name.size() > limits_.name_bytes; };
   if (std::cmp_greater(names.size(), limits_.names) ||
       std::any_of(names.begin(), names.end(), is_long)) {
-    return Error{Errc::resource_exhausted, "a request may have " + std::to_string(limits_.names) +
-                                               " names of " + std::to_string(limits_.name_bytes) +
-                                               " bytes at most"};
+    return Error{Errc::resource_exhausted,
+                 formatted("a request may have {} names of {} bytes at most", limits_.names,
+                           limits_.name_bytes)};
   }
   if (request.type_url().empty())
     return Error{Errc::invalid_argument, "its request has no type_url"};
@@ -206,8 +207,8 @@ Result<void> Ads::handle(StreamId id, Stream& stream, const wire::DiscoveryReque
   Subscription& subscription = stream.of(*type);
   if (request.has_error_detail()) {
     ++counts_.rejections.at(static_cast<std::size_t>(*type));
-    const std::string why = "has rejected its " + std::string(name_of(*type)) +
-                            "s: " + request.error_detail().message().substr(0, kWarningBytesMax);
+    const std::string why = formatted("has rejected its {}s: {}", name_of(*type),
+                                      request.error_detail().message().substr(0, kWarningBytesMax));
     if (std::exchange(subscription.rejection, why) != why) warn(stream, why);
   } else if (nonce == subscription.nonce) {
     subscription.rejection.clear();
@@ -467,7 +468,7 @@ void Ads::end(StreamId id, Error why) {
 
 void Ads::warn(const Stream& stream, std::string_view what) {
   const std::string node = stream.node.empty() ? "" : "\"" + stream.node + "\" ";
-  warn("the client " + node + "at " + stream.peer + " " + std::string(what));
+  warn(formatted("the client {}at {} {}", node, stream.peer, what));
 }
 
 // A client's text must neither begin a line of the log nor steer a terminal.

@@ -19,7 +19,7 @@ constexpr Duration kLookupInterval = std::chrono::seconds(10);
 std::string canonical_ip(const std::string& host) {
   if (host == "localhost" || !is_bindable_host(host)) return {};
   const std::string ip = normalized_host(host);
-  const bool is_mapped = ip.starts_with("::ffff:") && ip.find('.') != ip.npos;
+  const bool is_mapped = ip.starts_with("::ffff:") && ip.contains('.');
   return is_mapped ? ip.substr(ip.rfind(':') + 1) : ip;
 }
 

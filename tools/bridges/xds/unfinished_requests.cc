@@ -50,7 +50,7 @@ void UnfinishedRequests::estimate(Instant now, const std::string& peer, Connecti
 std::vector<std::uint64_t> UnfinishedRequests::check(Instant now) {
   std::vector<std::uint64_t> streams;
   const auto end = [&](Connection& connection) {
-    streams.insert(streams.end(), connection.streams.begin(), connection.streams.end());
+    streams.append_range(connection.streams);
     unfinished_bytes_ -= std::exchange(connection.unfinished_bytes, 0);
   };
   auto next = connections_.upper_bound(last_peer_);

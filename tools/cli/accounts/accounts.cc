@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/cli/args/account_requests.h"
 #include "conclave/cli/args/input_rules.h"
@@ -148,11 +149,11 @@ bool refuses_new_password(ClientOptions options, const AuthUserChangePasswordReq
 
 std::string refused_password_warning(const std::string& user) {
   const std::string word = shell_word(printable(user));
-  return "warning: " + word +
-         " still cannot log in with a password. A user that was made by conclave setup or with "
-         "--no-password can only log in with a certificate. For a login with a password, add "
-         "another user: conclave user add NAME && conclave user grant-role NAME " +
-         (user == "root" ? "root" : "ROLE (conclave user get " + word + " lists the roles)");
+  return formatted(
+      "warning: {} still cannot log in with a password. A user that was made by conclave setup or "
+      "with --no-password can only log in with a certificate. For a login with a password, add "
+      "another user: conclave user add NAME && conclave user grant-role NAME {}",
+      word, user == "root" ? "root" : "ROLE (conclave user get " + word + " lists the roles)");
 }
 
 int run_user_passwd(const Arguments& arguments) {
@@ -215,7 +216,7 @@ int run_user_grant_role(const Arguments& arguments) {
   request.set_role(arguments.operands.at(1));
   return change<api::UserGrantRoleCall>(
       arguments, request,
-      "Role " + request.role() + " is granted to user " + request.user() + "\n");
+      formatted("Role {} is granted to user {}\n", request.role(), request.user()));
 }
 
 int run_user_revoke_role(const Arguments& arguments) {
@@ -223,7 +224,7 @@ int run_user_revoke_role(const Arguments& arguments) {
   request.set_role(arguments.operands.at(1));
   return change<api::UserRevokeRoleCall>(
       arguments, request,
-      "Role " + request.role() + " is revoked from user " + request.name() + "\n");
+      formatted("Role {} is revoked from user {}\n", request.role(), request.name()));
 }
 
 int run_role_add(const Arguments& arguments) {

@@ -73,7 +73,7 @@ Result<void> Arguments::read_password_files(const FileReader& read) {
       continue;
     }
     std::string& login = values_[kDestUserFlag].text;
-    if (login.empty() || login.find(':') != std::string::npos) {
+    if (login.empty() || login.contains(':')) {
       return usage_error(named.origin + " needs --dest-user with a NAME alone");
     }
     values_[kDestUserFlag].raw_text = (login + ":").append(raw);

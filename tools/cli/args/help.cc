@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "conclave/base/check.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/args/help_outline.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/args/line_wrap.h"
@@ -128,7 +129,7 @@ std::string main_group_help(std::span<const Verb> all, const HelpOutline& outlin
     text.append("\n").append(section.title).append(":\n") +=
         verb_lines(rows_of<Verb>(verbs, outline, section), group);
   }
-  return text + "\n" + program + " COMMAND --help explains one command.\n";
+  return formatted("{}\n{} COMMAND --help explains one command.\n", text, program);
 }
 
 std::string global_flag_lines() {
@@ -159,30 +160,22 @@ std::span<const Flag> global_flags() {
 
 // This text has to fit on a screen of 24 lines, together with the shell's next prompt.
 std::string help_text(std::span<const Verb> verbs) {
-  return "conclave: locks, leader election, fleet upgrades and service discovery\n"
-         "\n"
-         "Usage: conclave COMMAND [ARGUMENTS] [FLAGS]\n"
-         "\n"
-         "Main commands:\n"
-         "  lock       run a command while holding a lock\n"
-         "  elect      keep one leader among several servers, and fail over when it dies\n"
-         "  rollout    upgrade or reboot a fleet, a few hosts at a time\n"
-         "  semaphore  run a command on at most N machines at once\n"
-         "  once       run a cron job on only one of several machines\n"
-         "  tasks      work through a queue of tasks on several machines\n"
-         "  register   run a service, and publish its address while it is healthy\n"
-         "  discover   print the addresses of a service\n"
-         "  render     keep a gateway's configuration file up to date\n"
-         "  status     show what needs attention; console shows it in a browser\n"
-         "  setup      make a cluster with TLS, and give machines access to it\n"
-         "\n"
-         "Example: conclave lock deploy -- ./deploy.sh\n"
-         "Name your conclaved or etcd with --endpoints or CONCLAVE_ENDPOINTS. The default\n"
-         "is the cluster that conclave setup has configured, or else 127.0.0.1:2379.\n"
-         "\n"
-         "conclave COMMAND -h    introduces one command, and --help explains all of it\n"
-         "conclave help all      lists all " +
-         std::to_string(verbs.size()) + " commands, common flags and exit statuses\n";
+  return formatted(
+      "conclave: locks, leader election, fleet upgrades and service discovery\n\nUsage: conclave "
+      "COMMAND [ARGUMENTS] [FLAGS]\n\nMain commands:\n  lock       run a command while holding a "
+      "lock\n  elect      keep one leader among several servers, and fail over when it dies\n  "
+      "rollout    upgrade or reboot a fleet, a few hosts at a time\n  semaphore  run a command on "
+      "at most N machines at once\n  once       run a cron job on only one of several machines\n  "
+      "tasks      work through a queue of tasks on several machines\n  register   run a service, "
+      "and publish its address while it is healthy\n  discover   print the addresses of a "
+      "service\n  render     keep a gateway's configuration file up to date\n  status     show "
+      "what needs attention; console shows it in a browser\n  setup      make a cluster with TLS, "
+      "and give machines access to it\n\nExample: conclave lock deploy -- ./deploy.sh\nName your "
+      "conclaved or etcd with --endpoints or CONCLAVE_ENDPOINTS. The default\nis the cluster that "
+      "conclave setup has configured, or else 127.0.0.1:2379.\n\nconclave COMMAND -h    introduces "
+      "one command, and --help explains all of it\nconclave help all      lists all {} commands, "
+      "common flags and exit statuses\n",
+      verbs.size());
 }
 
 std::string help_text(std::span<const Verb> verbs, std::string_view group) {
@@ -197,7 +190,7 @@ std::string help_text(std::span<const Verb> verbs, std::string_view group) {
   } else {
     text += "\nCommands:\n" + verb_lines(verbs, group);
   }
-  return text + "\n" + program + " COMMAND --help explains one command.\n";
+  return formatted("{}\n{} COMMAND --help explains one command.\n", text, program);
 }
 
 std::string help_text(const Verb& verb) {
@@ -211,8 +204,8 @@ std::string help_text(const Verb& verb) {
   } else if (!verb.flags.empty()) {
     text += "\nFlags:\n" + flag_lines(verb.flags);
   }
-  return text + global_flag_lines() + "\nExit status:\n" +
-         exit_status_help(verb.holds_turn, verb.name == "status");
+  return formatted("{}{}\nExit status:\n{}", text, global_flag_lines(),
+                   exit_status_help(verb.holds_turn, verb.name == "status"));
 }
 
 std::string short_help_text(std::span<const Verb> verbs, std::string_view command) {
@@ -224,8 +217,8 @@ std::string short_help_text(std::span<const Verb> verbs, std::string_view comman
   std::vector<Flag> flags = rows_named(verb->flags, outline->common);
   // What follows a semicolon is a detail.
   for (Flag& flag : flags) flag.help = flag.help.substr(0, flag.help.find(';'));
-  return heading_of(*verb) + "\nExamples:\n" + first_examples(*verb, 2) +
-         "\nMain flags (--help explains all):\n" + flag_lines(flags);
+  return formatted("{}\nExamples:\n{}\nMain flags (--help explains all):\n{}", heading_of(*verb),
+                   first_examples(*verb, 2), flag_lines(flags));
 }
 
 }  // namespace conclave::cli

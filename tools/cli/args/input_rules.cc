@@ -22,7 +22,7 @@ std::string flaw_of_name(std::string_view text) {
   for (const InvisibleCharacter& each : kInvisibleCharacters) {
     if (text.starts_with(each.bytes)) return "begin with " + std::string(each.name);
     if (text.ends_with(each.bytes)) return "end with " + std::string(each.name);
-    if (!each.may_be_inside && text.find(each.bytes) != std::string_view::npos) {
+    if (!each.may_be_inside && text.contains(each.bytes)) {
       return "contain " + std::string(each.name);
     }
   }
@@ -53,7 +53,7 @@ std::string as_named_values(std::string_view text) {
       gap.append(piece).append(",");
       continue;
     } else if (!pairs.empty()) {
-      pairs += piece.find('=') == piece.npos ? gap : std::string(1, '\0');
+      pairs += !piece.contains('=') ? gap : std::string(1, '\0');
     }
     pairs += piece;
     gap = ",";
@@ -74,7 +74,7 @@ std::string cleaned_input(ValueKind kind, std::string_view text) {
     case ValueKind::named_value:
       return as_named_values(text);
     case ValueKind::login:
-      return std::string(text.find(':') == std::string_view::npos ? text : without_line_end(text));
+      return std::string(!text.contains(':') ? text : without_line_end(text));
     case ValueKind::line:
     case ValueKind::password:
       return std::string(as_line(text));

@@ -10,6 +10,7 @@
 #include <absl/strings/str_replace.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
@@ -85,7 +86,7 @@ std::optional<std::string> operand_for_action(const Arguments& arguments) {
   };
   if (std::ranges::any_of(verb.flags, shows_intent)) return std::nullopt;
   std::vector<std::string> words = arguments.operands;
-  words.insert(words.end(), arguments.command.begin(), arguments.command.end());
+  words.append_range(arguments.command);
   for (std::size_t i = words.size(); i-- > 0;) {
     const std::optional<FlagId> action = action_meant(verb, words[i]);
     if (!action) continue;
@@ -100,9 +101,8 @@ std::optional<std::string> operand_for_action(const Arguments& arguments) {
     const char* const role = i >= arguments.operands.size() ? "COMMAND" : i == 0 ? "NAME" : "VALUE";
     std::vector<std::string> others = words;
     others.erase(others.begin() + static_cast<std::ptrdiff_t>(i));
-    return go_quoted(words[i]) + " is taken as " + role +
-           ", so this command joins a queue; you may mean: " +
-           printable(line_meant(verb, *action, others));
+    return formatted("{} is taken as {}, so this command joins a queue; you may mean: {}",
+                     go_quoted(words[i]), role, printable(line_meant(verb, *action, others)));
   }
   return std::nullopt;
 }
@@ -131,9 +131,9 @@ std::optional<std::string> program_as_operand(const Arguments& arguments) {
         (word.find_first_of("./") != word.npos &&
          runner::why_cannot_start(word.starts_with('/') ? word : "./" + word).empty());
     if (!is_program) continue;
-    return go_quoted(word) + " is taken as " + role +
-           ", and does not run; to run it, write: " + advised_command(verb.name) + " " +
-           std::string(verb.operands) + " -- " + printable(shell_word(word));
+    return formatted("{} is taken as {}, and does not run; to run it, write: {} {} -- {}",
+                     go_quoted(word), role, advised_command(verb.name), verb.operands,
+                     printable(shell_word(word)));
   }
   return std::nullopt;
 }
@@ -168,8 +168,8 @@ std::optional<std::string> ttl_in_milliseconds(const Arguments& arguments) {
   if (text.find_first_not_of("0123456789") != std::string::npos) return std::nullopt;
   const auto seconds = std::chrono::floor<std::chrono::seconds>(arguments.get(kTtlFlag)).count();
   if (seconds < 1000 || seconds % 500 != 0) return std::nullopt;
-  return "--ttl " + text + " means " + text + " seconds; for milliseconds, write --ttl " + text +
-         "ms";
+  return formatted("--ttl {} means {} seconds; for milliseconds, write --ttl {}ms", text, text,
+                   text);
 }
 
 }  // namespace

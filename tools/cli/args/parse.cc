@@ -13,6 +13,7 @@
 #include <boost/program_options.hpp>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/split.h"
@@ -238,12 +239,12 @@ class Parser {
     what = abridged_message(std::move(what));
     // A terminal would write the rest of the message over its beginning.
     absl::StrReplaceAll({{"\r", "\\r"}}, &what);
-    const bool has_advice = what.ends_with('?') || what.find(kCommandFlagsHint) != what.npos;
+    const bool has_advice = what.ends_with('?') || what.contains(kCommandFlagsHint);
     if (!has_advice && !write_out_pointer_.empty()) what += "; " + write_out_pointer_;
     const std::string verb =
         arguments_.verb == nullptr ? "" : " " + std::string(arguments_.verb->name);
-    return usage_error(what + (what.ends_with('?') ? " See" : "; see") + " conclave" + verb +
-                       " --help");
+    return usage_error(
+        formatted("{}{} conclave{} --help", what, what.ends_with('?') ? " See" : "; see", verb));
   }
 
   void split_command() {
@@ -451,15 +452,15 @@ class Parser {
     if (flag == nullptr || flag->kind == ValueKind::boolean)
       return wrong(word + " lacks its value after the =");
     const std::string form = flag_form(*flag);
-    return wrong(dashed(*flag) + " lacks its value; write " + form.substr(form.find("--")) + ": " +
-                 std::string(flag->help));
+    return wrong(formatted("{} lacks its value; write {}: {}", dashed(*flag),
+                           form.substr(form.find("--")), flag->help));
   }
 
   Result<void> read_words() {
     const std::vector<std::string> given = spelled_for_boost(words_, flags_, arguments_.operands);
     if (given.empty()) return {};
     if (given.size() > kFlagWordsMax)
-      return wrong("the flags have more than " + std::to_string(kFlagWordsMax) + " words");
+      return wrong(formatted("the flags have more than {} words", kFlagWordsMax));
     options::options_description description;
     for (const Flag& flag : flags_) {
       std::string names(flag.name);
@@ -504,7 +505,7 @@ class Parser {
       // If a login succeeds, its name is no mistake; if it fails, the store says so.
       if (kind == ValueKind::login) continue;
       if (auto checked = check_input(kind, item, origin); !checked) return checked;
-      if (kind != ValueKind::named_value || item.find('=') == item.npos) continue;
+      if (kind != ValueKind::named_value || !item.contains('=')) continue;
       const std::string subject = origin + " " + go_quoted(item.substr(0, item.find('=')));
       if (named_items_.emplace(subject, item).first->second != item) return given_twice(subject);
     }
@@ -585,7 +586,7 @@ class Parser {
       for (const std::string_view other : items_of(flag.excludes, ' ')) {
         if (other.empty() || !is_given(other)) continue;
         if (other == "COMMAND") return wrong(own + " runs no COMMAND");
-        return wrong(own + " and " + as_typed(other) + " exclude each other");
+        return wrong(formatted("{} and {} exclude each other", own, as_typed(other)));
       }
       for (const std::string_view other : items_of(flag.needs, ' ')) {
         if (!other.empty() && !is_given(other)) return wrong(own + " needs " + as_typed(other));
@@ -624,7 +625,7 @@ class Parser {
     for (const Arguments::Value* const other : {&std::as_const(password), &user}) {
       if (other == &user ? colon == std::string::npos : !other->given) continue;
       if (is_flag_value(*other) == is_flag_value(file)) {
-        return wrong(file.origin + " and " + other->origin + " both give a password");
+        return wrong(formatted("{} and {} both give a password", file.origin, other->origin));
       }
       if (is_flag_value(*other)) {
         file = {};
@@ -671,14 +672,12 @@ class Parser {
         arguments_.command.assign(extra, operands.end());
         operands.erase(extra, operands.end());
       }
-      arguments_.command.insert(arguments_.command.end(), after_dashes_.begin(),
-                                after_dashes_.end());
+      arguments_.command.append_range(after_dashes_);
       if (has_dashes_ && after_dashes_.empty()) return wrong("no command follows --");
     } else {
-      operands.insert(operands.end(), after_dashes_.begin(), after_dashes_.end());
+      operands.append_range(after_dashes_);
     }
-    const std::string usage =
-        "conclave " + std::string(verb->name) + " " + std::string(verb->operands);
+    const std::string usage = formatted("conclave {} {}", verb->name, verb->operands);
     if (operands.size() < operands_min(*verb)) {
       return wrong("too few arguments: " + usage);
     }

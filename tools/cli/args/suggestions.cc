@@ -33,7 +33,7 @@ constexpr VerbHabit kVerbHabits[] = {
 };
 
 bool verb_has_flag(const Verb& verb, FlagId flag) {
-  return std::ranges::find(verb.flags, flag.name, &Flag::name) != verb.flags.end();
+  return std::ranges::contains(verb.flags, flag.name, &Flag::name);
 }
 
 }  // namespace
@@ -80,7 +80,7 @@ std::string suggested_flag(std::span<const Flag> flags, std::string_view typed) 
 
 std::string pointer_for_flag(const Verb* verb, std::string_view typed) {
   const auto is_one_of = [typed](std::initializer_list<std::string_view> spellings) {
-    return std::ranges::find(spellings, typed) != spellings.end();
+    return std::ranges::contains(spellings, typed);
   };
   if (is_one_of({"--json", "-json", "-o", "-ojson", "--output", "--format", "-format"})) {
     return "; for JSON, write -w json";

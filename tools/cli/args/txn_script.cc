@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/text.h"
@@ -207,7 +208,7 @@ Result<TxnRequest> read_txn(std::istream& input, std::ostream* prompts) {
                    "not each end with an empty line"};
     } else if (++lines > kTxnLinesMax) {
       flaw = Error{Errc::invalid_argument,
-                   "the input has more than " + std::to_string(kTxnLinesMax) + " lines"};
+                   formatted("the input has more than {} lines", kTxnLinesMax)};
     } else {
       line = *std::move(read);
       bytes += line.size();

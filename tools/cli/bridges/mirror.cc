@@ -21,9 +21,9 @@ constexpr BooleanFlag kReplaceFlag{"replace"};
 constexpr BooleanFlag kMirrorOnceFlag{"once"};
 
 bool names_directory(const std::string& to) {
-  if (to.find("://") != std::string::npos) return false;
+  if (to.contains("://")) return false;
   std::error_code unknown;  // on an error, `to` does not count as a directory
-  return to.find('/') != std::string::npos || std::filesystem::is_directory(to, unknown);
+  return to.contains('/') || std::filesystem::is_directory(to, unknown);
 }
 
 ClientOptions destination_flags(const Arguments& arguments) {

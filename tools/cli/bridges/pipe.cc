@@ -42,7 +42,7 @@ int run_pipe(const Arguments& arguments) {
   if (!ttl) return fail(ttl.error());
   // A prompt for the password would take the first request for the answer.
   const std::string user = arguments.get(kUserFlag);
-  if (!user.empty() && user.find(':') == std::string::npos && !arguments.has(kPasswordFlag)) {
+  if (!user.empty() && !user.contains(':') && !arguments.has(kPasswordFlag)) {
     return fail(usage_error("--user needs --password or --password-file"));
   }
   Result<ClientOptions> connection = client_options(arguments);

@@ -83,7 +83,7 @@ Result<std::vector<HostPort>> bridge_addresses(const Arguments& arguments) {
           address);
     }
     HostPort bridge{url->host, url->port};
-    if (std::ranges::find(bridges, bridge) == bridges.end()) bridges.push_back(std::move(bridge));
+    if (!std::ranges::contains(bridges, bridge)) bridges.push_back(std::move(bridge));
   }
   if (bridges.empty()) return usage_error("--listen names no address");
   return bridges;

@@ -5,6 +5,8 @@
 #include <map>
 #include <string>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::cli {
 namespace {
 
@@ -19,7 +21,7 @@ std::string parties(const std::vector<EndpointHash>& all, ValueOf value_of) {
   if (by_value.size() < 2) return {};
   std::string out;
   for (const auto& [value, endpoints] : by_value) {
-    out += (out.empty() ? "" : "; ") + std::to_string(value) + " at " + endpoints;
+    out += formatted("{}{} at {}", out.empty() ? "" : "; ", value, endpoints);
   }
   return out;
 }

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/cluster/endpoints.h"
 #include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/runner/supervisor/signals.h"
@@ -19,9 +20,9 @@ Result<void> receive(RawStream& stream, const CallOptions& options, SnapshotFile
   const auto broken_off = [&](Error error) {
     // Not every server says how much remains.
     const std::uint64_t rest = message.remaining_bytes();
-    error.message = "the snapshot broke off after " + std::to_string(file.size()) +
-                    (rest == 0 ? "" : " of " + std::to_string(file.size() + rest)) +
-                    " bytes: " + error.message;
+    error.message =
+        formatted("the snapshot broke off after {}{} bytes: {}", file.size(),
+                  rest == 0 ? "" : formatted(" of {}", file.size() + rest), error.message);
     return error;
   };
   for (;;) {

@@ -14,6 +14,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/address_spelling.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/url.h"
 #include "conclave/cli/cluster/snapshot_file.h"
 #include "conclave/cli/format/fields.h"
@@ -87,9 +88,9 @@ Result<std::string> show(const SnapshotFlags& flags, const SnapshotSummary& summ
   if (format != "simple") {
     return usage_error("--write-out " + format + " does not go with this command");
   }
-  return "revision " + number(summary.revision) + ", " + number(summary.records) + " records, " +
-         number(summary.leases) + " leases, " + number(summary.bytes) + " bytes, checksum " +
-         hex(summary.checksum) + "\n";
+  return formatted("revision {}, {} records, {} leases, {} bytes, checksum {}\n",
+                   number(summary.revision), number(summary.records), number(summary.leases),
+                   number(summary.bytes), hex(summary.checksum));
 }
 
 Error wrong_flag(FlagId flag, const std::string& what) {
@@ -187,8 +188,8 @@ class ProgressBar {
     } else {
       const std::uint64_t percent = std::min(bytes, total_bytes) * 100 / total_bytes;
       const std::uint64_t filled = percent * kBarColumns / 100;
-      line += "[" + std::string(filled, '#') + std::string(kBarColumns - filled, ' ') + "] " +
-              std::to_string(percent) + "% of " + human_size(total_bytes);
+      line += formatted("[{}{}] {}% of {}", std::string(filled, '#'),
+                        std::string(kBarColumns - filled, ' '), percent, human_size(total_bytes));
     }
     line_.show(line);
   }

@@ -121,7 +121,7 @@ LineSoFar read_so_far(const std::vector<std::string>& words, std::span<const Ver
       const Flag* const flag = read.flag(word);
       is_global = typed_flag(global_flags(), word) != nullptr;
       if (is_global) read.global_words.push_back(word);
-      const bool has_value = word.find('=') != std::string::npos;
+      const bool has_value = word.contains('=');
       if (flag != nullptr && flag->kind != ValueKind::boolean && !has_value) {
         read.awaits_value = flag;
       }
@@ -142,7 +142,7 @@ std::vector<Completion> verb_completions(std::span<const Verb> verbs, const std:
     if (!verb.name.starts_with(group)) continue;
     const std::string_view rest = verb.name.substr(group.size());
     const std::string_view word = rest.substr(0, rest.find(' '));
-    if (std::ranges::find(completions, word, &Completion::word) != completions.end()) continue;
+    if (std::ranges::contains(completions, word, &Completion::word)) continue;
     completions.push_back({std::string(word), std::string(word == rest ? verb.summary : verb.job)});
   }
   if (group.empty()) completions.push_back({"help", "say more about a command"});

@@ -38,7 +38,7 @@ std::string console_command_line(const std::string& connection,
   std::string operands;  // from "--" on
   for (const std::string& word : words) {
     // The shell would cut the word there, and the command would act on another name.
-    if (word.find('\0') != std::string::npos) return "# no command takes a name with a zero byte";
+    if (word.contains('\0')) return "# no command takes a name with a zero byte";
     (word == "--" || !operands.empty() ? operands : line).append(" ").append(pastable_word(word));
   }
   return line + connection + (user.empty() ? "" : " --user " + pastable_word(user)) + operands;

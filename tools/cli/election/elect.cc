@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/election/elect_flags.h"
 #include "conclave/cli/election/election_text.h"
@@ -128,8 +129,8 @@ Result<void> read_data_limits(const Arguments& arguments, runner::ElectionReques
     if (has_default) copies = 2;
   }
   if (copies < 1 || copies > election::kCopiesMax) {
-    return usage_error("--copies counts the leader too, and is from 1 to " +
-                       std::to_string(election::kCopiesMax));
+    return usage_error(
+        formatted("--copies counts the leader too, and is from 1 to {}", election::kCopiesMax));
   }
   if (copies > 1) {
     candidate.copies = copies;
@@ -162,7 +163,7 @@ Result<runner::ElectionRequest> candidate_flags(const Arguments& arguments, Hook
   check->prints_errors_once |= has_folder;
   std::vector<std::string> identity = endpoints_of(arguments);
   std::ranges::sort(identity);
-  identity.insert(identity.end(), arguments.operands.begin(), arguments.operands.end());
+  identity.append_range(arguments.operands);
   if (const std::string key_namespace = arguments.get(kNamespaceFlag); !key_namespace.empty())
     identity.push_back(key_namespace);
   runner::ElectionRequest request{.candidate = {.name = arguments.operands.at(0),
@@ -422,12 +423,12 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
   if (flags.json) return print(leader_json(flags.name, done->leader));
   const std::string who = name_text(done->leader.value);
   if (done->former.key == done->leader.key) {
-    return print(who + " leads " + name_text(flags.name) + " already\n");
+    return print(formatted("{} leads {} already\n", who, name_text(flags.name)));
   }
-  const std::string fence = ", fence " + std::to_string(done->leader.fence.revision) + "\n";
+  const std::string fence = formatted(", fence {}\n", done->leader.fence.revision);
   if (done->former.key.empty()) return print(who + " leads " + name_text(flags.name) + fence);
-  return print(name_text(flags.name) + " handed over from " + name_text(done->former.value) +
-               " to " + who + fence);
+  return print(formatted("{} handed over from {} to {}{}", name_text(flags.name),
+                         name_text(done->former.value), who, fence));
 }
 
 int break_leader(Client& client, const ElectFlags& flags) {

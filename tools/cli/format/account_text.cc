@@ -1,6 +1,7 @@
 #include "conclave/cli/format/account_text.h"
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/fields.h"
 
 namespace conclave::cli {
@@ -42,8 +43,8 @@ Result<std::string> list_of_names(const PrintOptions& options, const Reply& repl
 Result<std::string> formatted(const PrintOptions& options,
                               const etcdserverpb::AuthStatusResponse& reply) {
   if (options.format == Format::simple) {
-    return std::string("Authentication Status: ") + (reply.enabled() ? "true" : "false") +
-           "\nAuthRevision: " + std::to_string(reply.authrevision()) + "\n";
+    return formatted("Authentication Status: {}\nAuthRevision: {}\n",
+                     reply.enabled() ? "true" : "false", reply.authrevision());
   }
   if (options.format != Format::fields) return encoded(options, reply);
   return header_fields(reply.header()) + bool_field("Enabled", reply.enabled()) +
@@ -92,8 +93,8 @@ std::string revoked_text(const etcdserverpb::AuthRoleRevokePermissionRequest& re
   }
   const std::string end =
       request.range_end() == kNoEnd ? "<open ended>" : request.range_end() + ")";
-  return "Permission of range [" + request.key() + ", " + end + " is revoked from role " +
-         request.role() + "\n";
+  return formatted("Permission of range [{}, {} is revoked from role {}\n", request.key(), end,
+                   request.role());
 }
 
 }  // namespace conclave::cli

@@ -6,6 +6,7 @@
 #include "conclave/api/server_name.h"
 #include "conclave/base/bytes.h"
 #include "conclave/base/level.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_text.h"
 #include "conclave/cli/format/table.h"
@@ -35,8 +36,7 @@ std::string member_line(std::uint64_t member, std::string_view what,
   const auto wide = [](std::uint64_t id) {
     return std::string(16 - hex(id).size(), ' ') + hex(id);
   };
-  return "Member " + wide(member) + " " + std::string(what) + " cluster " +
-         wide(header.cluster_id()) + "\n";
+  return formatted("Member {} {} cluster {}\n", wide(member), what, wide(header.cluster_id()));
 }
 
 // "m0=http://10.0.0.1:2380,m3=http://10.0.0.4:2380": all members, the new one among them.
@@ -183,13 +183,13 @@ Result<std::string> formatted(const PrintOptions& options, const LeaderMove& mov
     return field("FormerLeader", move.from) + field("Leader", move.to);
   if (options.format == Format::table)
     return draw_table({"FORMER LEADER", "LEADER"}, {{hex(move.from), hex(move.to)}});
-  return "Leadership transferred from " + hex(move.from) + " to " + hex(move.to) + "\n";
+  return formatted("Leadership transferred from {} to {}\n", hex(move.from), hex(move.to));
 }
 
 Result<std::string> formatted(const PrintOptions& options, const SavedSnapshot& saved) {
   if (options.format == Format::simple) {
-    return "Snapshot saved at " + saved.path + "\n" + std::to_string(saved.size) + " bytes from " +
-           saved.endpoint + ", sha256 " + saved.sha256 + "\n";
+    return formatted("Snapshot saved at {}\n{} bytes from {}, sha256 {}\n", saved.path, saved.size,
+                     saved.endpoint, saved.sha256);
   }
   if (options.format == Format::json) {
     Json out = Json::object().add("file", saved.path).add("endpoint", saved.endpoint);

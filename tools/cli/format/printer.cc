@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/fields.h"
 #include "conclave/cli/format/json_text.h"
 #include "conclave/cli/format/text.h"
@@ -152,8 +153,7 @@ Result<std::string> formatted(const PrintOptions& options, const WatchResponse& 
 
 Result<std::string> formatted(const PrintOptions& options, const LeaseGrantResponse& reply) {
   if (options.format == Format::simple) {
-    return "lease " + lease_text(reply.id()) + " granted with TTL(" + std::to_string(reply.ttl()) +
-           "s)\n";
+    return formatted("lease {} granted with TTL({}s)\n", lease_text(reply.id()), reply.ttl());
   }
   if (options.format == Format::fields) return lease_fields(reply);
   if (options.format != Format::json) return unsupported(options);
@@ -173,9 +173,9 @@ Result<std::string> formatted(const PrintOptions& options, const LeaseTimeToLive
   if (options.format == Format::simple) {
     const std::string lease = "lease " + lease_text(reply.id());
     if (reply.grantedttl() == 0 && reply.ttl() == -1) return lease + " already expired\n";
-    return lease + " granted with TTL(" + std::to_string(reply.grantedttl()) + "s), remaining(" +
-           std::to_string(reply.ttl()) + "s)" +
-           (with_keys ? ", attached keys([" + joined(reply.keys(), " ") + "])\n" : "\n");
+    return formatted("{} granted with TTL({}s), remaining({}s){}", lease, reply.grantedttl(),
+                     reply.ttl(),
+                     with_keys ? ", attached keys([" + joined(reply.keys(), " ") + "])\n" : "\n");
   }
   if (options.format == Format::fields) {
     return lease_fields(reply) + field("GrantedTTL", reply.grantedttl()) +
@@ -191,7 +191,7 @@ Result<std::string> formatted(const PrintOptions& options, const LeaseTimeToLive
 
 Result<std::string> formatted(const PrintOptions& options, const LeaseLeasesResponse& reply) {
   if (options.format == Format::simple) {
-    std::string out = "found " + std::to_string(reply.leases_size()) + " leases\n";
+    std::string out = formatted("found {} leases\n", reply.leases_size());
     for (const auto& lease : reply.leases()) out += lease_text(lease.id()) + "\n";
     return out;
   }
@@ -207,8 +207,7 @@ Result<std::string> formatted(const PrintOptions& options, const LeaseLeasesResp
 
 Result<std::string> formatted(const PrintOptions& options, const LeaseKeepAliveResponse& reply) {
   if (options.format == Format::simple) {
-    return "lease " + lease_text(reply.id()) + " keepalived with TTL(" +
-           std::to_string(reply.ttl()) + ")\n";
+    return formatted("lease {} keepalived with TTL({})\n", lease_text(reply.id()), reply.ttl());
   }
   if (options.format == Format::fields) return lease_fields(reply);
   if (options.format != Format::json) return unsupported(options);
@@ -222,7 +221,7 @@ Result<std::string> formatted(const PrintOptions& options, const AlarmResponse& 
   for (const auto& alarm : reply.alarms()) {
     const std::string& type = AlarmType_Name(alarm.alarm());
     if (is_simple) {
-      if (alarm.memberid() != 0) out += "memberID:" + std::to_string(alarm.memberid()) + " ";
+      if (alarm.memberid() != 0) out += formatted("memberID:{} ", alarm.memberid());
       if (alarm.alarm() != NONE) out += "alarm:" + type + " ";
     } else {
       out += field("MemberID", alarm.memberid()) + unquoted_field("AlarmType", type);

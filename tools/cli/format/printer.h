@@ -6,6 +6,7 @@
 
 #include "conclave/api/rpc.pb.h"
 #include "conclave/base/result.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave::cli {
 
@@ -22,6 +23,8 @@ struct PrintOptions {
 // Returns `options` with the format of this name. Errors: invalid_argument: there is no such
 // format, or it does not go with the other options.
 Result<PrintOptions> with_format(std::string_view name, PrintOptions options);
+
+using conclave::formatted;  // The overloads below would hide it.
 
 // The overloads of formatted() convert the store's replies to text, byte for byte as etcdctl 3.4
 // prints them, with the line ends. Where etcdctl prints less (a changed member as fields or table,

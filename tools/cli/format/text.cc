@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/session/key_part.h"
@@ -47,7 +48,7 @@ std::string lease_text(std::int64_t lease) {
 
 std::string human_size(std::uint64_t bytes) {
   constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-  if (bytes < 10) return std::to_string(bytes) + " B";
+  if (bytes < 10) return formatted("{} B", bytes);
   std::size_t unit = 0;
   double value = static_cast<double>(bytes);
   while (value >= 1000 && unit < 6) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/args/txn_script.h"
 #include "conclave/cli/verbs/api_calls.h"
@@ -49,7 +50,7 @@ int run_compaction(const Arguments& arguments) {
   request.set_physical(arguments.get(kPhysicalFlag));
   return print_answer(arguments, [&](Client& client, const PrintOptions&) -> Result<std::string> {
     if (const auto reply = call<api::CompactCall>(client, request); !reply) return reply.error();
-    return "compacted revision " + std::to_string(*revision) + "\n";
+    return formatted("compacted revision {}\n", *revision);
   });
 }
 

@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/args/requests.h"
 #include "conclave/cli/format/text.h"
 #include "conclave/cli/verbs/context.h"
@@ -50,8 +51,8 @@ struct WatchHandler {
          {"ETCD_WATCH_VALUE", go_quoted(event.kv().value())}},
         stop);
     if (end.started) return {};
-    return Error{Errc::io, "cannot run \"" + name +
-                               "\": " + std::generic_category().message(end.error_number)};
+    return Error{Errc::io, formatted("cannot run \"{}\": {}", name,
+                                     std::generic_category().message(end.error_number))};
   }
 };
 
@@ -97,10 +98,9 @@ Result<void> wait_until_confirmed(Client& client, Watcher& watcher, const WatchF
 std::optional<int> take(const WatchNotice& notice, const PrintOptions& printing,
                         WatchHandler* handler, const std::stop_token& stop) {
   if (notice.kind == WatchNotice::Kind::compacted) {
-    return fail({Errc::compacted, "the watch has ended: " + notice.error.message +
-                                      "; ask from revision " +
-                                      std::to_string(notice.compact_revision) +
-                                      " on, and read the keys again for what was missed"});
+    return fail({Errc::compacted, formatted("the watch has ended: {}; ask from revision {} on, and "
+                                            "read the keys again for what was missed",
+                                            notice.error.message, notice.compact_revision)});
   }
   if (notice.events.empty()) return std::nullopt;
   const WatchResponse reply = reply_of(notice);

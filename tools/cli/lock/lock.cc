@@ -101,7 +101,7 @@ Result<LockFlags> lock_flags(const Arguments& arguments) {
   for (const std::string_view name : items_of(also, ',')) {
     // It may be a variable that is not set.
     if (name.empty()) return wrong("--also has an empty name");
-    if (std::ranges::find(names, name) == names.end()) names.emplace_back(name);
+    if (!std::ranges::contains(names, name)) names.emplace_back(name);
     if (names.size() > 32) return wrong("at most 32 locks can be taken at once");
   }
   return flags;

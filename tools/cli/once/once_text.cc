@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/once/summary.h"
@@ -12,7 +13,7 @@ namespace {
 
 std::string end_text(const JobRun& run) {
   std::string text(JobRecord::state_of(run));
-  if (run.state == JobRun::State::failed) text += " (" + std::to_string(run.status) + ")";
+  if (run.state == JobRun::State::failed) text += formatted(" ({})", run.status);
   return text;
 }
 
@@ -52,7 +53,7 @@ std::string jobs_text(const std::string& name, const JobList& list) {
       if (run.left_out > 0) {
         const std::string periods = run.left_out == 1
                                         ? "this period"
-                                        : std::to_string(run.left_out) + " periods up to this one";
+                                        : formatted("{} periods up to this one", run.left_out);
         out += "  " + runner::time_text(run.left_out_ms) + "  " + column("left out", 12) +
                column("-", 11) + periods + ", behind the run below\n";
       }

@@ -6,6 +6,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/text.h"
 #include "conclave/cli/verbs/context.h"
@@ -78,10 +79,10 @@ int override_host(Client& client, const std::string& host,
   const auto leaders = leaders_at(client, host);
   if (!leaders) return fail(leaders.error());
   if (names->empty() && leaders->empty()) {
-    return fail({Errc::not_found, decided ? "no instance has an address at " + host
-                                          : "nothing was decided about " + host +
-                                                "; for a rollout's drain, see " +
-                                                advised_command("status")});
+    return fail({Errc::not_found,
+                 decided ? "no instance has an address at " + host
+                         : formatted("nothing was decided about {}; for a rollout's drain, see {}",
+                                     host, advised_command("status"))});
   }
   std::string lines;
   for (const InstanceName& name : *names) {
@@ -90,10 +91,10 @@ int override_host(Client& client, const std::string& host,
   const int printed = print(lines);
   // A script must not go on to stop a machine that still gets requests.
   if (!decided || leaders->empty() || registry::gets_requests(Instance{}, decided)) return printed;
-  return fail({Errc::refused, printable(leaders->front().service) +
-                                  " still gets requests here, because this machine leads its " +
-                                  "election; to move them, use " +
-                                  advised_command("elect", {"NAME"}, {{"--hand-over"}})});
+  return fail({Errc::refused, formatted("{} still gets requests here, because this machine leads "
+                                        "its election; to move them, use {}",
+                                        printable(leaders->front().service),
+                                        advised_command("elect", {"NAME"}, {{"--hand-over"}}))});
 }
 
 // Says whose drain an order ends or leaves. `host` is empty if the order is for one instance.
@@ -129,7 +130,7 @@ int run_override(const Arguments& arguments) {
   }
   const Result<bool> done = Registry::decide(*client, service, id, *decided);
   if (!done) return fail(done.error());
-  if (!*done) say(service + " has no instance " + id + " now; this counts once it has");
+  if (!*done) say(formatted("{} has no instance {} now; this counts once it has", service, id));
   return 0;
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
@@ -15,7 +16,7 @@ namespace conclave::cli {
 namespace {
 
 Error no_format(const std::string& format, const char* known) {
-  return {Errc::invalid_argument, "--write-out is here " + std::string(known) + ", not " + format};
+  return {Errc::invalid_argument, formatted("--write-out is here {}, not {}", known, format)};
 }
 
 Json json_head(const DirectoryView& view, const DirectoryStatus& status) {
@@ -124,7 +125,7 @@ Result<std::string> services_text(const std::string& format, const DirectoryView
   if (format == "json") return json_head(view, status).add("services", services).line();
   if (format == "table") return draw_table({"SERVICE", "AVAILABLE", "INSTANCES"}, rows);
   if (format != "simple") return no_format(format, "simple, table or json");
-  for (auto& row : rows) row = {row[0], row[1] + " of " + row[2] + " get requests"};
+  for (auto& row : rows) row = {row[0], formatted("{} of {} get requests", row[1], row[2])};
   return aligned(rows);
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/input_limits.h"
 #include "conclave/base/text/letter_case.h"
@@ -53,7 +54,7 @@ struct HostsLayout {
 };
 
 std::string at_hosts_line(std::size_t line, const std::string& text) {
-  return "line " + std::to_string(line) + ": " + text;
+  return formatted("line {}: {}", line, text);
 }
 
 Error wrong_hosts_line(std::size_t line, const std::string& text) {
@@ -156,7 +157,7 @@ std::optional<HostCells> take_hosts_row(std::string_view& text, const HostsLayou
 bool is_one_of(const std::string& cell, std::span<const std::string_view> headings) {
   std::string heading = lower_cased(cell);
   std::erase_if(heading, [](char c) { return c == ' ' || c == '_' || c == '-' || c == ':'; });
-  return std::ranges::find(headings, heading) != headings.end();
+  return std::ranges::contains(headings, heading);
 }
 
 std::vector<std::size_t> columns_headed(const HostCells& header,
@@ -190,10 +191,10 @@ Result<std::optional<HostsLayout>> as_hosts_header(std::string_view line, std::s
     if (hosts.empty() || is_prose) continue;
     for (const std::vector<std::size_t>& columns : {hosts, zones}) {
       if (columns.size() < 2) continue;
-      return wrong_hosts_line(number, "the columns " + shown_cell(layout.header[columns[0]]) +
-                                          " and " + shown_cell(layout.header[columns[1]]) +
-                                          " could both be meant; name only one column host, and "
-                                          "only one zone");
+      return wrong_hosts_line(number, formatted("the columns {} and {} could both be meant; name "
+                                                "only one column host, and only one zone",
+                                                shown_cell(layout.header[columns[0]]),
+                                                shown_cell(layout.header[columns[1]])));
     }
     layout.host_column = hosts.front();
     layout.zone_column = zones.empty() ? std::nullopt : std::optional(zones.front());
@@ -314,8 +315,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells, const H
         "that names the columns host and zone");
   }
   if (!layout.header.empty() && cells.size() > layout.header.size()) {
-    return "this line has more columns than the header in line " +
-           std::to_string(layout.header_line);
+    return formatted("this line has more columns than the header in line {}", layout.header_line);
   }
   const auto cell = [&cells](std::size_t column) {
     return column < cells.size() ? cells[column] : std::string();
@@ -331,7 +331,7 @@ Result<HostsFile::Host, std::string> host_in_row(const HostCells& cells, const H
     return std::string("this line is not UTF-8; save the file as CSV in UTF-8");
   }
   const auto is_inside = [&host](const InvisibleCharacter& each) {
-    return host.id.find(each.bytes) != std::string::npos;
+    return host.id.contains(each.bytes);
   };
   if (host.id.find_first_of(",;\"'|=*[]{}#") != std::string::npos || host.id.starts_with('-') ||
       std::ranges::any_of(kInvisibleCharacters, is_inside)) {
@@ -434,7 +434,7 @@ std::string doubt_about_name(const HostsFile::Host& host, bool is_first_line) {
                        id.find_first_not_of("0123456789abcdef:.") == std::string::npos;
   const bool is_name =
       id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-") == std::string::npos &&
-      !id.starts_with('.') && id.find("..") == std::string::npos;
+      !id.starts_with('.') && !id.contains("..");
   if (!is_name && !is_ipv6) return "cannot be a host name";
   const bool is_heading =
       is_first_line && host.zone.empty() && id.find_first_of("0123456789") == std::string::npos &&
@@ -487,8 +487,8 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     const std::string doubt = doubt_about_name(*host, file.hosts.empty() && layout->header.empty());
     if (!doubt.empty() && doubts++ < kMostWarningsOfAKind) {
       file.warnings.push_back(
-          at_hosts_line(line, shown_cell(host->id) + " " + doubt +
-                                  ", but the rollout will wait for a host with that id"));
+          at_hosts_line(line, formatted("{} {}, but the rollout will wait for a host with that id",
+                                        shown_cell(host->id), doubt)));
     }
     const auto [place, is_new] = places.emplace(lower_cased(host->id), file.hosts.size());
     if (is_new) {
@@ -498,7 +498,7 @@ Result<HostsFile> parse_hosts_file(std::string_view bytes) {
     }
     const HostsFile::Host& first = file.hosts[place->second];
     const std::string again =
-        shown_cell(host->id) + " is also in line " + std::to_string(lines[place->second]);
+        formatted("{} is also in line {}", shown_cell(host->id), lines[place->second]);
     if (first.id != host->id) return wrong_hosts_line(line, again + ", with other capitals");
     if (first.zone != host->zone) return wrong_hosts_line(line, again + ", with another zone");
     if (repeats++ < kMostWarningsOfAKind)

@@ -12,6 +12,7 @@
 #include <utf8proc.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 
 namespace conclave::cli {
@@ -33,7 +34,7 @@ bool is_any_of(const std::string& zone, const Words& words) {
 }
 
 std::string about_zone(std::size_t line, const std::string& zone, const std::string& text) {
-  return "line " + std::to_string(line) + ": '" + printable(zone) + "' " + text;
+  return formatted("line {}: '{}' {}", line, printable(zone), text);
 }
 
 // Returns the text in lower case and in one Unicode form (NFKC), without invisible characters. Text
@@ -81,7 +82,7 @@ void join_spellings(HostsFile& file, const std::vector<std::size_t>& lines) {
     if (told.insert(zone).second) {
       file.warnings.push_back(about_zone(
           lines[i], zone,
-          "is read as the zone '" + printable(name) + "' of line " + std::to_string(lines[first])));
+          formatted("is read as the zone '{}' of line {}", printable(name), lines[first])));
     }
     zone = name;
   }
@@ -118,15 +119,14 @@ void check_merged_cells(HostsFile& file, const std::vector<std::size_t>& lines, 
 // What the second column of a list seems to hold instead of a zone. Empty: it may be a zone.
 std::string_view other_meaning(const HostsFile::Host& host) {
   const std::string& zone = host.zone;
-  if (zone.find('=') != std::string::npos) return "a variable";
+  if (zone.contains('=')) return "a variable";
   const std::string_view digits = std::string_view(zone).substr(0, zone.find_first_of(":/"));
   const bool is_ipv4 = std::ranges::count(digits, '.') == 3 && !digits.ends_with(".0") &&
                        digits.find_first_not_of("0123456789.") == std::string::npos;
   const bool is_ipv6_or_mac =
       std::ranges::count(zone, ':') >= 2 &&
       lower_cased(zone).find_first_not_of("0123456789abcdef:/") == std::string::npos;
-  if (is_ipv4 || is_ipv6_or_mac || zone.find('@') != std::string::npos ||
-      zone.find("://") != std::string::npos) {
+  if (is_ipv4 || is_ipv6_or_mac || zone.contains('@') || zone.contains("://")) {
     return "an address";
   }
   if (lower_cased(zone).starts_with(lower_cased(host.id) + ".") ||

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/format/progress_bar.h"
 #include "conclave/cli/format/text.h"
@@ -36,7 +37,7 @@ constexpr std::size_t kMostNamedHosts = 10;
 std::string some_host_names(std::vector<std::string> ids) {
   const std::size_t more = ids.size() - std::min(ids.size(), kMostNamedHosts);
   ids.resize(ids.size() - more);
-  return joined(ids, ", ") + (more > 0 ? " and " + std::to_string(more) + " more" : "");
+  return joined(ids, ", ") + (more > 0 ? formatted(" and {} more", more) : "");
 }
 
 std::int64_t host_total(const RolloutState& state) {
@@ -50,19 +51,18 @@ Progress progress_of(const RolloutState& state) {
 std::string plan_settings(const RolloutState& state) {
   const RolloutPlan& plan = state.plan;
   std::string text = "limit " + SemaphoreLimit{plan.limit, plan.zone_limit, plan.fleet}.text();
-  text += "; failures " + std::to_string(state.failures) + " of " +
-          std::to_string(std::max<std::int64_t>(plan.failure_budget, 1));
+  text += formatted("; failures {} of {}", state.failures,
+                    std::max<std::int64_t>(plan.failure_budget, 1));
   if (plan.deadline.count() != 0) text += "; deadline " + plan_time_text(plan.deadline);
   if (plan.release_overdue) text += ", then released";
   if (plan.ignore_groups) text += "; groups are ignored";
-  if (!plan.hosts.empty()) text += "; " + std::to_string(plan.hosts.size()) + " listed";
+  if (!plan.hosts.empty()) text += formatted("; {} listed", plan.hosts.size());
   return text;
 }
 
 std::string wave_settings(const RolloutState& state) {
   const RolloutPlan& plan = state.plan;
-  std::string text =
-      "wave " + std::to_string(state.wave) + " of " + std::to_string(plan.wave_sizes().size());
+  std::string text = formatted("wave {} of {}", state.wave, plan.wave_sizes().size());
   if (!plan.waves.empty()) text += " (" + joined(wave_texts(plan), ",") + ")";
   if (!plan.canaries.empty()) text += "; canaries " + joined(plan.canaries, ",");
   if (plan.soak.count() != 0) text += "; soak " + plan_time_text(plan.soak);
@@ -118,9 +118,9 @@ std::vector<std::string> unreadable_services(const RolloutState& state) {
 }
 
 std::string keep_up_line(const RolloutState& state, const RolloutPlan::KeepUp& kept) {
-  const std::string rule = "keep-up " + kept.service + "=" + std::to_string(kept.instances) + "; ";
+  const std::string rule = formatted("keep-up {}={}; ", kept.service, kept.instances);
   const auto up = state.instances_up_by_service.find(kept.service);
-  if (up != state.instances_up_by_service.end()) return rule + std::to_string(up->second) + " up";
+  if (up != state.instances_up_by_service.end()) return formatted("{}{} up", rule, up->second);
   return rule + "unknown, because " + why_unreadable(kept.service);
 }
 
@@ -188,7 +188,7 @@ std::string rollout_line(const RolloutState& state) {
     text += "standing";
   } else {
     text += std::to_string(state.done);
-    if (state.plan.fleet > 0) text += " of " + std::to_string(state.plan.fleet);
+    if (state.plan.fleet > 0) text += formatted(" of {}", state.plan.fleet);
     text += " done";
   }
   for (const auto& [count, word] :
@@ -240,19 +240,18 @@ std::string rollout_text(const RolloutState& state) {
     add(rollout_host_line(host, plan, *clock));
   }
   for (const RolloutState::Success& success : state.successes) {
-    add("last run " + success.host + ", ended " + clock->text(success.ended_ms));
+    add(formatted("last run {}, ended {}", success.host, clock->text(success.ended_ms)));
   }
   for (const RolloutState::Warning& warning : state.warnings) {
-    add("warning  " + warning.host + ": " + warning.text);
+    add(formatted("warning  {}: {}", warning.host, warning.text));
   }
   return text;
 }
 
 std::string rollout_progress_line(const RolloutState& state, std::size_t columns) {
-  std::string counts = std::to_string(state.done) + " of " + std::to_string(state.plan.fleet) +
-                       " done, " + std::to_string(state.running) + " running, " +
-                       std::to_string(state.failed) + " failed";
-  if (state.skipped > 0) counts += ", " + std::to_string(state.skipped) + " skipped";
+  std::string counts = formatted("{} of {} done, {} running, {} failed", state.done,
+                                 state.plan.fleet, state.running, state.failed);
+  if (state.skipped > 0) counts += formatted(", {} skipped", state.skipped);
   return progress_of(state).line(counts, columns);
 }
 
@@ -281,7 +280,7 @@ std::string due_hosts_text(const RolloutState& state) {
     text += "\n  " + printable(host.id + why);
   }
   if (kept_back <= kMostNamedHosts) return text;
-  return text + "\n  and " + std::to_string(kept_back - kMostNamedHosts) + " more";
+  return formatted("{}\n  and {} more", text, kept_back - kMostNamedHosts);
 }
 
 std::vector<std::string> unknown_obstacle_texts(const RolloutState& state) {

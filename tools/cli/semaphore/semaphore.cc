@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/semaphore/queue_pace.h"
 #include "conclave/cli/semaphore/semaphore_flags.h"
 #include "conclave/cli/semaphore/semaphore_text.h"
@@ -27,7 +28,7 @@ std::string cut_to_terminal(const std::string& text) {
   if (lines <= most) return text;
   std::size_t end = 0;
   for (std::ptrdiff_t line = 0; line < most - 1; ++line) end = text.find('\n', end) + 1;
-  return text.substr(0, end) + "  … and " + std::to_string(lines - most + 1) + " more lines\n";
+  return formatted("{}  … and {} more lines\n", text.substr(0, end), lines - most + 1);
 }
 
 // The state without the revision and the ages, which change even if nothing else does.
@@ -107,7 +108,7 @@ int set_limit(Store& store, const std::string& name, const runner::LimitFields& 
   const auto limit = fields.applied_to(anew ? SemaphoreLimit() : state->limit);
   if (!limit) return fail(limit.error());
   if (const auto set = Semaphore::set_limit(store, name, *limit); !set) return fail(set.error());
-  return print("limit of " + name_text(name) + " is " + limit->text() + "\n");
+  return print(formatted("limit of {} is {}\n", name_text(name), limit->text()));
 }
 
 int print_if_changed(const Result<void>& changed, const std::string& line) {
@@ -144,9 +145,9 @@ int run_semaphore(const Arguments& arguments) {
       return print_if_changed(Semaphore::unfreeze(*client, name),
                               name_text(name) + " is not frozen, and its failures are forgiven");
     case Action::forget:
-      return print_if_changed(
-          Semaphore::forget(*client, name, value),
-          "run " + name_text(value) + " of " + name_text(name) + " forgotten, with its checkpoint");
+      return print_if_changed(Semaphore::forget(*client, name, value),
+                              formatted("run {} of {} forgotten, with its checkpoint",
+                                        name_text(value), name_text(name)));
     case Action::remove:
       return print_if_changed(Semaphore::remove(*client, name), name_text(name) + " removed");
     default:

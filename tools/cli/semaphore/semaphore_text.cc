@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
 #include "conclave/cli/format/text.h"
@@ -12,8 +13,7 @@ namespace conclave::cli {
 namespace {
 
 std::string used_text(const SemaphoreState& state) {
-  return std::to_string(state.used()) + " of " + std::to_string(state.limit.total_weight()) +
-         " held";
+  return formatted("{} of {} held", state.used(), state.limit.total_weight());
 }
 
 // The id that the holder was given or, if it has only a generated one, its process.
@@ -23,11 +23,11 @@ std::string holder_name(const PermitHolder& holder) {
 
 std::string counts_text(const SemaphoreState& state,
                         std::optional<std::chrono::milliseconds> last_wait) {
-  std::string text = std::to_string(state.queue.size()) + " waiting";
+  std::string text = formatted("{} waiting", state.queue.size());
   if (last_wait) text += " (at this pace the last one for about " + age_text(*last_wait) + ")";
-  if (state.failures > 0) text += ", " + std::to_string(state.failures) + " failed";
+  if (state.failures > 0) text += formatted(", {} failed", state.failures);
   if (!state.unfinished.empty()) {
-    text += ", " + std::to_string(state.unfinished.size()) + " unfinished";
+    text += formatted(", {} unfinished", state.unfinished.size());
   }
   if (state.frozen) text += "; frozen: " + printable(state.frozen_reason);
   return text;
@@ -36,7 +36,7 @@ std::string counts_text(const SemaphoreState& state,
 std::string place_text(const std::string& zone, std::int64_t weight) {
   std::string text;
   if (!zone.empty()) text += ", zone " + name_text(zone);
-  if (weight != 1) text += ", weight " + std::to_string(weight);
+  if (weight != 1) text += formatted(", weight {}", weight);
   return text;
 }
 
@@ -98,14 +98,14 @@ std::string semaphore_line(const std::string& name, const SemaphoreState& state,
   std::vector<std::string> names;
   for (const PermitHolder& holder : state.holders) names.push_back(holder_name(holder));
   if (!names.empty()) text += " by " + joined(names, ", ");
-  return text + "; " + counts_text(state, last_wait) + "\n";
+  return formatted("{}; {}\n", text, counts_text(state, last_wait));
 }
 
 std::string semaphore_text(const std::string& name, const SemaphoreState& state,
                            std::optional<std::chrono::milliseconds> last_wait) {
   Rows rows;
   for (const PermitHolder& holder : state.holders) {
-    rows.push_back({"holds slot " + std::to_string(holder.slot), process_text(holder.info),
+    rows.push_back({formatted("holds slot {}", holder.slot), process_text(holder.info),
                     age_text(holder.age), holder_notes(holder)});
   }
   for (const PermitWaiter& waiter : state.queue) {
@@ -114,10 +114,10 @@ std::string semaphore_text(const std::string& name, const SemaphoreState& state,
   }
   for (const UnfinishedRun& run : state.unfinished) {
     rows.push_back({"unfinished", process_text(run.info), "-",
-                    "id " + name_text(run.id) + ": " + printable(run.reason)});
+                    formatted("id {}: {}", name_text(run.id), printable(run.reason))});
   }
-  return name_text(name) + ": " + used_text(state) + ", " + counts_text(state, last_wait) +
-         "\n  limit " + state.limit.text() + "\n" + aligned(rows, "  ");
+  return formatted("{}: {}, {}\n  limit {}\n{}", name_text(name), used_text(state),
+                   counts_text(state, last_wait), state.limit.text(), aligned(rows, "  "));
 }
 
 std::string semaphore_json(const std::string& name, const SemaphoreState& state) {

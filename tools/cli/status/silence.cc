@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/status/silence_text.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/cli/verbs/status_flags.h"
@@ -46,7 +47,7 @@ std::string problem_choices(const console::Model& model, const console::ProblemI
     (model.cache.state().silences.contains(id) ? silenced : all).push_back(problem_text(id));
     if (id.section == typed.section && id.name == typed.name) of_item.push_back(problem_text(id));
   }
-  all.insert(all.end(), silenced.begin(), silenced.end());
+  all.append_range(silenced);
   if (all.size() > kChoicesMax) {
     all.resize(kChoicesMax);
     all.emplace_back("…");
@@ -72,7 +73,7 @@ std::string silence_line(const console::ProblemId& id, const console::Silence& s
   std::vector<std::string> subjects = silence.subjects;
   std::erase(subjects, "");
   const std::string about = subjects.empty() ? "" : " (" + printable(joined(subjects, ", ")) + ")";
-  return problem_text(id) + about + " is " + silence_text(silence) + "\n";
+  return formatted("{}{} is {}\n", problem_text(id), about, silence_text(silence));
 }
 
 Result<std::string> silence_problem(const Arguments& arguments) {
@@ -95,8 +96,8 @@ Result<std::string> silence_problem(const Arguments& arguments) {
   const auto added = console::add_silence(*client, model.cache.findings(), *id,
                                           {silence_author(*client), reason}, *duration);
   if (!added && added.error().code == Errc::not_found) {
-    return Error{Errc::not_found, "there is no problem " + problem_text(*id) +
-                                      " that can be silenced; " + problem_choices(model, *id)};
+    return Error{Errc::not_found, formatted("there is no problem {} that can be silenced; {}",
+                                            problem_text(*id), problem_choices(model, *id))};
   }
   if (!added) return added.error();
   return silence_line(*id, *added);

@@ -13,6 +13,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/overloaded.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/table.h"
@@ -82,7 +83,7 @@ std::string for_how_long(std::int64_t since_ms, std::int64_t now_ms) {
 }
 
 std::string if_any(std::int64_t count, std::string_view what) {
-  return count == 0 ? "" : ", " + std::to_string(count) + " " + std::string(what);
+  return count == 0 ? "" : formatted(", {} {}", count, what);
 }
 
 std::string row_text(const MemberState& member) {
@@ -146,7 +147,7 @@ StatusPart attention_part(const Model& model, std::int64_t now_ms) {
   const std::vector<Finding>& findings = model.cache.findings();
   const auto problems = std::ranges::count(findings, true, &Finding::is_problem);
   StatusPart part{problems == 0 ? "Nothing needs attention"
-                                : "Needs attention: " + std::to_string(problems)};
+                                : formatted("Needs attention: {}", problems)};
   if (problems == 0 && model.rights.reads != model.rights.scope) {
     part.heading += " among the keys that this user may read";
   }
@@ -181,8 +182,8 @@ std::string silence_hint(const Model& model, const console::Names& expected) {
   std::string flag;
   const bool is_service = id.section == Section::services;
   if (std::ranges::count(is_service ? expected.services : expected.elections, id.name) > 0) {
-    flag = dashed(is_service ? kExpectServicesFlag : kExpectElectionsFlag) + "=" +
-           shell_word(printable(id.name)) + " ";
+    flag = formatted("{}={} ", dashed(is_service ? kExpectServicesFlag : kExpectElectionsFlag),
+                     shell_word(printable(id.name)));
   }
   return std::string(ids.size() == 1 ? "To accept it" : "To accept one, for example") + ": " +
          advised_command("silence add", {}, {{"--duration", "7d"}, {"--reason", "TEXT"}}) + " " +
@@ -191,7 +192,7 @@ std::string silence_hint(const Model& model, const console::Names& expected) {
 
 std::string count_text(std::size_t items, const std::string& why_incomplete) {
   if (why_incomplete.empty()) return items == 0 ? "none" : std::to_string(items);
-  return (items == 0 ? "" : std::to_string(items) + "; any others are ") + "unknown, because " +
+  return (items == 0 ? "" : formatted("{}; any others are ", items)) + "unknown, because " +
          why_incomplete;
 }
 
@@ -262,7 +263,7 @@ std::string status_text(const StatusFlags& flags, const Model& model, std::int64
   std::size_t width = 0;
   for (StatusPart& part : parts) {
     if (part.shown < part.rows.size()) {
-      part.heading += " (" + std::to_string(part.rows.size() - part.shown) + " more with --all)";
+      part.heading += formatted(" ({} more with --all)", part.rows.size() - part.shown);
     }
     part.rows.resize(part.shown);
     for (auto& [name, text] : part.rows) {

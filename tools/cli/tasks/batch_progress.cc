@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/progress_bar.h"
 #include "conclave/tasks/summary.h"
 
@@ -42,12 +43,10 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
   const Progress progress{done, status.failed, status.running,
                           done + status.failed + status.unfinished()};
   std::string text =
-      status.finished
-          ? std::to_string(done) + " of " + std::to_string(progress.total) + " done"
-          : "done: unknown, " + std::to_string(TaskQueueRecord{status}.waiting()) + " waiting";
-  text += ", " + std::to_string(status.running) + " running, " + std::to_string(status.failed) +
-          " failed";
-  if (status.retrying > 0) text += ", " + std::to_string(status.retrying) + " retrying";
+      status.finished ? formatted("{} of {} done", done, progress.total)
+                      : formatted("done: unknown, {} waiting", TaskQueueRecord{status}.waiting());
+  text += formatted(", {} running, {} failed", status.running, status.failed);
+  if (status.retrying > 0) text += formatted(", {} retrying", status.retrying);
   // The pauses before retries say nothing about how long those will take.
   if (left && status.waiting + status.running > 0)
     text += ", about " + duration_text(*left) + " left";
@@ -55,9 +54,9 @@ std::string progress_line(const TaskQueueStatus& status, std::optional<Duration>
 }
 
 std::string batch_summary(const TaskQueueStatus& status, Duration waited) {
-  return (status.finished ? std::to_string(*status.finished) : "an unknown number") +
-         " finished, " + std::to_string(status.failed) + " failed, after a wait of " +
-         duration_text(waited);
+  return formatted("{} finished, {} failed, after a wait of {}",
+                   status.finished ? std::to_string(*status.finished) : "an unknown number",
+                   status.failed, duration_text(waited));
 }
 
 std::string suspect_machine(const std::vector<TaskInfo>& failed) {
@@ -67,8 +66,8 @@ std::string suspect_machine(const std::vector<TaskInfo>& failed) {
   for (const TaskInfo& task : failed) ++failures[task.worker.host];
   for (const auto& [host, count] : failures) {
     if (count < kFewest || 2 * count <= failed.size()) continue;
-    return std::to_string(count) + " of the " + std::to_string(failed.size()) +
-           " failed tasks have made their last attempt on " + printable(host);
+    return formatted("{} of the {} failed tasks have made their last attempt on {}", count,
+                     failed.size(), printable(host));
   }
   return {};
 }

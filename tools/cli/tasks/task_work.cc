@@ -8,6 +8,7 @@
 
 #include <sys/resource.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/terminal_line.h"
 #include "conclave/cli/tasks/batch_progress.h"
 #include "conclave/cli/tasks/tasks_text.h"
@@ -88,7 +89,7 @@ Result<void> take_job_flags(const Arguments& arguments, runner::WorkRequest& req
   if (arguments.has(kJobsFlag)) {
     request.jobs = arguments.get(kJobsFlag);
     if (request.jobs < 1 || request.jobs > kMostJobs)
-      return usage_error("--jobs is a number from 1 to " + std::to_string(kMostJobs));
+      return usage_error(formatted("--jobs is a number from 1 to {}", kMostJobs));
     const auto needed_files = static_cast<rlim_t>((kFilesPerJob * *request.jobs) + kOtherFiles);
     if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < needed_files) {
       return usage_error("so many jobs need " + std::to_string(needed_files) +

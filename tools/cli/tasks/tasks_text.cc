@@ -6,6 +6,7 @@
 
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/input.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/saved_text.h"
@@ -32,7 +33,7 @@ std::string task_remark(const TaskInfo& task, std::int64_t now_ms) {
   const std::string worker = runner::process_text(task.worker);
   if (task.is_abandoned) return "its worker " + worker + " has died";
   if (task.state == TaskState::running)
-    return "on " + worker + ", " + age_text(milliseconds(now_ms - task.worker.since_ms));
+    return formatted("on {}, {}", worker, age_text(milliseconds(now_ms - task.worker.since_ms)));
   std::vector<std::string> parts;
   if (!task.reason.empty()) parts.push_back(task.reason + ", on " + worker);
   if (task.due_ms > now_ms)
@@ -42,20 +43,20 @@ std::string task_remark(const TaskInfo& task, std::int64_t now_ms) {
 
 Error bad_entry(const std::string& place, std::string_view entry, const std::string& flaw) {
   return {Errc::invalid_argument,
-          place + ", " + quoted_excerpt(entry) + ": " + flaw + "; nothing was added"};
+          formatted("{}, {}: {}; nothing was added", place, quoted_excerpt(entry), flaw)};
 }
 
 Result<void> append_task(std::vector<NewTask>& tasks, std::string_view id,
                          std::string_view payload) {
   if (std::ssize(tasks) == AddOptions().max_backlog)
-    return usage_error("a list may have " + std::to_string(tasks.size()) + " tasks");
+    return usage_error(formatted("a list may have {} tasks", tasks.size()));
   return tasks::check_task(tasks.emplace_back(NewTask{std::string(id), std::string(payload)}));
 }
 
 // Whether a spreadsheet has quoted the cell, because it has a line end or a quote. A string of JSON
 // has no such quotes without a backslash.
 bool is_quoted_cell(std::string_view cell) {
-  return cell.starts_with('"') && cell.find("\\\"") == cell.npos &&
+  return cell.starts_with('"') && !cell.contains("\\\"") &&
          (std::ranges::count(cell, '"') % 2 == 1 || cell.find("\"\"", 1) != cell.npos);
 }
 
@@ -63,7 +64,7 @@ bool is_quoted_cell(std::string_view cell) {
 std::string doubt_about_task(std::string_view line, std::string_view id, bool is_first) {
   if (const auto plain = warning_about(ValueKind::exclusive_name, id, "the id"); !plain)
     return plain.error().message;
-  if (id.find("\u00a0") != id.npos) return "the id has a no-break space (U+00A0)";
+  if (id.contains("\u00a0")) return "the id has a no-break space (U+00A0)";
   const std::string_view last_cell = line.substr(line.rfind('\t') + 1);
   if (id.starts_with('"') || id.starts_with("=\"") || is_quoted_cell(last_cell))
     return "the quotes may be a spreadsheet's; remove them";
@@ -78,8 +79,7 @@ bool may_be_csv_row(const NewTask& task) {
   const std::string& id = task.id;
   const std::size_t at = id.find_last_of(",;");
   return task.payload.empty() && at != id.npos && id[at + 1] != ' ' &&
-         id.find_first_of("/]}", at) == id.npos &&
-         (id.find('=') == id.npos || id.starts_with("sep="));
+         id.find_first_of("/]}", at) == id.npos && (!id.contains('=') || id.starts_with("sep="));
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {
   const bool is_utf16 = bytes.starts_with("\xff\xfe") || bytes.starts_with("\xfe\xff");
   const std::string text = is_utf16 ? saved_text(bytes) : std::string(bytes);
   // Beside line feeds, a lone CR is a part of a payload.
-  const char line_end = text.find('\n') == std::string::npos ? '\r' : '\n';
+  const char line_end = !text.contains('\n') ? '\r' : '\n';
   std::vector<NewTask> tasks;
   std::size_t number = 0;
   std::size_t first_number = 0;
@@ -109,23 +109,23 @@ Result<std::vector<NewTask>> tasks_in_lines(std::string_view bytes) {
     std::string flaw =
         valid ? doubt_about_task(line, id, tasks.size() == 1) : valid.error().message;
     if (flaw.empty()) continue;
-    if ((valid && payload.empty()) || id.find('\0') != id.npos) flaw += kExactIdsHint;
-    return bad_entry("line " + std::to_string(number), line, flaw);
+    if ((valid && payload.empty()) || id.contains('\0')) flaw += kExactIdsHint;
+    return bad_entry(formatted("line {}", number), line, flaw);
   }
   if (tasks.size() < 2 || !std::ranges::all_of(tasks, may_be_csv_row)) return tasks;
   const std::string flaw = "all lines look like CSV; put a tab between the id and the payload";
-  return bad_entry("line " + std::to_string(first_number), tasks.front().id, flaw + kExactIdsHint);
+  return bad_entry(formatted("line {}", first_number), tasks.front().id, flaw + kExactIdsHint);
 }
 
 Result<std::vector<NewTask>> tasks_between_zeros(std::string_view bytes) {
-  const bool has_only_lines = bytes.find('\0') == bytes.npos && bytes.ends_with('\n');
+  const bool has_only_lines = !bytes.contains('\0') && bytes.ends_with('\n');
   std::vector<NewTask> tasks;
   for (std::size_t number = 1; !bytes.empty(); ++number) {
     const std::string_view id = take_until(bytes, '\0');
     if (id.empty()) continue;
     if (const Result<void> valid = append_task(tasks, id, ""); !valid) {
       const char* hint = has_only_lines ? "; for a list of lines, leave out -0" : "";
-      return bad_entry("entry " + std::to_string(number), id, valid.error().message + hint);
+      return bad_entry(formatted("entry {}", number), id, valid.error().message + hint);
     }
   }
   return tasks;
@@ -142,12 +142,12 @@ Result<void> give_payload(std::vector<NewTask>& tasks, const std::string& payloa
 }
 
 std::string added_text(const std::string& name, const AddReport& report) {
-  std::string text = "added " +
-                     counted_tasks(static_cast<std::int64_t>(report.count(AddOutcome::added))) +
-                     " to " + printable(name);
+  std::string text = formatted(
+      "added {} to {}", counted_tasks(static_cast<std::int64_t>(report.count(AddOutcome::added))),
+      printable(name));
   const auto mention = [&](AddOutcome outcome, const char* of_one, const char* of_many) {
     if (const std::size_t count = report.count(outcome); count > 0)
-      text += "; " + std::to_string(count) + (count == 1 ? of_one : of_many);
+      text += formatted("; {}{}", count, count == 1 ? of_one : of_many);
   };
   mention(AddOutcome::already_queued, " was already in the queue", " were already in the queue");
   mention(AddOutcome::recently_done, " has finished recently", " have finished recently");
@@ -166,7 +166,7 @@ std::string task_table(const std::vector<TaskInfo>& tasks, std::int64_t now_ms) 
   rows.reserve(tasks.size());
   for (const TaskInfo& task : tasks) {
     rows.push_back({printable(task.id), task_state_name(task.state),
-                    task.attempts == 0 ? "" : "attempt " + std::to_string(task.attempts),
+                    task.attempts == 0 ? "" : formatted("attempt {}", task.attempts),
                     printable(task_remark(task, now_ms))});
   }
   return aligned(rows, "  ");
@@ -197,14 +197,13 @@ std::string details_text(const TaskDetails& task, std::int64_t now_ms) {
   using std::chrono::milliseconds;
   const TaskInfo& info = task.info;
   std::string state = task_state_name(info.state);
-  if (info.attempts > 0) state += ", attempt " + std::to_string(info.attempts);
+  if (info.attempts > 0) state += formatted(", attempt {}", info.attempts);
   if (info.is_abandoned) state += "; its worker has died";
   if (info.due_ms > now_ms) state += "; next in " + age_text(milliseconds(info.due_ms - now_ms));
-  const std::string worker = info.worker.since_ms == 0
-                                 ? ""
-                                 : runner::process_text(info.worker) + ", started " +
-                                       age_text(milliseconds(now_ms - info.worker.since_ms)) +
-                                       " ago";
+  const std::string worker =
+      info.worker.since_ms == 0 ? ""
+                                : formatted("{}, started {} ago", runner::process_text(info.worker),
+                                            age_text(milliseconds(now_ms - info.worker.since_ms)));
   return detail_field("id:", info.id) + detail_field("state:", state) +
          detail_field("payload:", task.payload) +
          detail_field("checkpoint:", task.checkpoint.value_or("")) +
@@ -221,7 +220,7 @@ Json details_json(const TaskDetails& task) {
 std::string task_queue_line(const std::string& name, const TaskQueueStatus& status) {
   std::string line = printable(name) + ": " + task_counts_text(status);
   if (status.finished && *status.finished > 0)
-    line += "; " + std::to_string(*status.finished) + " finished in this batch";
+    line += formatted("; {} finished in this batch", *status.finished);
   if (!status.finished && status.unfinished() > 0) line += "; unknown how many have finished";
   return line + "\n";
 }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/format/text.h"
 
@@ -23,8 +24,8 @@ std::string queue_text(const std::string& name, const QueueState& queue) {
   const std::int64_t holders = std::ranges::count_if(queue.contenders, holds);
   const std::int64_t waiters = std::ssize(queue.contenders) - holders;
   std::string out = name + ": held";
-  if (queue.contenders.front().shared) out += " shared by " + std::to_string(holders);
-  out += ", " + std::to_string(waiters) + " waiting\n";
+  if (queue.contenders.front().shared) out += formatted(" shared by {}", holders);
+  out += formatted(", {} waiting\n", waiters);
   for (std::size_t i = 0; i < who.size(); ++i) {
     const Contender& contender = queue.contenders[i];
     std::string line = "  " + ordinal(contender.position) + "  ";
@@ -32,8 +33,8 @@ std::string queue_text(const std::string& name, const QueueState& queue) {
     line += who[i] + std::string(width - who[i].size() + 2, ' ');
     std::string age = contender.age ? age_text(*contender.age) : "-";
     age.resize(std::max<std::size_t>(age.size(), 8), ' ');
-    out += line + age + "fence " + std::to_string(contender.fence.revision) + "  " +
-           printable(contender.key);
+    out += formatted("{}{}fence {}  {}", line, age, contender.fence.revision,
+                     printable(contender.key));
     if (contender.shared) out += "  shared";
     if (contender.info && contender.info->detached_ttl_s != 0) out += "  detached";
     out += "\n";

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "conclave/base/text/format.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/verbs/api_calls.h"
 #include "conclave/lock/mutex.h"
@@ -11,13 +12,12 @@ namespace conclave::cli {
 namespace {
 
 Error not_the_holder(const std::string& name, std::int64_t fence, const QueueState& queue) {
-  std::string message =
-      name_text(name) + " is not held with fence " + std::to_string(fence) + ": it is ";
+  std::string message = formatted("{} is not held with fence {}: it is ", name_text(name), fence);
   if (queue.contenders.empty()) {
     message += "free";
   } else {
     const Contender& holder = queue.contenders.front();
-    message += holder_text(holder) + ", fence " + std::to_string(holder.fence.revision);
+    message += formatted("{}, fence {}", holder_text(holder), holder.fence.revision);
   }
   return {Errc::refused, message + "; nothing was done"};
 }
@@ -46,8 +46,8 @@ int break_holder(Client& client, const std::string& name, std::int64_t fence,
     if (error.code == Errc::not_held) error.code = Errc::refused;
     return fail(error);
   }
-  return print(name_text(name) + " taken from " + contender_text(*holder) + ", fence " +
-               std::to_string(fence) + "\n");
+  return print(
+      formatted("{} taken from {}, fence {}\n", name_text(name), contender_text(*holder), fence));
 }
 
 }  // namespace conclave::cli

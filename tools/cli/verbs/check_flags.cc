@@ -89,7 +89,7 @@ Result<ProbeTarget> with_probe_flags(const Arguments& arguments, ProbeTarget tar
 }
 
 bool names_a_program(const std::string& word) {
-  if (word.find('/') != word.npos) return ::access(word.c_str(), X_OK) == 0;
+  if (word.contains('/')) return ::access(word.c_str(), X_OK) == 0;
   const char* const path = ::secure_getenv("PATH");
   for (std::string_view rest = path != nullptr ? path : ""; !rest.empty();) {
     std::string file(take_until(rest, ':'));
@@ -103,13 +103,13 @@ bool is_check_address(std::string_view text) {
   if (!ProbeTarget::is_address(text)) return false;
   text = trimmed(text);
   if (text.starts_with("http") || text.starts_with("tcp:") || ProbeTarget::parse(text)) return true;
-  return text.find("||") == text.npos && text.find("; ") == text.npos &&
+  return !text.contains("||") && !text.contains("; ") &&
          !names_a_program(std::string(text.substr(0, text.find_first_of(" \t"))));
 }
 
 // Whether a shell line is one word such as "/health" or "localhost/health", which names no file.
 bool is_path_of_url(const std::string& line) {
-  return line.find('/') != line.npos && !line.starts_with('.') &&
+  return line.contains('/') && !line.starts_with('.') &&
          line.find_first_of(" \t\n$`'\"\\~*;|<>") == line.npos && ::access(line.c_str(), F_OK) != 0;
 }
 

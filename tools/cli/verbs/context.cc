@@ -85,9 +85,9 @@ bool quotes_login_demand(const std::string& line) {
 std::string rights_to_explain(const std::string& line) {
   const std::lock_guard lock(advice().mutex);
   const Error& refusal = advice().refusal;
-  if (advice().command == nullptr || line.find(refusal.message) == line.npos) return "";
+  if (advice().command == nullptr || !line.contains(refusal.message)) return "";
   const std::string text = with_needed_rights(*advice().command, refusal).message;
-  return text == refusal.message || line.find(" needs: ") != line.npos ? "" : text;
+  return text == refusal.message || line.contains(" needs: ") ? "" : text;
 }
 
 bool can_be_read_again(const std::string& path) {

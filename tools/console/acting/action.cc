@@ -239,7 +239,7 @@ std::vector<std::string> command_of(const Action& action) {
     words.push_back(is_joined ? flag + "=" + value.value() : flag);
     if (value && !is_joined) words.push_back(*value);
   };
-  if (!are_operands_last) words.insert(words.end(), parts.operands.begin(), parts.operands.end());
+  if (!are_operands_last) words.append_range(parts.operands);
   if (!parts.flag.empty()) add_flag(parts.flag, parts.value);
   if (action.kind == ActionKind::clear_host) add_flag("--clear", std::nullopt);
   if (action.kind == ActionKind::silence) {
@@ -250,7 +250,7 @@ std::vector<std::string> command_of(const Action& action) {
   if (!action.reason.empty()) add_flag("--reason", action.reason);
   if (are_operands_last) {
     words.emplace_back("--");
-    words.insert(words.end(), parts.operands.begin(), parts.operands.end());
+    words.append_range(parts.operands);
   }
   return words;
 }

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/console/reading/planned_absences.h"
 #include "conclave/console/reading/silence_rules.h"
@@ -21,8 +22,8 @@ constexpr std::size_t kFindingBytesMax = 500;
 std::string split_text(const MemberState::Split& split) {
   std::string text = "runs with other data than the rest of the cluster";
   if (split.own_revision != 0 && split.cluster_revision != 0) {
-    text += " (its revision is " + std::to_string(split.own_revision) + ", theirs is " +
-            std::to_string(split.cluster_revision) + ")";
+    text += formatted(" (its revision is {}, theirs is {})", split.own_revision,
+                      split.cluster_revision);
   }
   return text +
          ". If a restore is under way, finish it. Otherwise, if they have started empty, only "
@@ -58,19 +59,19 @@ std::vector<summary::Finding> member_findings(const MemberState& member,
   for (const std::string& warning : member.warnings)
     found.problem("warning", "warns that " + warning);
   if (member.lacking_revocations > 0) {
-    found.problem("revocation",
-                  "lacks " + std::to_string(member.lacking_revocations) +
-                      " of the cluster's revocations, so it may accept a revoked certificate" +
-                      (member.enforces_revocations ? "" : "; upgrade it"));
+    found.problem(
+        "revocation",
+        formatted("lacks {} of the cluster's revocations, so it may accept a revoked certificate{}",
+                  member.lacking_revocations, member.enforces_revocations ? "" : "; upgrade it"));
   }
   if (member.lag >= kNoticeableLag) {
-    found.notice("lagging", "is " + std::to_string(member.lag) + " entries behind");
+    found.notice("lagging", formatted("is {} entries behind", member.lag));
   }
   const std::int64_t percent =
       member.quota_bytes > 0 ? 100 * member.size_bytes / member.quota_bytes : 0;
   if (percent >= kNoticeableSpacePercent) {
     found.findings.push_back({percent >= kCriticalSpacePercent, "space",
-                              "has used " + std::to_string(percent) + " % of its quota"});
+                              formatted("has used {} % of its quota", percent)});
   }
   return found.findings;
 }
@@ -153,8 +154,8 @@ std::string other_version_text(const ServiceView& service, const Items& rollouts
   if (due > 0 || last->running + last->waiting > 0) return "";
   for (const InstancePointer& one : service.available()) {
     if (version_of(one).empty() || version_of(one) == last->plan.version) continue;
-    return "also serves " + version_of(one) + ": " + one->instance.id + " has not got " +
-           last->plan.version + " from the rollout " + last->name;
+    return formatted("also serves {}: {} has not got {} from the rollout {}", version_of(one),
+                     one->instance.id, last->plan.version, last->name);
   }
   return "";
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/entries.h"
 #include "conclave/registry/host_match.h"
@@ -65,7 +66,7 @@ std::string how_to_end(const KeyCache& keys, const StoreState& state, const roll
   const bool is_stopped =
       record != nullptr && record->state.outcome == RolloutState::Outcome::stopped;
   if ((is_stopped && !plan->terms.is_standing()) || !plan->terms.wave_sizes().empty()) return cure;
-  return cure + ", or " + clear + " once you have repaired the host by hand";
+  return formatted("{}, or {} once you have repaired the host by hand", cure, clear);
 }
 
 // The drains of one service or election whose permits are gone, or cannot be seen.
@@ -90,19 +91,19 @@ class UnattendedDrains {
   void report(Section section, const std::string& name, const std::string& left_text,
               std::vector<Finding>& found) const {
     if (!left_.subjects.empty()) {
-      const std::string text = left_text +
-                               summary::first_and_more(left_.subjects.front(),
-                                                       std::ssize(left_.subjects), "was", "were") +
-                               " left drained by the rollout " + left_.drain.rollout + "; " +
-                               how_to_end(keys_, state_, left_.drain);
+      const std::string text =
+          formatted("{}{} left drained by the rollout {}; {}", left_text,
+                    summary::first_and_more(left_.subjects.front(), std::ssize(left_.subjects),
+                                            "was", "were"),
+                    left_.drain.rollout, how_to_end(keys_, state_, left_.drain));
       found.push_back(
           {{true, "left_drained", text, 0, left_.subjects, left_.extent}, section, name});
     }
     if (!unknown_.subjects.empty()) {
-      const std::string text =
-          "has " + unknown_.subjects.front() +
-          " drained by a rollout; whether that is still at work is unknown, because " +
-          keys_.visibility.why_hidden(rollout::Keys(unknown_.drain.rollout).root);
+      const std::string text = formatted(
+          "has {} drained by a rollout; whether that is still at work is unknown, because {}",
+          unknown_.subjects.front(),
+          keys_.visibility.why_hidden(rollout::Keys(unknown_.drain.rollout).root));
       found.push_back({{false, Finding::kUnknown, text}, section, name});
     }
   }
@@ -163,10 +164,9 @@ void find_absent_instances(const KeyCache& keys, std::set<std::string> rollouts,
       if (!rollouts.contains(drain.rollout) || drain.is_late) continue;
       if (drain.is_attended(keys.entry(drain.permit_key()))) continue;
       if (!lacks_instances(keys, name->service, drain)) continue;
-      const std::string text =
-          "has drained an instance on " + drain.id +
-          " that is not registered; if it is gone for good, use " +
-          advised_command("override", {name->service, name->id}, {{"--clear"}});
+      const std::string text = formatted(
+          "has drained an instance on {} that is not registered; if it is gone for good, use {}",
+          drain.id, advised_command("override", {name->service, name->id}, {{"--clear"}}));
       found.push_back({{false, "absent_instance", text}, Section::rollouts, drain.rollout});
       rollouts.erase(drain.rollout);
     }

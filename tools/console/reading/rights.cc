@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/console/reading/recipes.h"
 #include "conclave/session/key_part.h"
@@ -52,8 +53,7 @@ std::string Visibility::why_hidden(const std::string& prefix) const {
   const KeyRange wanted = KeyRange::of_prefix(prefix);
   if (!covers(scope, wanted)) return "--prefixes leaves out '" + prefix + "'";
   const bool reads_part = !intersection(reads, {wanted}).empty();
-  return std::string("this user may not read ") + (reads_part ? "all of '" : "'") +
-         full_key(prefix) + "'";
+  return formatted("this user may not read {}{}'", reads_part ? "all of '" : "'", full_key(prefix));
 }
 
 std::string Visibility::why_incomplete(const std::string& root) const {

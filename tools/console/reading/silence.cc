@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/session/fields.h"
@@ -47,7 +48,7 @@ std::string Silence::encode() const {
     fields.set("subject." + std::to_string(i), subjects[i]);
   std::size_t count = 0;
   for (const auto& [origin, level] : extent)
-    fields.set("origin." + std::to_string(count++), std::to_string(level) + " " + origin);
+    fields.set("origin." + std::to_string(count++), formatted("{} {}", level, origin));
   return fields.encode();
 }
 

@@ -298,7 +298,7 @@ std::string StateCache::why_incomplete(Section section) const {
 bool StateCache::is_expected(Section section, const std::string& name) const {
   const auto& expected = section == Section::services ? expected_.services : expected_.elections;
   const bool may_be = section == Section::services || section <= Section::elections;
-  return may_be && std::ranges::find(expected, name) != expected.end();
+  return may_be && std::ranges::contains(expected, name);
 }
 
 // A check that names the item must not pass without having seen it.

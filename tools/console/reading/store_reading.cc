@@ -273,7 +273,7 @@ Result<Rights> read_rights(Client& client, const Scope& scope, const std::stop_t
   if (!rights) return rights.error();
   // Silences apply whatever the prefixes are. A user who may not read them is not told of a lack.
   KeyRanges within = intersection(rights->reads, silence_keys());
-  within.insert(within.end(), wanted.begin(), wanted.end());
+  within.append_range(wanted);
   within = merged(std::move(within));
   return Rights{intersection(rights->reads, within), intersection(rights->writes, within),
                 rights->is_of_login ? wanted : scope.browsable_without_login(), within};

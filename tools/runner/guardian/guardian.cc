@@ -22,6 +22,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/clock.h"
+#include "conclave/base/text/format.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/message.h"
@@ -358,8 +359,8 @@ class Guardian {
     const pid_t addressee = shared_group_ != 0 || !asks_for_end(signal) ? pid_ : -pid_;
     if (sent_to_all_.erase(signal) == 0) ::kill(addressee, signal);
     if (::kill(pid_, 0) != 0 && errno == EPERM) {
-      tell_in_passing("conclave: " + command_.front() +
-                      " runs as another user and does not get signal " + std::to_string(signal));
+      tell_in_passing(formatted("conclave: {} runs as another user and does not get signal {}",
+                                command_.front(), signal));
     }
     // A stopped process handles the signal only after it has been continued.
     if (signal == SIGTERM || signal == SIGHUP || (terminal_.exists() && asks_for_end(signal))) {

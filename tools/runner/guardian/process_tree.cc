@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "conclave/base/os/file.h"
+#include "conclave/base/text/format.h"
 
 namespace conclave {
 namespace {
@@ -111,7 +112,7 @@ bool is_idle_ssh_master(const std::string& title) {
   std::ifstream table("/proc/net/unix");
   int count = 0;
   for (std::string line; std::getline(table, line);) {
-    if (line.find(socket) != std::string::npos) ++count;
+    if (line.contains(socket)) ++count;
   }
   return count <= 1;
 }
@@ -262,7 +263,7 @@ std::string names_of(const std::vector<pid_t>& processes) {
     if (++named > kMost) return names + ", …";
     std::ranges::replace_if(
         name, [](unsigned char letter) { return letter < 0x20 || letter == 0x7f; }, '?');
-    names += (named == 1 ? "" : ", ") + std::to_string(pid) + " (" + name + ")";
+    names += formatted("{}{} ({})", named == 1 ? "" : ", ", pid, name);
   }
   return names;
 }

@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "conclave/base/text/format.h"
+
 namespace conclave::runner {
 namespace {
 
@@ -50,8 +52,8 @@ Result<CheckRun> prepare_check_run(const CheckOptions& options, std::span<char> 
     for (std::size_t i = 0; i < checks.size(); ++i) {
       const Result<void> passed = checks[i](stop, environment, report);
       if (passed) continue;
-      return Error{Errc::io, "--check " + std::to_string(i + 1) + " of " +
-                                 std::to_string(checks.size()) + ": " + passed.error().message};
+      return Error{Errc::io,
+                   formatted("--check {} of {}: {}", i + 1, checks.size(), passed.error().message)};
     }
     return {};
   });

@@ -22,7 +22,7 @@ constexpr int kLowestReportFd = 60;
 
 void add_if_new(std::vector<std::string>& texts, const std::string& text, std::size_t size_max) {
   if (text.empty() || texts.size() >= size_max) return;
-  if (std::ranges::find(texts, text) == texts.end()) texts.push_back(text);
+  if (!std::ranges::contains(texts, text)) texts.push_back(text);
 }
 
 // Of two numbers of copies, only the smaller one holds for all writes. 0 stands for no report.
@@ -88,7 +88,7 @@ std::string HookReport::lines() const {
 std::vector<std::string> LineBuffer::add(std::string_view bytes) {
   std::vector<std::string> lines;
   while (!bytes.empty()) {
-    const bool is_whole = bytes.find('\n') != std::string_view::npos;
+    const bool is_whole = bytes.contains('\n');
     partial_ += take_until(bytes, '\n').substr(0, kReportLineBytesMax - partial_.size());
     if (is_whole) lines.push_back(take_rest());
   }

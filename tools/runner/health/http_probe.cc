@@ -6,6 +6,7 @@
 #include <boost/beast/http/buffer_body.hpp>
 #include <boost/beast/http/parser.hpp>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/health/probe_connection.h"
@@ -21,7 +22,7 @@ constexpr char kClosedWithinAnswer[] = "the connection was closed within the ans
 
 std::string probe_request(const ProbeTarget& target) {
   std::string request =
-      target.method + " " + target.path + " HTTP/1.1\r\nHost: " + target.authority() + "\r\n";
+      formatted("{} {} HTTP/1.1\r\nHost: {}\r\n", target.method, target.path, target.authority());
   bool names_agent = false;
   for (const auto& [name, value] : target.headers) {
     names_agent = names_agent || name == "user-agent";
@@ -29,7 +30,7 @@ std::string probe_request(const ProbeTarget& target) {
   }
   if (!names_agent) request += "User-Agent: conclave\r\n";
   if (!target.body.empty() || (target.method != "GET" && target.method != "HEAD")) {
-    request += "Content-Length: " + std::to_string(target.body.size()) + "\r\n";
+    request += formatted("Content-Length: {}\r\n", target.body.size());
   }
   return request + "Connection: close\r\n\r\n" + target.body;
 }
@@ -47,14 +48,14 @@ struct AnswerHead {
     const std::string value(trimmed(line.substr(std::min(colon + 1, line.size()))));
     const bool is_number = !value.empty() && value.find_first_not_of("0123456789") == value.npos;
     if (name == "transfer-encoding" || (name == "content-length" && is_number && framing.empty())) {
-      framing = name + ": " + value + "\r\n";
+      framing = formatted("{}: {}\r\n", name, value);
     }
   }
 
   std::string for_beast() const {
     const std::size_t blank = std::min(status_line.find(' '), status_line.size());
     const std::string_view status = trimmed(std::string_view(status_line).substr(blank));
-    return "HTTP/1.1 " + std::string(status.substr(0, 3)) + " \r\n" + framing + "\r\n";
+    return formatted("HTTP/1.1 {} \r\n{}\r\n", status.substr(0, 3), framing);
   }
 };
 

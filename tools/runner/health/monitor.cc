@@ -13,6 +13,7 @@
 
 #include "conclave/base/os/stop.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/base/text/text.h"
@@ -97,9 +98,8 @@ MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Durat
   if (state_ != State::running && !start(deadline, stop)) return {};
   // What it has printed without a question says nothing about this round.
   take_unread(answers_.read_end);
-  const std::string question = std::string(role) + " " +
-                               printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))) +
-                               "\n";
+  const std::string question =
+      formatted("{} {}\n", role, printable(std::string(leader.substr(0, kQuestionLeaderBytesMax))));
   Result<MonitorAnswer> answer = Error{Errc::io, "cannot be asked"};
   if (::write(questions_.write_end.get(), question.data(), question.size()) > 0) {
     answer = await_answer(deadline, stop);
@@ -120,7 +120,7 @@ MonitorAnswer Monitor::ask(std::string_view role, std::string_view leader, Durat
   }
   start_at_ = BootClock::now() + pauses_.next();
   if (std::exchange(told_, answer.error().message) != answer.error().message) {
-    remark(name_ + " " + told_ + "; using check and priority-from until it works");
+    remark(formatted("{} {}; using check and priority-from until it works", name_, told_));
   }
   return {};
 }

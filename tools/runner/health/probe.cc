@@ -61,7 +61,7 @@ Result<ProbeTarget> ProbeTarget::parse(std::string_view url) {
   rest = rest.substr(0, rest.find('#'));
   std::string address(rest.substr(0, rest.find_first_of("/?")));
   rest.remove_prefix(address.size());
-  if (address.find('@') != std::string::npos) {
+  if (address.contains('@')) {
     return wrong_target("an address has no user or password; send a header Authorization");
   }
   if (target.protocol == Protocol::http &&

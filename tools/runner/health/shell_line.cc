@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/guardian/guarded_command.h"
 #include "conclave/runner/guardian/notice.h"
@@ -82,7 +83,7 @@ Result<std::string> ShellLine::run(Duration timeout, const std::stop_token& stop
   const int ended = end->wait_status;
   const int status = WIFEXITED(ended) ? WEXITSTATUS(ended) : 128 + WTERMSIG(ended);
   if (status != 0 && !report_.error.empty()) return Error{Errc::io, "fails: " + report_.error};
-  if (status != 0) return Error{Errc::io, "has ended with " + std::to_string(status)};
+  if (status != 0) return Error{Errc::io, formatted("has ended with {}", status)};
   return output;
 }
 

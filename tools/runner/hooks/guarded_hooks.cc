@@ -18,6 +18,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/split.h"
 #include "conclave/runner/guardian/connection.h"
 #include "conclave/runner/guardian/guarded_command.h"
@@ -84,10 +85,10 @@ std::string hook_failure(HookJob job, const CommandEnd& end,
   const bool was_ended = end.cause != EndCause::none && end.cause != EndCause::leftovers;
   if (was_ended || end.signal != 0) return "was cut short";
   if (WIFSIGNALED(end.wait_status)) {
-    return "was killed by signal " + std::to_string(WTERMSIG(end.wait_status));
+    return formatted("was killed by signal {}", WTERMSIG(end.wait_status));
   }
   const int status = WEXITSTATUS(end.wait_status);
-  return status == 0 ? "" : "exited with status " + std::to_string(status);
+  return status == 0 ? "" : formatted("exited with status {}", status);
 }
 
 // Each hook and each run of the command gets a guardian of its own, which can end its processes.
@@ -246,8 +247,8 @@ class HookGuardian {
     const std::optional<Duration> exceeded_limit = machine_.exceeded_limit();
     const std::string failure = hook_failure(job_, end, exceeded_limit);
     if (!failure.empty()) {
-      const std::string text = std::string("--") + hook_name(job_) + " " + failure +
-                               (report.error.empty() ? "" : ": " + report.error);
+      const std::string text = formatted("--{} {}{}", hook_name(job_), failure,
+                                         report.error.empty() ? "" : ": " + report.error);
       if (std::exchange(last_failure_, text) != text) tell_in_passing("conclave: " + text);
     } else {
       last_failure_.clear();

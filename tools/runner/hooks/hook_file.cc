@@ -82,10 +82,9 @@ std::string why_interpreter_cannot_start(std::string_view line) {
   if (is_found && interpreter.ends_with("/env")) {
     interpreter = take_word(line);
     // With options or variables, only env knows what it runs.
-    if (interpreter.empty() || interpreter[0] == '-' || interpreter.find('=') != line.npos)
-      return {};
-    is_found = interpreter.find('/') != line.npos ? is_executable_file(interpreter)
-                                                  : !found_in_path(interpreter).empty();
+    if (interpreter.empty() || interpreter[0] == '-' || interpreter.contains('=')) return {};
+    is_found = interpreter.contains('/') ? is_executable_file(interpreter)
+                                         : !found_in_path(interpreter).empty();
   }
   // Perl and Python accept a carriage return after their options, but a shell does not.
   if (has_crlf && (interpreter.ends_with('\r') || interpreter.ends_with("sh"))) {
@@ -108,7 +107,7 @@ std::optional<std::string> program_of(const std::string& line) {
 }
 
 std::string why_cannot_start(const std::string& program) {
-  const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
+  const std::string path = program.contains('/') ? program : found_in_path(program);
   if (path.empty()) return "is not in PATH" + advice_for_missing(program);
   if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT)
     return "does not exist" + advice_for_missing(program);
@@ -122,14 +121,14 @@ std::string why_cannot_start(const std::string& program) {
 std::string why_may_misbehave(const std::string& path) {
   const std::string line = first_line_of(path);
   if (line.starts_with("\xef\xbb\xbf")) return "begins with a byte order mark, so /bin/sh runs it";
-  const bool is_shell_text = !line.starts_with("#!") && line.find('\0') == line.npos;
+  const bool is_shell_text = !line.starts_with("#!") && !line.contains('\0');
   return is_shell_text && line.ends_with('\r')
              ? "has Windows line ends (CRLF), which the shell takes for a part of each line"
              : "";
 }
 
 std::string flaw_of_script(const std::string& program) {
-  const std::string path = program.find('/') != program.npos ? program : found_in_path(program);
+  const std::string path = program.contains('/') ? program : found_in_path(program);
   if (::access(path.c_str(), F_OK) != 0 && !advice_for_missing(program).empty())
     return why_cannot_start(program);
   if (!is_executable_file(path)) return {};

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/spelling.h"
 #include "conclave/base/text/text.h"
 #include "conclave/runner/hooks/hook_file.h"
@@ -83,7 +84,7 @@ bool is_put_aside(const std::string& file) {
   constexpr std::string_view kSuffixes[] = {".dpkg-", ".rpm", ".ucf-",     ".orig",   ".bak",
                                             ".old",   ".swp", ".disabled", ".sample", ".example"};
   return file.ends_with('~') || std::ranges::any_of(kSuffixes, [&](std::string_view suffix) {
-           return file.find(suffix) != std::string::npos;
+           return file.contains(suffix);
          });
 }
 
@@ -99,8 +100,8 @@ Result<void> refuse_misspelt(const HookFolder& folder, std::vector<std::string>&
     // These two are common words, as in check.conf or a folder named checks.
     const bool is_data = (meant == "check" || meant == "monitor") && !is_program(path);
     if (!meant.empty() && !is_data) {
-      return wrong_folder(path + " would not run; rename it to " + std::string(meant) +
-                          ", or move it away if it is no hook");
+      return wrong_folder(formatted(
+          "{} would not run; rename it to {}, or move it away if it is no hook", path, meant));
     }
     // A name such as on-leader-notify is that of a helper.
     const auto is_helper_of = [&](std::string_view hook) { return file.starts_with(hook); };
@@ -164,7 +165,7 @@ Result<HookFolders> HookFolders::read(const std::vector<std::string>& paths) {
           std::string(path).append(" replaces ").append(earlier->given).append(", because ") + why;
       for (const std::string_view hook : {"priority-from", "on-leader", "on-demote"}) {
         if (!earlier->has(hook) || folder->has(hook)) continue;
-        return wrong_folder(text + ", but has no " + std::string(hook) + "; give only one of them");
+        return wrong_folder(formatted("{}, but has no {}; give only one of them", text, hook));
       }
       all.warnings.push_back("--hooks " + text);
       earlier = all.folders.erase(earlier);

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/split.h"
 #include "conclave/runner/permit/state_directory.h"
@@ -54,7 +55,7 @@ Result<void> write_checkpoint_file(const std::filesystem::path& file, const std:
 std::vector<std::pair<std::string, std::string>> RunAccess::variables() const {
   std::string permit;
   for (const Guard& guard : guards) {
-    permit += std::to_string(guard.fence().revision) + " " + guard.key() + "\n";
+    permit += formatted("{} {}\n", guard.fence().revision, guard.key());
   }
   // Sets the id even if it is empty, so that the command does not inherit an outer semaphore's id.
   return {{kSemaphore, semaphore}, {kRunIdVariable, id}, {kPermit, permit}};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/semaphore/permit_keeper.h"
@@ -55,10 +56,10 @@ Result<void> LimitFields::check_agreement(const std::string& name,
   std::vector<AdvisedFlag> change{{"--set-limit", total}};
   if (named->fleet == 0 && total.ends_with('%')) change.push_back({"--fleet", "N"});
   if (field != kFields) change.push_back({"--" + std::string(field->flag), here});
-  return Error{Errc::refused, std::string(field->name) + " of " + printable(name) + " is " +
-                                  field->text(stored) + ", not " + here + ": leave --" +
-                                  field->flag + " out, or change it for all with: " +
-                                  advised_command("semaphore", {printable(name)}, change)};
+  return Error{Errc::refused,
+               formatted("{} of {} is {}, not {}: leave --{} out, or change it for all with: {}",
+                         field->name, printable(name), field->text(stored), here, field->flag,
+                         advised_command("semaphore", {printable(name)}, change))};
 }
 
 SemaphoreHostMachine::SemaphoreHostMachine(Host host, PermitLock& token_lock,
@@ -180,9 +181,9 @@ Result<void> SemaphoreHostMachine::agree_on_limit(const semaphore::Picture& pict
 Error SemaphoreHostMachine::no_limit() const {
   const std::string name = name_text(options_.name);
   if (has_agreed_) {
-    return {Errc::not_found, "the store has lost the semaphore " + name +
-                                 ", with its holders and failures: see who is still at work, " +
-                                 "then start again"};
+    return {Errc::not_found, formatted("the store has lost the semaphore {}, with its holders and "
+                                       "failures: see who is still at work, then start again",
+                                       name)};
   }
   return {Errc::not_found,
           "there is no semaphore " + name + " yet: give it a limit with --initial-limit N"};
@@ -231,7 +232,7 @@ WaitStep SemaphoreHostMachine::on_permit(const Result<std::optional<HolderInfo>>
   }
   if (const std::optional<HolderInfo>& from = *granted) {
     const auto& say = from->host == host_name_ ? host_.tell : host_.warn;
-    say("taking over the permit of " + own_name() + " from " + process_text(*from));
+    say(formatted("taking over the permit of {} from {}", own_name(), process_text(*from)));
   }
   return options_.pinned ? Step::confirm : Step::held;
 }
@@ -239,7 +240,7 @@ WaitStep SemaphoreHostMachine::on_permit(const Result<std::optional<HolderInfo>>
 WaitStep SemaphoreHostMachine::on_confirmed(const Result<bool>& is_held, bool has_session) {
   if (is_held && *is_held) return Step::held;
   if (!is_held && is_held.error().code != Errc::not_held) {
-    host_.warn(what() + " may still be held for " + name_text(id()) + ": start it again");
+    host_.warn(formatted("{} may still be held for {}: start it again", what(), name_text(id())));
     return fail(is_held.error());
   }
   // The permit was revoked, or the keeper has only recorded the result of an earlier process.
@@ -309,8 +310,8 @@ EndStep SemaphoreHostMachine::on_given_up(const Result<void>& given_up, bool is_
     reason = options_.permit.durable && is_held ? stays_held() : given_up.error().message;
   }
   if (ending_.settled == Settled::lost) {
-    host_.warn("lost " + what() + " before it had settled; " + command_ + " had succeeded" +
-               (given_up ? "" : "; " + reason));
+    host_.warn(formatted("lost {} before it had settled; {} had succeeded{}", what(), command_,
+                         given_up ? "" : "; " + reason));
   } else if (was_lost_ && !given_up) {
     host_.warn(reason);
   }

@@ -11,6 +11,7 @@
 
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/runner/guardian/notice.h"
 #include "conclave/runner/permit/background_keeper.h"
@@ -133,11 +134,11 @@ class SemaphorePolicy {
       asked.on_wait = [this, &waiting](const PermitWait& wait) {
         const SemaphoreState& state = wait.state;
         // While the semaphore is frozen, a change of its holders is not reported to those who wait.
-        const std::string used = std::to_string(state.used()) + " of " + state.limit.text();
+        const std::string used = formatted("{} of {}", state.used(), state.limit.text());
         const std::string why = wait.store_full ? "full"
                                 : state.frozen  ? state.frozen_reason
                                                 : used;
-        waiting.tell(std::to_string(wait.position) + " " + why,
+        waiting.tell(formatted("{} {}", wait.position, why),
                      waiting_text(options_.name, wait, options_.permit));
       };
     }
@@ -328,8 +329,8 @@ std::string obstacle_text(const SemaphoreState& state, const PermitOptions& aske
   if (state.frozen) return "frozen: " + printable(state.frozen_reason);
   const auto namesake = std::ranges::find(state.holders, asked.id, &PermitHolder::id);
   if (namesake != state.holders.end()) {
-    return name_text(asked.id) + " is in already, as " + process_text(namesake->info) + ", " +
-           age_text(namesake->age);
+    return formatted("{} is in already, as {}, {}", name_text(asked.id),
+                     process_text(namesake->info), age_text(namesake->age));
   }
   SemaphoreState zone = state;
   std::erase_if(zone.holders, [&](const PermitHolder& each) { return each.zone != asked.zone; });
@@ -337,10 +338,10 @@ std::string obstacle_text(const SemaphoreState& state, const PermitOptions& aske
   const bool zone_full =
       zone_limit && !asked.zone.empty() && zone.used() + asked.weight > *zone_limit;
   const std::vector<PermitHolder>& holders = zone_full ? zone.holders : state.holders;
-  std::string text = std::to_string((zone_full ? zone : state).used()) + " of " +
-                     std::to_string(zone_full ? *zone_limit : state.limit.total_weight()) + " held";
+  std::string text = formatted("{} of {} held", (zone_full ? zone : state).used(),
+                               zone_full ? *zone_limit : state.limit.total_weight());
   if (zone_full) text += " in zone " + name_text(asked.zone);
-  if (asked.weight > 1) text += ", and " + std::to_string(asked.weight) + " needed";
+  if (asked.weight > 1) text += formatted(", and {} needed", asked.weight);
   const auto oldest = std::ranges::max_element(holders, {}, &PermitHolder::age);
   if (oldest == holders.end()) return text;
   return text + ", the oldest by " + process_text(oldest->info) + ", " + age_text(oldest->age);
@@ -349,11 +350,11 @@ std::string obstacle_text(const SemaphoreState& state, const PermitOptions& aske
 std::string waiting_text(const std::string& name, const PermitWait& wait,
                          const PermitOptions& asked) {
   const std::string text =
-      "waiting for " + name_text(name) + ": " +
-      (wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
+      formatted("waiting for {}: {}", name_text(name),
+                wait.store_full ? "the store is full (NOSPACE)" : obstacle_text(wait.state, asked));
   if (wait.position <= 0) return text + "; joining the queue";
-  return text + "; you are " + ordinal(wait.position) +
-         (wait.within_zone ? " in zone " + name_text(asked.zone) : "");
+  return formatted("{}; you are {}{}", text, ordinal(wait.position),
+                   wait.within_zone ? " in zone " + name_text(asked.zone) : "");
 }
 
 }  // namespace conclave::runner

@@ -22,6 +22,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/failover/candidate/candidate_core.h"
 #include "conclave/failover/host/running_mark.h"
@@ -85,10 +86,10 @@ void hint_at_hand_over(Client& client, const std::string& name, const std::strin
            (entry->settings.rank_changes || entry->settings.must_follow);
   });
   if (!has_namesake) return;
-  remark(printable("hint: " + name_text(value) +
-                   " is a candidate with hooks, and this command adds another one without; you may "
-                   "mean: " +
-                   advised_command("elect", {name}, {{"--hand-over", value}})));
+  remark(printable(
+      formatted("hint: {} is a candidate with hooks, and this command adds another one without; "
+                "you may mean: {}",
+                name_text(value), advised_command("elect", {name}, {{"--hand-over", value}}))));
 }
 
 // Makes a candidate without a hook guardian wait as a lock does. It keeps showing its place in the
@@ -249,7 +250,7 @@ class ElectionPolicy final : CandidacyPort {
     if (order.kind == Order::Kind::prepare)
       tell("preparing the hand-over to " + name_text(order.value));
     if (order.kind == Order::Kind::set_copies) {
-      tell("setting the number of copies of each write to " + std::to_string(order.copies));
+      tell(formatted("setting the number of copies of each write to {}", order.copies));
     }
     if (order.kind == Order::Kind::detach) followed_ = order.fence;
     if (order.kind == Order::Kind::follow) {
@@ -518,7 +519,7 @@ class ElectionPolicy final : CandidacyPort {
     const CandidacyEnd end = candidacy_.finish(has_led ? finished.last_term : std::nullopt);
     if (end.kind == Kind::of_command) return supervisor_.outcome_of(candidacy_.command_end());
     if (end.kind == Kind::gave_up && options_.quiet) {
-      remark("gave up " + what_ + ": " + stop_reason_text(finished.last_term.value()));
+      remark(formatted("gave up {}: {}", what_, stop_reason_text(finished.last_term.value())));
     }
     if (end.kind != Kind::wait_failed) return end.outcome;
     Error error = finished.error.value_or(Error{Errc::cancelled, "cancelled"});

@@ -2,18 +2,19 @@
 
 #include <ctime>
 
+#include "conclave/base/text/format.h"
 #include "conclave/runner/supervisor/queue_text.h"
 
 namespace conclave::runner {
 
 std::string length_text(std::chrono::milliseconds length) {
   const std::int64_t seconds = length.count() / 1000;
-  if (seconds == 0) return std::to_string(length.count()) + " ms";
-  if (seconds < 60) return std::to_string(seconds) + " s";
+  if (seconds == 0) return formatted("{} ms", length.count());
+  if (seconds < 60) return formatted("{} s", seconds);
   if (seconds < 3600) {
-    return std::to_string(seconds / 60) + " min " + std::to_string(seconds % 60) + " s";
+    return formatted("{} min {} s", seconds / 60, seconds % 60);
   }
-  return std::to_string(seconds / 3600) + " h " + std::to_string(seconds / 60 % 60) + " min";
+  return formatted("{} h {} min", seconds / 3600, seconds / 60 % 60);
 }
 
 std::string time_text(std::int64_t since_1970_ms) {
@@ -30,8 +31,8 @@ std::string not_here_text(const std::string& name, const TickAnswer& answer) {
   const std::string machine = answer.newest ? process_text(answer.newest->info) : "another machine";
   switch (answer.state) {
     case TickState::done:
-      return job + " is done: " + machine + " ran it" +
-             (answer.newest ? " in " + length_text(answer.newest->duration) : "");
+      return formatted("{} is done: {} ran it{}", job, machine,
+                       answer.newest ? " in " + length_text(answer.newest->duration) : "");
     case TickState::left_out:
       return job + " is left out this time: " + machine + " still runs it for an earlier period";
     case TickState::given_up:
@@ -42,7 +43,7 @@ std::string not_here_text(const std::string& name, const TickAnswer& answer) {
     case TickState::under_way:
       break;
   }
-  return job + " is under way: " + machine + " runs it";
+  return formatted("{} is under way: {} runs it", job, machine);
 }
 
 std::string other_job_text(const std::string& name) {
@@ -53,8 +54,8 @@ std::string other_job_text(const std::string& name) {
 std::string early_text(const std::string& name, const JobRun& run) {
   // Ignores differences below a minute, which clock skew or a slow start can cause.
   if (run.regular_ms - run.tick_ms < 60'000) return "";
-  return "this run of " + name_text(name) + " takes the place of the one at " +
-         time_text(run.regular_ms);
+  return formatted("this run of {} takes the place of the one at {}", name_text(name),
+                   time_text(run.regular_ms));
 }
 
 }  // namespace conclave::runner

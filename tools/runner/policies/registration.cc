@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "conclave/base/text/format.h"
 #include "conclave/registry/health_count.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/registry/own_origin.h"
@@ -115,8 +116,7 @@ class RegistrationPolicy {
   void begin_drain() {
     announces_until_ = BootClock::now() + (drain_time_.count() > 0 ? 4s : 1s);
     static_cast<void>(registration_.set_status(InstanceStatus::draining));
-    if (drain_time_.count() > 0)
-      tell(name_ + " drains for " + std::to_string(drain_time_.count()) + " ms");
+    if (drain_time_.count() > 0) tell(formatted("{} drains for {} ms", name_, drain_time_.count()));
     static_cast<void>(registration_.wait({}, BootClock::now() + 1s));
   }
 

@@ -6,6 +6,7 @@
 #include "conclave/base/bytes.h"
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/failover/rules/drain.h"
 #include "conclave/rollout/rules/groups.h"
@@ -350,7 +351,7 @@ void DrainMachine::drop_source() {
   for (Source& source : sources_) source.is_watched = false;
   std::vector<std::string> names = rollout::elections_in(config_.holder.groups);
   if (prefix == roots::kElections) {
-    names.insert(names.end(), survey_.elected_services().begin(), survey_.elected_services().end());
+    names.append_range(survey_.elected_services());
     for (const std::string& name : std::set(names.begin(), names.end())) {
       const std::string root = election::Keys(name).root;
       sources_.push_back({root, root});
@@ -385,8 +386,8 @@ bool DrainMachine::bears_refusal(Request request) {
     };
     const auto unknown = std::ranges::find_if(target.earlier_drains, is_of_other_rollout);
     if (unknown == target.earlier_drains.end()) return false;
-    note("cannot tell whether the rollout " + unknown->rollout + " still needs its drain; " +
-             needed_right("read", rollout::Keys(unknown->rollout).root),
+    note(formatted("cannot tell whether the rollout {} still needs its drain; {}", unknown->rollout,
+                   needed_right("read", rollout::Keys(unknown->rollout).root)),
          true);
     target.earlier_drains.erase(unknown);
     return true;
@@ -433,10 +434,10 @@ void DrainMachine::on_election(machine::Clocks clocks, const TxnResult& answer) 
     return proceed(clocks.now);
   }
   if (settled_by_ && clocks.now >= *settled_by_) {
-    return end(Error{Errc::timed_out,
-                     "the election " + target.election + " has not come to rest: " + verdict.why});
+    return end(Error{Errc::timed_out, formatted("the election {} has not come to rest: {}",
+                                                target.election, verdict.why)});
   }
-  note("waiting for the election " + target.election + ": " + verdict.why);
+  note(formatted("waiting for the election {}: {}", target.election, verdict.why));
   drained_at_.reset();
   proceed_at_ = clocks.now + kDrainPollInterval;
 }
@@ -576,7 +577,7 @@ void DrainMachine::edit(Instant now, const TxnResult& answer) {
     return proceed(now);
   }
   Txn txn = registry::replace_override(stored, new_value_);
-  txn.compares.insert(txn.compares.end(), compares.begin(), compares.end());
+  txn.compares.append_range(compares);
   send(now, Request::write, std::move(txn));
 }
 

@@ -160,7 +160,7 @@ class MemberSurveyor {
     if (!own.empty()) return own;
     std::vector<std::string> endpoints = client_.options().endpoints;
     for (const etcdserverpb::Member& member : list_.members()) {
-      endpoints.insert(endpoints.end(), member.clienturls().begin(), member.clienturls().end());
+      endpoints.append_range(member.clienturls());
     }
     own = on_own_network(ask(endpoints));
     if (own.empty() && local.size() == 1) own.push_back(local.begin()->first);

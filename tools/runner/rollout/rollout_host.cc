@@ -7,6 +7,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/plan/windows.h"
@@ -181,7 +182,7 @@ HostStep RolloutHostMachine::on_surveyed(const Result<rollout::GroupSurvey>& sur
 }
 
 HostStep RolloutHostMachine::give_back(const std::string& why) {
-  ports_.tell("giving " + what_ + " back: " + why);
+  ports_.tell(formatted("giving {} back: {}", what_, why));
   return postpone(why);
 }
 
@@ -366,7 +367,7 @@ HostStep RolloutHostMachine::on_drained(const Result<void>& drained, int signal,
     return is_new && !lost ? postpone("interrupted before it began") : end_work(lost);
   }
   const Error error{drained.error().code,
-                    "cannot drain " + drain_host() + ": " + drained.error().message,
+                    formatted("cannot drain {}: {}", drain_host(), drained.error().message),
                     drained.error().reason};
   outcome_.emplace(error);
   return is_new ? postpone(error.message) : end_work(false);
@@ -467,8 +468,8 @@ HostStep RolloutHostMachine::on_put_back(const Result<void>& done, int signal, b
     run_.end_check(Settled::yes);
   } else if (signal == 0 && !lost) {
     const std::string how = has_spared_all_ || !run_.is_drained ? ": " : ", and stays drained: ";
-    outcome_.emplace(
-        Error{Errc::refused, options_.request.id + " has failed" + how + done.error().message});
+    outcome_.emplace(Error{Errc::refused, formatted("{} has failed{}{}", options_.request.id, how,
+                                                    done.error().message)});
     run_.break_off(done.error().message);
   }
   return end_work(lost);
@@ -569,8 +570,8 @@ HostStep RolloutHostMachine::on_recorded(const Result<void>& recorded, int signa
 void RolloutHostMachine::note_recorded(bool is_held) {
   if (run_.result.kind == RolloutResult::Kind::success) {
     static_cast<void>(files_.remove_checkpoint());
-    ports_.tell(options_.request.id + " is done" + (run_.version.empty() ? "" : " with ") +
-                run_.version);
+    ports_.tell(formatted("{} is done{}{}", options_.request.id,
+                          run_.version.empty() ? "" : " with ", run_.version));
   } else if (is_held && run_.result.kind == RolloutResult::Kind::broken) {
     ports_.warn(what_ + " stays held until an operator retries, skips or releases this host");
   }

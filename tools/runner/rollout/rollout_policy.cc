@@ -16,6 +16,7 @@
 #include "conclave/base/os/file.h"
 #include "conclave/base/os/fingerprint.h"
 #include "conclave/base/text/display.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/registry/host_match.h"
 #include "conclave/rollout/permit/acquire_machine.h"
@@ -315,7 +316,7 @@ class RolloutPolicy {
     const int signal = supervisor_.interruptible([&](const std::stop_token& stop) {
       status = status_of_line(lines_.condition, variables, stop);
     });
-    const std::string failure = status < 0 ? "no answer" : "exit status " + std::to_string(status);
+    const std::string failure = status < 0 ? "no answer" : formatted("exit status {}", status);
     return decider_.on_condition(status == 0 ? "" : failure, signal);
   }
 

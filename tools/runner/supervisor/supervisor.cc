@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/client/grpc/process_settings.h"
 #include "conclave/runner/guardian/deadline.h"
 #include "conclave/runner/guardian/notice.h"
@@ -66,7 +67,7 @@ AcquireOptions WaitOptions::queue_options(const std::string& name) const {
   if (!tell) return options;
   options.on_wait = [name, print = tell](const WaitStatus& status) {
     const std::string holder_key = status.holder ? status.holder->key : "";
-    print(std::to_string(status.position) + " " + holder_key, waiting_text(name, status));
+    print(formatted("{} {}", status.position, holder_key), waiting_text(name, status));
   };
   return options;
 }

@@ -33,7 +33,7 @@ const Interpreter* interpreter_named(std::string_view program) {
   const std::string name =
       " " + std::string(program.substr(0, program.find_first_of("0123456789"))) + " ";
   const auto* const found = std::ranges::find_if(
-      kInterpreters, [&](const Interpreter& each) { return each.names.find(name) != name.npos; });
+      kInterpreters, [&](const Interpreter& each) { return each.names.contains(name); });
   return found != std::end(kInterpreters) ? found : nullptr;
 }
 
@@ -44,7 +44,7 @@ bool has_in_code(Words arguments, const Interpreter& interpreter, std::string_vi
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     const std::string& word = arguments[i];
     const bool is_flag = word.starts_with('-') || word.starts_with('+');
-    if ((is_flag || has_code_flag) && word.find(placeholder) != word.npos) return true;
+    if ((is_flag || has_code_flag) && word.contains(placeholder)) return true;
     if (!is_flag) {
       if (has_code_flag || ++operands > interpreter.leading_operands) return false;
     } else if (word.starts_with("--")) {
@@ -54,15 +54,15 @@ bool has_in_code(Words arguments, const Interpreter& interpreter, std::string_vi
       return false;
     } else {
       has_code_flag = has_code_flag || word.find_first_of(interpreter.code_flags) != word.npos;
-      if (interpreter.with_value.find(word.back()) != word.npos) ++i;
+      if (interpreter.with_value.contains(word.back())) ++i;
     }
   }
   return false;
 }
 
 bool any_has(Words words, std::string_view text) {
-  return std::ranges::any_of(
-      words, [text](const std::string& word) { return word.find(text) != word.npos; });
+  return std::ranges::any_of(words,
+                             [text](const std::string& word) { return word.contains(text); });
 }
 
 // ssh gives all words after the host to a shell, and also the values of its options named …Command.

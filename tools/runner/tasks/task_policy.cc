@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/machine/actions.h"
 #include "conclave/runner/guardian/notice.h"
@@ -117,9 +118,9 @@ class TaskLoop {
     const Result<TaskQueueStatus> status = read_status(jobs_.stopped());
     if (!status && !jobs_.stopped().stop_requested()) exit_with(status.error());
     if (!status || status->failed == 0) return;
-    remark(name_text(request_.name) + " has set aside " + counted_tasks(status->failed) +
-           " as failed; use tasks retry, or " +
-           advised_command("tasks remove", {request_.name}, {{"--state", "failed"}}));
+    remark(formatted("{} has set aside {} as failed; use tasks retry, or {}",
+                     name_text(request_.name), counted_tasks(status->failed),
+                     advised_command("tasks remove", {request_.name}, {{"--state", "failed"}})));
     exit_with(Outcome{.status = static_cast<int>(ExitStatus::tasks_failed)});
   }
 
@@ -169,12 +170,11 @@ class TaskLoop {
     const Result<TaskQueueStatus> status = read_status(stop);
     has_compared_limit_ = status && (is_stored || status->limit != 0);
     if (!has_compared_limit_ || status->limit == own) return;
-    remark("--limit " + std::to_string(own) + " has no effect, because " +
-           name_text(request_.name) +
-           (status->limit == 0 ? " is set to have no limit"
-                               : " has the limit " + std::to_string(status->limit)) +
-           "; to change that, run " +
-           advised_command("tasks limit", {request_.name, std::to_string(own)}));
+    remark(formatted("--limit {} has no effect, because {}{}; to change that, run {}", own,
+                     name_text(request_.name),
+                     status->limit == 0 ? " is set to have no limit"
+                                        : formatted(" has the limit {}", status->limit),
+                     advised_command("tasks limit", {request_.name, std::to_string(own)})));
   }
 
   HeldTurn turn_of(const Task& task, std::size_t job) const {
@@ -196,7 +196,7 @@ class TaskLoop {
   }
 
   Ending attempt(const Task& task, std::size_t job) {
-    if (task.payload().find('\0') != std::string::npos) {
+    if (task.payload().contains('\0')) {
       return {{.failure = "its payload has a zero byte, which no environment variable can hold"}};
     }
     if (id_becomes_flag(supervisor_.options().command, request_.placeholder, task.id())) {
@@ -235,7 +235,7 @@ class TaskLoop {
     if (result.failure.empty() || !task.last_failure().empty()) return;
     const std::int64_t failures = ++failures_in_a_row_;
     if (failures != request_.exit_after_failures) return;
-    remark((failures == 1 ? "a task has" : std::to_string(failures) + " tasks in a row have") +
+    remark((failures == 1 ? "a task has" : formatted("{} tasks in a row have", failures)) +
            " failed in the first attempt, so this machine or COMMAND may be at fault; this worker "
            "takes no more tasks");
     exit_with(Outcome{.status = static_cast<int>(ExitStatus::worker_unfit)});
@@ -246,8 +246,8 @@ class TaskLoop {
   Result<void> end(Task& task, const Ending& ending) {
     const RunResult& result = ending.result;
     const std::string what = "the task " + name_text(task.id());
-    const std::string failure = what + " has failed in attempt " + std::to_string(task.attempt()) +
-                                (task.is_last_attempt() ? ", and is set aside: " : ": ");
+    const std::string failure = formatted("{} has failed in attempt {}{}", what, task.attempt(),
+                                          task.is_last_attempt() ? ", and is set aside: " : ": ");
     Result<void> ended;
     const auto try_once = [&]() -> std::optional<Duration> {
       const bool has_told = !ended;

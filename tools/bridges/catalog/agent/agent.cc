@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/numbers.h"
 #include "conclave/base/text/url.h"
@@ -30,7 +31,7 @@ Error wrong_field(std::string_view field, const std::string& why) {
 }
 
 Error unknown_id(std::string_view kind, const std::string& id) {
-  return {Errc::not_found, "this agent has no " + std::string(kind) + " with the id " + id};
+  return {Errc::not_found, formatted("this agent has no {} with the id {}", kind, id)};
 }
 
 const std::string& id_of_check(const Agent::Check& check) {
@@ -309,7 +310,7 @@ Result<void> Agent::validate(const Service& service) const {
   const ServiceDefinition& definition = service.definition;
   const auto old = services_.find(definition.id);
   const auto at_most = [](std::string_view field, std::size_t count, const char* what) {
-    return wrong_field(field, "the limit is " + std::to_string(count) + what);
+    return wrong_field(field, formatted("the limit is {}{}", count, what));
   };
   if (old == services_.end() && services_.size() >= config_.services_max) {
     return at_most("ID", config_.services_max, " services for one agent");
@@ -483,8 +484,8 @@ void Agent::deregister_if_overdue(Instant now, const Service& service, const Che
   if (check.definition.status != CheckStatus::critical || !after) return;
   if (now < check.critical_since + *after) return;
   const std::string id = service.definition.id;
-  ports_.warn(id + " is deregistered, because " + check.definition.id +
-              " has been critical too long");
+  ports_.warn(formatted("{} is deregistered, because {} has been critical too long", id,
+                        check.definition.id));
   static_cast<void>(deregister_service(now, id));
 }
 

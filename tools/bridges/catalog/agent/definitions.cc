@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "conclave/base/text/base64.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/letter_case.h"
 #include "conclave/base/text/utf8.h"
 #include "conclave/catalog/query.h"
@@ -112,7 +113,7 @@ class FieldReader {
   std::string id(std::string_view name) {
     std::string found = text(name);
     if (found.size() > kIdBytesMax || std::ranges::any_of(found, is_ascii_control)) {
-      refuse(name, "may have " + std::to_string(kIdBytesMax) + " bytes, and no control character");
+      refuse(name, formatted("may have {} bytes, and no control character", kIdBytesMax));
     }
     return found;
   }
@@ -124,7 +125,7 @@ class FieldReader {
   std::int64_t number(std::string_view name, std::uint64_t max) {
     const Value& value = take(name);
     if (value.is_number_unsigned() && value.get<std::uint64_t>() <= max) return value;
-    if (!value.is_null()) refuse(name, "must be a number from 0 to " + std::to_string(max));
+    if (!value.is_null()) refuse(name, formatted("must be a number from 0 to {}", max));
     return 0;
   }
   // 0 if it is absent.
@@ -205,7 +206,7 @@ std::optional<std::string> take_login(std::string& url) {
   }
   url.erase(begin, at + 1);
   std::string login = decoded.path.substr(1);
-  if (login.find(':') == std::string::npos) login += ':';
+  if (!login.contains(':')) login += ':';
   return "Authorization: Basic " + base64(login);
 }
 

@@ -17,6 +17,7 @@
 #include "conclave/base/os/random_seed.h"
 #include "conclave/base/os/resolver.h"
 #include "conclave/base/os/stop.h"
+#include "conclave/base/text/format.h"
 #include "conclave/base/text/text.h"
 #include "conclave/failover/host/machine_identity.h"
 #include "conclave/http/thread_pool.h"
@@ -164,11 +165,11 @@ class RunningAgent final : public AgentDriver, private AgentPorts {
       if (standing.state == RegistrationState::registered) continue;
       ++unpublished;
       if (standing.state == RegistrationState::replaced)
-        problem = "another process announces " + name.first + "/" + name.second;
+        problem = formatted("another process announces {}/{}", name.first, name.second);
       if (standing.problem && !machine::is_transient(standing.problem->code) &&
           standing.problem->code != Errc::session_lost) {
-        problem = "the store refuses " + name.first + "/" + name.second + ": " +
-                  standing.problem->message;
+        problem = formatted("the store refuses {}/{}: {}", name.first, name.second,
+                            standing.problem->message);
       }
     }
     service_count_ = agent_.services().size();

@@ -90,7 +90,7 @@ Result<void> run_job(const JobOptions& options, Client& source,
     return Copier(from, *target, copy).run();
   }
   Result<Client> destination = Client::connect(*options.destination);
-  if (!destination && options.to.find(':') != std::string::npos) return destination.error();
+  if (!destination && options.to.contains(':')) return destination.error();
   if (!destination) {
     return Error{Errc::invalid_argument, "--to: " + options.to +
                                              " is no endpoint, such as 10.1.0.1:2379, and no "

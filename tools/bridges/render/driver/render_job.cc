@@ -477,9 +477,8 @@ Result<std::string> read_template(const std::string& name, const std::string& ou
     // A file called nginx is a program. The output, FILE or the shell's for --show, is no template.
     namespace fs = std::filesystem;
     std::error_code absent;
-    const bool is_ambiguous = name.find('-') != std::string::npos &&
-                              fs::is_regular_file(name, absent) && !fs::is_empty(name, absent) &&
-                              !fs::equivalent(name, output, absent);
+    const bool is_ambiguous = name.contains('-') && fs::is_regular_file(name, absent) &&
+                              !fs::is_empty(name, absent) && !fs::equivalent(name, output, absent);
     if (!is_ambiguous) return std::string(*known);
     return Error{Errc::invalid_argument, name +
                                              " is both a built-in template and a file; write ./" +

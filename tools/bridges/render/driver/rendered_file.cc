@@ -19,6 +19,7 @@
 #include "conclave/base/os/stop.h"
 #include "conclave/base/os/unique_fd.h"
 #include "conclave/base/os/write_all.h"
+#include "conclave/base/text/format.h"
 #include "conclave/runner/guardian/guarded_command.h"
 
 namespace conclave::render {
@@ -301,7 +302,7 @@ class RenderedFile final : public OutputFile {
                                                     : 128 + WTERMSIG(end.wait_status);
       const bool backs_off = &lines == &exec_ && status == kReloadRefusedStatus;
       const Errc code = backs_off ? Errc::would_block : Errc::refused;
-      if (status != 0) return Error{code, flag + " exited with status " + std::to_string(status)};
+      if (status != 0) return Error{code, formatted("{} exited with status {}", flag, status)};
     }
     return {};
   }
