@@ -198,6 +198,17 @@ class AptUpgrade(Rig):
         self.succeed(UPGRADE)
         self.assertEqual(self.installed(), ["app 3"])
 
+    def test_a_refused_upgrade_leaves_no_other_service_stopped(self) -> None:
+        service = {"preinst": 'rm -f "$HOME/runs"', "postinst": 'touch "$HOME/runs"'}
+        self.publish("database", 1, **service)
+        self.succeed(UPGRADE, "database")
+        self.publish("library", 1)
+        self.publish("database", 2, "Depends: library\n", **service)
+        self.publish("app", 2, preinst="false")
+        self.assertEqual(self.start(*self.host, UPGRADE).wait(), 100, self.recent())
+        self.assertEqual(self.installed(), ["app 1", "database 2", "library 1"], self.recent())
+        self.assertTrue((self.folder / "runs").exists())
+
     def test_it_finishes_after_a_power_cut_while_configuring(self) -> None:
         self.publish("library", 2, postinst=SLOW)
         self.publish("app", 2, "Depends: library\n")
