@@ -16,6 +16,16 @@ conclave_find_re2()
 find_dependency(gRPC CONFIG)
 include(${CMAKE_CURRENT_LIST_DIR}/ConclaveClient.cmake)
 
+# The headers refuse a standard library that is too old. Asking them here tells the user before anything is built.
+get_target_property(conclave_headers Conclave::base INTERFACE_INCLUDE_DIRECTORIES)
+try_compile(conclave_compiles SOURCE_FROM_CONTENT check.cc "#include <conclave/base/check.h>\nint main() {}\n"
+  CMAKE_FLAGS "-DINCLUDE_DIRECTORIES=${conclave_headers}" OUTPUT_VARIABLE conclave_errors NO_CACHE)
+if(NOT conclave_compiles AND conclave_errors MATCHES "\"(Conclave needs [^\"]*)\"")
+  set(Conclave_FOUND FALSE)
+  set(Conclave_NOT_FOUND_MESSAGE "${CMAKE_MATCH_1}. The compiler is ${CMAKE_CXX_COMPILER}, version ${CMAKE_CXX_COMPILER_VERSION}.")
+  return()
+endif()
+
 set(conclave_missing "")
 if(EXISTS ${CMAKE_CURRENT_LIST_DIR}/ConclaveEmbedded.cmake)
   conclave_find_server_libraries()

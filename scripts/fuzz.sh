@@ -16,8 +16,10 @@ fi
 bytes_max=4096
 if [ "$parser" = etcd_snapshot ]; then bytes_max=65536; fi
 scripts/setup.sh fuzz
+# By itself, clang would use the standard library of Debian's GCC, which is too old.
+gcc=$(dirname "$(g++ -print-libgcc-file-name)")
 cmake -S . -B build-fuzz -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_COMPILER=clang-22 -DCMAKE_CXX_COMPILER=clang++-22 \
-  -DCONCLAVE_SANITIZE=fuzzer > /dev/null
+  -DCMAKE_CXX_FLAGS="--gcc-install-dir=$gcc" -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath,$gcc" -DCONCLAVE_SANITIZE=fuzzer > /dev/null
 ninja -C build-fuzz -j "${JOBS:-$(nproc)}" --quiet fuzzer
 mkdir -p "build-fuzz/corpus/$parser"
 CONCLAVE_PARSER=$parser exec build-fuzz/bin/fuzzer "build-fuzz/corpus/$parser" "tests/unit/fuzz/corpus/$parser" \

@@ -16,12 +16,15 @@ import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
+# By itself, clang would read the standard library of Debian's GCC, which is too old.
+GCC = pathlib.Path(subprocess.check_output(["g++", "-print-libgcc-file-name"], text=True)).parent
 # Version 22 passes over the system's headers, and takes a third of 14's time. The compiler's own warnings are gcc's
 # job. The analyzer gives up early on a function with very many paths: its defaults, which `make tidy` has, would take
 # several times as long.
 TIDY = ["clang-tidy-22", "--quiet", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*"] + [
     f"--extra-arg={word}" for word in
-    ["-Wno-error", "-w", f"-I{ROOT}", "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=10000",
+    ["-Wno-error", "-w", f"-I{ROOT}", f"--gcc-install-dir={GCC}",
+     "-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=10000",
      # Asio 1.74 does not know that today's clang has the standard's coroutines.
      "-DBOOST_ASIO_HAS_CO_AWAIT", "-DBOOST_ASIO_HAS_STD_COROUTINE"]]
 SOURCES_OF_UNIT = 20

@@ -2,6 +2,12 @@
 
 #include <string_view>
 
+// The libraries call functions that an older libstdc++ lacks, which would otherwise show only as
+// undefined references. The test is on the standard library, because Clang uses that of a GCC.
+#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE < 16
+#error "Conclave needs GCC 16 or later, or Clang with its libstdc++; see docs/library.md"
+#endif
+
 namespace conclave {
 
 // Prints the failed condition to stderr and aborts. Never returns.

@@ -40,6 +40,24 @@ class Project(Rig):
         return path.read_text().splitlines()
 
 
+class OlderCompiler(Rig):
+    def test_each_way_to_the_library_names_the_cause(self) -> None:
+        def output_of_failure(*words: object) -> str:
+            self.log.truncate(0)
+            self.assertNotEqual(self.start(shutil.which("env"), *words).wait(), 0)
+            return " ".join((self.folder / "log").read_text().split())
+        prefix = self.folder / "prefix"
+        subprocess.run(["cmake", "--install", BIN.parent, "--prefix", prefix, "--component", "library"], stdout=self.log, check=True)
+        # A machine need not have a second compiler, so this header makes the standard library claim an earlier release.
+        (self.folder / "older.h").write_text("#include <version>\n#undef _GLIBCXX_RELEASE\n#define _GLIBCXX_RELEASE 15\n")
+        older = f"-include {self.folder}/older.h"
+        self.assertRegex(output_of_failure(f"CXXFLAGS={older}", "cmake", "-S", HERE / "embedder", "-B", "build", "-G", "Ninja",
+                                           f"-DCMAKE_PREFIX_PATH={prefix}"), "Reason given by package: Conclave needs GCC 16")
+        (self.folder / "app.cc").write_text("#include <conclave/lock/mutex.h>\n")
+        self.assertIn("Conclave needs GCC 16", output_of_failure("c++", "-std=c++20", *older.split(), f"-I{prefix}/include", "-E", "app.cc",
+                                                                 "-o", "/dev/null"))
+
+
 class LosingRelay(threading.Thread):
     """Leads to a store. It drops the answers from the first request that contains `word`, until cut() ends that connection."""
 
