@@ -23,6 +23,7 @@ RUN apt-get update -q && apt-get install -y -q --no-install-recommends ca-certif
 # Podman finds this image only if its unqualified-search-registries has Docker Hub.
 COPY --from=mambaorg/micromamba /bin/micromamba /usr/local/bin/
 COPY scripts/setup.sh scripts/toolchain.sh scripts/
+ENV PATH=/opt/conclave-tools/bin:$PATH
 RUN scripts/toolchain.sh && scripts/setup.sh build
 
 FROM packages AS development

@@ -30,7 +30,7 @@ jobs:
       # The files belong to the runner's user, and git refuses them to the container's without this.
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
-      - run: scripts/toolchain.sh
+      - run: scripts/toolchain.sh && echo /opt/conclave-tools/bin >> "$GITHUB_PATH"
       # Builds the current etcd, which the tests compare with beside Debian's.
       - uses: actions/setup-go@v6
         with:

@@ -23,7 +23,7 @@ jobs:
       - run: apt-get update -q && apt-get install -y -q --no-install-recommends bzip2 ca-certificates curl git make
       - uses: actions/checkout@v6
       - uses: mamba-org/setup-micromamba@v3
-      - run: scripts/toolchain.sh
+      - run: scripts/toolchain.sh && echo /opt/conclave-tools/bin >> "$GITHUB_PATH"
       - name: The tag is the version
         run: grep -qF "project(conclave VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: REVISION=1+deb${{ matrix.debian }} make package

@@ -18,7 +18,7 @@ runs:
         java-version: 25
     - uses: mamba-org/setup-micromamba@v3
     - shell: bash
-      run: scripts/toolchain.sh
+      run: scripts/toolchain.sh && echo /opt/conclave-tools/bin >> "$GITHUB_PATH"
     # The workflow ci fills this cache.
     - uses: actions/cache/restore@v5
       with:

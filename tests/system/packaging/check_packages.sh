@@ -15,9 +15,7 @@ fi
 root=$work/root
 rm -rf "$root"
 cp -a --one-file-system "$work/debian" "$root"
-# The packages must run with Debian's own C++ runtime, so the compiler's is hidden until in_container.sh needs it.
 "$here/../platforms/add_toolchain.sh" "$root"
-mv "$root/etc/ld.so.conf.d/00-conclave-tools.conf" "$root/opt" && chroot "$root" ldconfig
 "$here/../../../packaging/package.sh" "$build" "$root/opt/first"
 if hash lintian 2> /dev/null; then lintian --fail-on error "$root"/opt/first/*.deb; fi
 REVISION=2 "$here/../../../packaging/package.sh" "$build" "$root/opt/second"

@@ -100,7 +100,7 @@ says hello conclave get greeting
 for unit in conclave-{console,catalog,dns,xds,fleetlock}; do eventually systemctl is-active "$unit"; done
 
 apt_get install libc6-dev make
-mv /opt/00-conclave-tools.conf /etc/ld.so.conf.d && ldconfig
+PATH=/opt/conclave-tools/bin:$PATH
 # shellcheck disable=SC2046  # several flags
 g++ -std=c++20 main.cc $(pkg-config --cflags --libs conclave) -o by_pkg_config
 ./by_pkg_config 127.0.0.1:2379
@@ -108,6 +108,11 @@ printf '%s\n' 'cmake_minimum_required(VERSION 4.4)' 'project(app CXX)' 'find_pac
   'add_executable(app main.cc)' 'target_link_libraries(app Conclave::lock Conclave::embedded)' > CMakeLists.txt
 cmake -B app . && cmake --build app
 app/app 127.0.0.1:2379
+# A program for other machines runs without the compiler's files.
+# shellcheck disable=SC2046  # several flags
+g++ -std=c++20 main.cc $(pkg-config --cflags --libs conclave) -static-libstdc++ -static-libgcc -o to_copy
+rm -r /opt/conclave-tools
+./to_copy 127.0.0.1:2379
 
 # A start that fails is a failure of the package.
 echo CONCLAVE_CLIENT_CERT_AUTH=true >> /etc/default/conclaved

@@ -20,5 +20,5 @@ pivot_root . mnt
 umount --lazy /mnt
 chown -R "$user" /conclave /var/cache/ccache
 # This shell stays, and reaps the orphans.
-runuser --login "$user" -c "export LANG=C.UTF-8 CCACHE_DIR=/var/cache/ccache ${JOBS:+JOBS=$JOBS}; cd /conclave && $line" &
+runuser --login "$user" -c "export PATH=/opt/conclave-tools/bin:\$PATH LANG=C.UTF-8 CCACHE_DIR=/var/cache/ccache ${JOBS:+JOBS=$JOBS}; cd /conclave && $line" &
 wait $!
