@@ -2,7 +2,12 @@
 .PHONY: help build tour demo dist wheel package docs test test-all test-rest sim chaos mutants bench bench-failover check-long check-releases check-platforms asan tsan lint tidy format clean
 .DEFAULT_GOAL := help
 
+# The tools of scripts/toolchain.sh, if it has run.
+export PATH := $(addsuffix :,$(wildcard /opt/conclave-tools/bin))$(PATH)
+
 BUILD ?= build
+# The packages are fully optimized, so they have a build of their own. It shares its objects with build-dist through ccache.
+PACKAGE_BUILD ?= build-package
 JOBS ?= $(shell nproc)
 PRESET ?= default
 PLATFORMS = debian-12 debian-13 debian-12-root debian-13-root current core shared arm64
@@ -47,10 +52,11 @@ wheel:
 	@scripts/setup.sh wheel
 	@JOBS=$(JOBS) packaging/wheel.sh
 
-package: $(BUILD)/build.ninja
+package:
 	@scripts/setup.sh package
-	@ninja -C $(BUILD) -j $(JOBS) conclaved conclave conclave_embedded conclave_shards conclave-reference
-	@packaging/package.sh $(BUILD)
+	@mkdir -p $(PACKAGE_BUILD) && cmake -S . -B $(PACKAGE_BUILD) -G Ninja > $(PACKAGE_BUILD)/configure.log
+	@ninja -C $(PACKAGE_BUILD) -j $(JOBS) conclaved conclave conclave_embedded conclave_shards conclave-reference
+	@packaging/package.sh $(PACKAGE_BUILD) $(BUILD)/packages
 
 docs: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) -j $(JOBS) --quiet conclave-reference
@@ -98,7 +104,7 @@ sim: $(BUILD)/build.ninja
 # Other flags: make chaos CHAOS='--event power_off:primary --ttl 30'
 chaos: build
 	@scripts/setup.sh chaos
-	@$(if $(filter 0,$(shell id -u)),,sudo) tests/chaos/chaos --build $(BUILD) $(if $(SEED),--seed $(SEED)) \
+	@$(if $(filter 0,$(shell id -u)),,sudo env PATH="$$PATH") tests/chaos/chaos --build $(BUILD) $(if $(SEED),--seed $(SEED)) \
 	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RELEASE),--release $(RELEASE)) \
 	  $(if $(STORE),--store $(STORE)) $(CHAOS)
 
@@ -120,7 +126,7 @@ bench: $(BUILD)/build.ninja
 
 bench-failover: build
 	@scripts/setup.sh bench-failover
-	@$(if $(filter 0,$(shell id -u)),,sudo) bench/failover/run --build $(BUILD) $(BENCH)
+	@$(if $(filter 0,$(shell id -u)),,sudo env PATH="$$PATH") bench/failover/run --build $(BUILD) $(BENCH)
 
 asan tsan:
 	@scripts/setup.sh test
@@ -156,4 +162,4 @@ format:
 	@git ls-files '*.cc' '*.h' | xargs clang-format -i
 
 clean:
-	@rm -rf $(BUILD) build-asan build-tsan build-dist build-tidy build-lint build-fuzz build-debug build-core build-library build-shared build-arm64
+	@rm -rf $(BUILD) build-asan build-tsan build-dist build-package build-tidy build-lint build-fuzz build-debug build-core build-library build-shared build-arm64

@@ -9,6 +9,8 @@ endfunction()
 
 # conclave_use_only_archives(): changes the packages that this folder has found, for CONCLAVE_STANDALONE.
 function(conclave_use_only_archives)
+  # This macro has no effect on Linux. With it, the command's sources have the flags of `make package`, and come from ccache.
+  set_property(TARGET Boost::program_options APPEND PROPERTY INTERFACE_COMPILE_DEFINITIONS BOOST_PROGRAM_OPTIONS_DYN_LINK)
   get_property(packages DIRECTORY PROPERTY IMPORTED_TARGETS)
   foreach(package IN LISTS packages)
     get_target_property(type ${package} TYPE)
@@ -49,8 +51,11 @@ function(conclave_link_archives program target)
   if(CONCLAVE_COMMAND_ARCHIVES AND is_complete AND NOT CONCLAVE_STANDALONE AND NOT CONCLAVE_SHARED AND NOT CONCLAVE_SANITIZE)
     # The shared libraries still follow, but nothing needs them any more.
     target_link_options(${program} PRIVATE LINKER:--as-needed)
-    conclave_link_runtime(${program})
     target_link_libraries(${program} PRIVATE -Wl,--start-group ${archives} -Wl,--end-group)
+  endif()
+  # Also without those archives, the command must start on a machine whose C++ runtime is older than the compiler's.
+  if(NOT CONCLAVE_SHARED AND NOT CONCLAVE_SANITIZE AND (CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR is_complete))
+    conclave_link_runtime(${program})
   endif()
   target_link_libraries(${program} PRIVATE ${target})
 endfunction()

@@ -2,12 +2,15 @@
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 include(GNUInstallDirs)
+# A build without tests is made to be installed, even in a folder that `make test` has configured before.
+option(CONCLAVE_QUICK_BUILD "in a build with tests, optimize less where speed hardly matters, as the preset default does" OFF)
 # A level of optimization that a packager has chosen holds for every source.
 if(NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")
   if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug or RelWithDebInfo" FORCE)
   endif()
-  if(CONCLAVE_SANITIZE OR (CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_FLAGS_RELEASE STREQUAL "-O2 -DNDEBUG"))
+  if(CONCLAVE_SANITIZE OR (CONCLAVE_QUICK_BUILD AND BUILD_TESTING AND CMAKE_BUILD_TYPE STREQUAL "Release"
+                           AND CMAKE_CXX_FLAGS_RELEASE STREQUAL "-O2 -DNDEBUG"))
     set(CONCLAVE_CHOOSES_OPTIMIZATION ON)
   endif()
 endif()

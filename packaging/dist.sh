@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Makes a tarball of both programs. They are linked statically except for glibc, which must be 2.34 (August 2021) or later.
+# Makes a tarball of both programs. They are linked statically except for glibc. If they are built on Debian 12, glibc 2.34
+# (August 2021) is enough. A later system may raise that, so the script says which version the programs need.
 #
 #   packaging/dist.sh [BUILD]    builds in BUILD (build-dist); the last line of output is the tarball's path
 set -euo pipefail
@@ -13,6 +14,9 @@ name=conclave-$version-linux-$(uname -m)
 rm -rf "${build:?}/$name"
 mkdir -p "$build/$name"
 for program in conclaved conclave; do strip -o "$build/$name/$program" "$build/bin/$program"; done
+packaging/check_runtime.sh "$build/$name"/conclave{,d}
+glibc=$(packaging/needed_glibc.sh "$build/$name"/conclave{,d})
+echo "dist: the programs need glibc $glibc or later"
 packaging/documents.sh "$build/$name"
 cp -r LICENSE hooks packaging/{systemd,monitoring,needrestart} "$build/$name"
 tar -C "$build" --owner=0 --group=0 --numeric-owner --sort=name -czf "$build/$name.tar.gz" "$name"

@@ -13,6 +13,7 @@ root=$work/files
 umask 022
 
 cmake --install "$build" --prefix "$root/usr" > /dev/null
+packaging/check_runtime.sh "$root"/usr/bin/*
 "$build/bin/conclave-reference" --man "$root/usr/share/man"
 script() { "$build/bin/conclave" completion "$1" | install -D -m 644 /dev/stdin "$root/usr/share/$2"; }
 script bash bash-completion/completions/conclave

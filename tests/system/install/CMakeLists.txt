@@ -8,7 +8,10 @@ add_test(NAME install_projects COMMAND ${check_install} install)
 set_tests_properties(install_projects PROPERTIES TIMEOUT 900 LABELS processes ENVIRONMENT JOBS=1)
 conclave_python_test(install_examples processes projects_test.Examples)
 conclave_python_test(install_plugins processes projects_test.Plugins)
+conclave_python_test(install_older_compiler processes projects_test.OlderCompiler)
 conclave_python_test(install_configure processes configure_test)
+conclave_python_test(install_toolchain processes toolchain_test)
+conclave_python_test(install_shipped processes shipped_test)
 
 add_test(NAME install_subprojects COMMAND ${check_install} subdirectory fetch)
 add_test(NAME install_dist

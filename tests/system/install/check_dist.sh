@@ -18,9 +18,9 @@ diff -r docs "$root/docs"
 diff -r hooks "$root/hooks"
 test -x "$root/hooks/postgresql/on-leader"
 for program in conclaved conclave; do
-  newest=$(objdump -T "$root/$program" | grep -o 'GLIBC_[0-9.]*' | sort -V | tail -n 1)
-  if [ "$(printf '%s\nGLIBC_2.34\n' "$newest" | sort -V | tail -n 1)" != GLIBC_2.34 ]; then
-    echo "$program needs $newest; packaging/older_glibc.cc is to see that 2.34 is enough" >&2
+  newest=$(packaging/needed_glibc.sh "$root/$program")
+  if [ "$(printf '%s\n2.34\n' "$newest" | sort -V | tail -n 1)" != 2.34 ]; then
+    echo "$program needs glibc $newest; packaging/older_glibc.cc is to see that 2.34 is enough" >&2
     exit 1
   fi
   if objdump -p "$root/$program" | grep NEEDED | grep -vE ' (libc\.so\.6|libm\.so\.6|ld-linux.*)$'; then

@@ -24,6 +24,20 @@ class Configure(Rig):
         for words in ["prefix=${pcfiledir}/../../..\n", "-L${prefix}/lib/triplet/conclave "]:
             self.assertIn(words, (self.folder / "conclave.pc").read_text())
 
+    def levels(self, *options: str) -> set[str]:
+        """The last -O of a command is the one that counts."""
+        done = self.configure("-DCONCLAVE_SERVER=OFF", *options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        commands = json.loads((self.folder / "compile_commands.json").read_text())
+        return {re.findall(r" (-O\w)", each["command"])[-1] for each in commands}
+
+    def test_only_the_build_for_tests_optimizes_less(self) -> None:
+        self.assertEqual(self.levels(), {"-O2"})
+        self.assertEqual(self.levels("--preset", "library"), {"-O2"})
+        self.assertEqual(self.levels("--preset", "default"), {"-O2", "-O1", "-Og"})
+        # The manual's command for an install, in the folder that `make test` has used.
+        self.assertEqual(self.levels("-DBUILD_TESTING=OFF"), {"-O2"})
+
     def test_one_error_names_all_missing_libraries(self) -> None:
         done = self.configure(*[f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ["gRPC", "yaml-cpp"]],
                               "-DPKG_CONFIG_EXECUTABLE=/bin/false", "-DCONCLAVE_LDNS_LIBRARY=OFF")

@@ -43,7 +43,8 @@ follow_readme() {
   # The new system has no Go to build etcd 3.7 with, and Debian 13 has no etcd 3.4. So it gets this machine's.
   as_root install -D -t "$work/$part/conclave/build/peers/usr/bin" build/peers/usr/bin/etcd*-[0-9]*
   as_root install build/peers/usr/bin/etcd "$work/$part/conclave/build/peers/usr/bin/etcd-3.4"
-  inside "$2" "time TEST_PLATFORM=$part make test-rest && make package"
+  # The packages are made of the tests' build, which spares a second one.
+  inside "$2" "time TEST_PLATFORM=$part make test-rest && make package PACKAGE_BUILD=build"
   inside "$2" 'sudo apt-get install -y -q ./build/packages/*.deb && conclaved --version && conclave version'
 }
 
@@ -57,7 +58,7 @@ beside_ours() {
 
 # configure PRESET
 configure() {
-  cmake --preset "$1" -B "$work/$part" -DCONCLAVE_PEERS_DIR="$PWD/build/peers/usr/bin"
+  cmake --preset "$1" -B "$work/$part" -DCONCLAVE_QUICK_BUILD=ON -DCONCLAVE_PEERS_DIR="$PWD/build/peers/usr/bin"
   # The chaos test and the demos look for their partners in the build folder.
   ln -sfn "$PWD/build/peers" "$work/$part/peers"
 }
@@ -67,7 +68,7 @@ check_current() {
   scripts/setup.sh test
   scripts/setup.sh peers
   [ -x "$prefix/bin/clang++" ] || micromamba create -y -q -p "$prefix" -c conda-forge clangxx cmake pkg-config \
-    'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc \
+    'libstdcxx-devel_linux-64>=16' 'sysroot_linux-64>=2.34' libgrpc libprotobuf libboost-devel lmdb openssl libxcrypt libnghttp2 jemalloc \
     nlohmann_json libutf8proc yaml-cpp zlib gtest gmock
   # conda-forge lacks these three. They get a prefix of their own, so that no other header of Debian is seen.
   if [ ! -e "$debian/usr/lib/libldns.a" ]; then
@@ -104,7 +105,7 @@ check_shared() {
 check_arm64() {
   local root=$work/$part program
   make_system bookworm arm64
-  inside root 'dpkg --add-architecture arm64 && scripts/setup.sh arm64 && cmake --preset arm64'
+  inside root 'dpkg --add-architecture arm64 && scripts/setup.sh arm64 && cmake --preset arm64 -DCONCLAVE_QUICK_BUILD=ON'
   inside root "ninja -C build-arm64 -j $JOBS conclaved conclave core_tests"
   inside root 'TEST_PLATFORM=arm64 scripts/run_tests.py build-arm64 -L core -LE sim'
   inside root 'qemu-aarch64 -d in_asm build-arm64/tests/base_test --gtest_filter="Crc32c*" 2>&1 | grep -c crc32cx'
