@@ -27,9 +27,9 @@ await_archiver() {
   # After a failure, the archiver sleeps for a minute.
   kill -USR1 "$archiver" 2> /dev/null || true
   for file in "${unarchived[@]}"; do
-    since=$SECONDS failures=$(archive_failures)
+    read_clock && since=$now failures=$(archive_failures)
     until within 1000 test ! -e "$data/pg_wal/archive_status/$file.ready"; do
-      if has_exited "$archiver" || ((SECONDS - since > ARCHIVE_PATIENCE_S || $(archive_failures) - failures >= 2)); then
+      if has_exited "$archiver" || ((now - since > ARCHIVE_PATIENCE_S || $(archive_failures) - failures >= 2)); then
         list_unarchived
         return $((${#unarchived[@]} > 0))
       fi
@@ -97,7 +97,7 @@ complete_archive() {
       if ! archive_own_file "$file" "$gap_at"; then
         [[ -n $gap_at ]] || note_archive_gap "the archive has a gap from $file on" archive-gap
         # The archive may have refused only this file, because it has it. But a broken archive must not keep the server down for long.
-        if ((SECONDS - ${gap_at:=$SECONDS} < 10)); then continue; fi
+        if read_clock && ((now - ${gap_at:=$now} < 10)); then continue; fi
         break
       fi
       run mv "$data/pg_wal/archive_status/$file".{ready,done} || true

@@ -6,12 +6,13 @@ COMMAND_PATIENCE_S=10
 # Runs the shell command $1 as the server would: as its user, in its directory and with its environment. Fails, and sets `result`, only
 # if PostgreSQL would take the outcome for fatal, which is a signal or a status above 125. The output may have secrets.
 is_survivable() {
-  local began=$SECONDS
+  read_clock
+  local began=$now
   result=0
   # shellcheck disable=SC2016  # The script expands its own arguments.
   { run timeout -s KILL "$COMMAND_PATIENCE_S" env -i "$BASH" -c 'mapfile -d "" all < "/proc/$1/environ" && cd "$2" || exit 1
       export "${all[@]}"; exec /bin/sh -c "$3"' bash "$pid" "$data" "$1"; } &> /dev/null || result=$?
-  ((result <= 125 || SECONDS - began >= COMMAND_PATIENCE_S))
+  read_clock && ((result <= 125 || now - began >= COMMAND_PATIENCE_S))
 }
 
 # Asks for the history of a timeline that does not exist, as each promotion does. For a history, PostgreSQL too gives %r a name

@@ -79,10 +79,10 @@ judge_disks() {
   fi
 }
 
-# For the monitor, which never waits for a disk. $1 is the uptime. Sets `disk_report` as `judge_disks` prints it, and `is_at_rest`.
+# For the monitor, which never waits for a disk. Call read_clock first. Sets `disk_report` as `judge_disks` prints it, and `is_at_rest`.
 prober='' probed_at=-$DISK_INTERVAL_S whole_probe_at=0 probed=ok still_at='' still_since=0
 watch_disks() {
-  local now=$1 said waited_s=0
+  local said waited_s=0
   if [[ ${position:-} != "$still_at" ]]; then still_at=$position still_since=$now; fi
   is_at_rest=$((now - still_since >= REST_AFTER_S))
   if [[ -n $prober ]] && read -r -t 0 -u "$prober"; then

@@ -67,10 +67,9 @@ take_findings() {
 }
 
 # Sets `readiness_warnings` to lines for the report. The arguments are the role and the leader. The tests get `peers`, the servers that
-# this one might have to follow. Without the file of the candidates, only the leader is known.
+# this one might have to follow. Without the file of the candidates, only the leader is known. Call read_clock first.
 watch_readiness() {
-  local now findings=
-  IFS=. read -r now _ < /proc/uptime
+  local findings=
   peers=()
   if [[ -r ${CONCLAVE_CANDIDATES:-} ]]; then mapfile -t peers < "$CONCLAVE_CANDIDATES"; elif [[ $1 == follower ]]; then peers=("$2"); fi
   if [[ "$* ${peers[*]}" != "$tested_for" ]]; then

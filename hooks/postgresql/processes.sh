@@ -1,6 +1,9 @@
 # shellcheck shell=bash disable=SC2034  # The hooks use the variables.
 # Looks at the server's processes, which also works while the server answers no query.
 
+# Sets `now` and `now_ms` to the time since the boot. Unlike bash's own clocks, this one does not jump when the time is set.
+read_clock() { IFS='. ' read -r now now_ms _ < /proc/uptime && now_ms=$((10#$now${now_ms}0)); }
+
 # Sets `name`, `letter` (the state, as ps shows it) and `parent` of the process $1.
 read_process() {
   local line
@@ -33,8 +36,8 @@ checked_process='' checked_until=0
 works_in_data() {
   if [[ -d /proc/$1/cwd ]] || ((EUID != 0)); then
     [[ /proc/$1/cwd -ef $data ]]
-  elif [[ $1 != "$checked_process" ]] || ((SECONDS >= checked_until)); then
-    run test "/proc/$1/cwd" -ef "$data" && checked_process=$1 checked_until=$((SECONDS + 5))
+  elif read_clock && [[ $1 != "$checked_process" || $now -ge $checked_until ]]; then
+    run test "/proc/$1/cwd" -ef "$data" && checked_process=$1 checked_until=$((now + 5))
   fi
 }
 
@@ -172,9 +175,10 @@ nap() { read -r -t "$1" -u "$silence" _ || true; }
 
 # Repeats a command until it succeeds, for at most $1 milliseconds. Most waits are short, so the pauses begin at 2 ms and grow.
 within() {
-  local end=$((${EPOCHREALTIME//[!0-9]/} + $1 * 1000)) pause_ms=2 pause_s
+  read_clock
+  local end_ms=$((now_ms + $1)) pause_ms=2 pause_s
   until "${@:2}"; do
-    ((${EPOCHREALTIME//[!0-9]/} < end)) || return 1
+    read_clock && ((now_ms < end_ms)) || return 1
     printf -v pause_s 0.%03d "$pause_ms"
     nap "$pause_s"
     pause_ms=$((pause_ms < 50 ? pause_ms + pause_ms / 4 + 1 : 50))
@@ -184,16 +188,17 @@ within() {
 # Repeats a command until it succeeds, or until the server has done no work for $1 seconds. While the server works, the
 # hook's time limit does not run out.
 patiently() {
-  local since=$SECONDS
+  read_clock
+  local since=$now
   until within 1000 "${@:2}"; do
     if is_working; then
-      since=$SECONDS
+      since=$now
       report progress
     elif (($1 != NO_LIMIT)); then
       # The hook must last until this wait ends, because it then knows what to do.
       report progress
     fi
-    ((SECONDS - since < $1)) || return 1
+    ((now - since < $1)) || return 1
   done
 }
 

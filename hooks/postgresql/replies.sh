@@ -17,8 +17,8 @@ LIVE_REPLICAS="pg_stat_replication WHERE state = 'streaming' AND application_nam
 heard='' old_replies=$NO_REPLIES
 
 find_old_replies() {
-  local now each old=
-  IFS=. read -r now _ < /proc/uptime
+  local each old=
+  read_clock
   for each in $heard; do
     if ((now - 10#${each#*=} >= SILENCE_MAX_S)); then old+=,${each%=*}; fi
   done
@@ -27,8 +27,8 @@ find_old_replies() {
 
 # $1 is the answer to LAST_REPLIES.
 note_replies() {
-  local now each before=" $heard"
-  IFS=. read -r now _ < /proc/uptime
+  local each before=" $heard"
+  read_clock
   heard=
   for each in $1; do
     if [[ $before =~ \ "$each"=([0-9]+) ]]; then heard+="$each=${BASH_REMATCH[1]} "; else heard+="$each=$now "; fi

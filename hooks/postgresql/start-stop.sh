@@ -137,11 +137,12 @@ fail_with_log() {
 
 # PostgreSQL does not start while its lock files name any process of its user. That may be a zombie in a container without
 # an init, or another program after a reboot. Nor does it start if a power cut has left such a file empty.
+# After a boot, the clock may be behind that file's date.
 remove_stale_locks() {
   local name letter parent lock owner_of_lock=
   [[ -e $data/postmaster.pid ]] && is_gone || return 0
   if [[ ! $pid =~ ^-?[0-9]+$ ]]; then
-    run find "$data/postmaster.pid" -mmin +0.1 -delete
+    run find "$data/postmaster.pid" \( -mmin +0.1 -o -newermt '+6 seconds' \) -delete
   elif read_process "$pid" && { [[ $letter == Z || $name != post* ]] || run test -d "/proc/$pid/cwd"; } &&
     ! run test "/proc/$pid/cwd" -ef "$data"; then
     lock=${address[1]}/.s.PGSQL.${address[3]}.lock

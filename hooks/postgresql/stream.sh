@@ -59,7 +59,7 @@ mend_streaming() {
   if [[ $plan != stream ]]; then
     carry_out "$plan"
     start_streaming
-    since=$SECONDS
+    read_clock && since=$now
   elif [[ $status == ready && -z $refusal && $receiver_status != streaming ]] && is_slot_taken; then
     stream_without_slot "another server uses it; give each machine its own primary_slot_name"
     kill -HUP "$pid"
@@ -71,7 +71,8 @@ mend_streaming() {
 }
 
 await_streaming() {
-  local caught_up progress refusal last_progress='' has_reconnected='' since=$SECONDS looked=$SECONDS
+  read_clock
+  local caught_up progress refusal last_progress='' has_reconnected='' since=$now looked=$now
   while nap 0.05; do
     if ! is_running; then
       has_stopped_for_sizes || fail_with_log "the server has stopped"
@@ -87,21 +88,22 @@ await_streaming() {
     judge_replay
     [[ -z $problem || ($is_blocked == t && $caught_up != t) ]] || fail "$problem"
     if [[ $caught_up == t ]]; then return; fi
+    read_clock
     if [[ $progress != "$last_progress" ]]; then
-      if ((SECONDS != since)); then report progress && mark_log; fi
-      last_progress=$progress since=$SECONDS looked=$SECONDS
+      if ((now != since)); then report progress && mark_log; fi
+      last_progress=$progress since=$now looked=$now
     fi
-    if ((SECONDS - since >= PATIENCE_S)); then
+    if ((now - since >= PATIENCE_S)); then
       [[ -z $refusal ]] || fail "cannot ask the server as PG_SUPERUSER $superuser: $refusal"
       fail_with_log "does not stream from $CONCLAVE_LEADER yet"
     fi
-    if ((SECONDS - looked >= 2)); then
+    if ((now - looked >= 2)); then
       if [[ $status == starting ]] && is_working; then
-        since=$SECONDS
+        since=$now
         report progress
       fi
       mend_streaming
-      looked=$SECONDS
+      read_clock && looked=$now
     fi
   done
 }

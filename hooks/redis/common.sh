@@ -14,6 +14,9 @@ fail() {
   exit 1
 }
 
+# Sets `now` to the seconds since the boot. Unlike bash's own clocks, this one does not jump when the time is set.
+read_clock() { IFS=. read -r now _ < /proc/uptime; }
+
 # Sets `host` and `port` from $1. Anybody who may campaign chooses a VALUE, so only an address is accepted.
 parse_address() {
   [[ $1 =~ ^\[?([0-9A-Za-z.:_][0-9A-Za-z.:_-]*)\]?:([0-9]+)$ ]] || return 1

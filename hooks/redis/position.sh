@@ -54,12 +54,12 @@ find_surviving_file() {
 # full synchronization. Redis does not say which it is, but the monitor can see the file grow during one and the same fork.
 watched_fork='' watched_size=0
 is_old_file_growing() {
-  local -A now=()
-  [[ -z ${ours[aof_rewrites]:-} ]] && ask info default && parse_info now "$answer" || return 1
-  if [[ $watched_fork != "${now[run_id]} ${now[total_forks]:-}" ]]; then
-    watched_fork="${now[run_id]} ${now[total_forks]:-}" watched_size=${now[aof_current_size]:-0}
+  local -A fresh=()
+  [[ -z ${ours[aof_rewrites]:-} ]] && ask info default && parse_info fresh "$answer" || return 1
+  if [[ $watched_fork != "${fresh[run_id]} ${fresh[total_forks]:-}" ]]; then
+    watched_fork="${fresh[run_id]} ${fresh[total_forks]:-}" watched_size=${fresh[aof_current_size]:-0}
   fi
-  ((${now[aof_current_size]:-0} > watched_size))
+  ((${fresh[aof_current_size]:-0} > watched_size))
 }
 
 # Sets `files` to those that Redis would load, in their order, and `newest` to the number of the last incremental one.

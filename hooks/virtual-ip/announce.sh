@@ -3,6 +3,9 @@
 # for hours. So the leader repeats it.
 ANNOUNCE_EVERY_S=5
 
+# Sets `now` to the seconds since the boot. Unlike bash's own clocks, this one does not jump when the time is set.
+read_clock() { IFS=. read -r now _ < /proc/uptime; }
+
 # Debian has two programs named arping, with different flags.
 announce_ipv4() {
   if [[ $(arping -h 2>&1) == *Habets* ]]; then

@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 
 from hooks_test import Hooks, recycle_wal, rows
 from rig import BIN, PEERS, Process
@@ -97,11 +98,12 @@ class Restarts(Hooks):
         [server] = self.group(1)
         lock = server.data / "postmaster.pid"
         stranger = self.enterContext(subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd="/", user=OWNER.pw_uid))
-        for text in "", f"{stranger.pid}\n" + lock.read_text().partition("\n")[2]:
+        # The last date is ahead of a clock that has come up wrong.
+        for text, date in ("", 0), (f"{stranger.pid}\n" + lock.read_text().partition("\n")[2], 0), ("", time.time() + 3600):
             server.power_off()
             server.as_owner("touch", lock)
             lock.write_text(text)
-            os.utime(lock, (0, 0))
+            os.utime(lock, (date, date))
             self.succeeds(server, "on-leader")
             self.assertTrue(server.is_primary())
 

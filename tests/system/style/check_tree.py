@@ -4,7 +4,7 @@
 Includes run one way: a room may include only itself and the rooms its CMakeLists.txt names in DEPENDS (and
 what those may include), and the top-level folders stand in floors. tools/cli/ only parses and prints. Nothing decides
 by an error's text. One function writes the commands that messages advise. Lines stay short. The project speaks of itself alone.
-The roots of Conclave's keys are spelled in one table. Comments name files that exist.
+The roots of Conclave's keys are spelled in one table. Comments name files that exist. No hook times a wait by the wall clock.
 Documents name the version that CMakeLists.txt has. Each release in the changelog says what to do when you upgrade.
 Prints one line a finding and exits 1 if there is any.
 """
@@ -57,6 +57,8 @@ NOT_ADVICE = (
     r"conclave (semaphore|rollout run) (needs|was started)", r"too few arguments: conclave", r"only for the COMMAND of: conclave",
     r"for N holders at once, use conclave", r"conclave status with the same user", r"needs a current conclave", r"`conclave status`",
     r"^conclave elect\\n$", r"conclave COMMAND -h")
+
+WALL_CLOCK_IN_BASH = r"\b(?:SECONDS|EPOCHSECONDS|EPOCHREALTIME)\b|\bdate .*%s|%\(%s\)T"
 
 ROOTS_TABLE = "recipes/session/key_roots.h"
 KEY_ROOT = r"(?<![\w)\]])\+[a-z]+/"
@@ -216,6 +218,15 @@ def check_key_roots(findings: list[str], files: list[pathlib.Path]) -> None:
             findings += [f"{name}:{number}: take the root {root} from {ROOTS_TABLE}" for root in re.findall(KEY_ROOT, code)]
 
 
+def check_hook_clocks(findings: list[str], files: list[pathlib.Path]) -> None:
+    """A step of the wall clock would cut a hook's wait short, or stretch it."""
+    for path in files:
+        if path.is_relative_to(ROOT / "hooks") and path.suffix != ".md":
+            for number, line in enumerate(path.read_text().splitlines(), 1):
+                findings += [f"{path.relative_to(ROOT)}:{number}: {clock} follows the wall clock; use read_clock"
+                             for clock in re.findall(WALL_CLOCK_IN_BASH, line)]
+
+
 def check_named_files(findings: list[str], files: list[pathlib.Path]) -> None:
     """The files that comments name exist."""
     paths = [path.relative_to(ROOT) for path in files]
@@ -284,6 +295,7 @@ def main():
     check_errors(findings)
     check_advice(findings)
     check_key_roots(findings, files)
+    check_hook_clocks(findings, files)
     check_named_files(findings, files)
     check_sizes(findings, files)
     check_words(findings, files)
