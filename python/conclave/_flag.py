@@ -1,4 +1,6 @@
 import math
+import os
+import select
 import threading
 import time
 from collections.abc import Callable, Generator, Iterator
@@ -11,6 +13,7 @@ lazy import asyncio
 from ._errors import InvalidArgument, Stopped
 
 _STOP_POLL_S = 0.025
+_PAUSE_MAX_S = 86400  # poll() refuses 25 days.
 
 
 class Stop(Protocol):
@@ -31,15 +34,15 @@ def check_stop(stop: Stop | None) -> None:
         raise Stopped("the wait was stopped")
 
 
-def _pauses(timeout: float | None, stop: Stop) -> Iterator[float]:
-    """Cuts a wait into short ones, and looks at `stop` before each."""
+def _pauses(timeout: float | None, stop: Stop | None) -> Iterator[float]:
+    """Cuts a wait into pauses. With a `stop` they are short, and it is looked at before each."""
     deadline = math.inf if timeout is None else time.monotonic() + timeout
     while True:
         check_stop(stop)
         left_s = deadline - time.monotonic()
         if left_s <= 0:
             return
-        yield min(left_s, _STOP_POLL_S)
+        yield min(left_s, _PAUSE_MAX_S if stop is None else _STOP_POLL_S)
 
 
 class Flag:
@@ -66,19 +69,48 @@ class Flag:
 
         Raises Stopped if `stop` is set first.
         """
-        if stop is not None:
-            return self.is_set() or any(self.wait(pause) for pause in _pauses(timeout, stop))
+        if timeout is not None or stop is not None:
+            return self.is_set() or any(map(self._pause, _pauses(timeout, stop)))
         latch = threading.Lock()
         latch.acquire()
         wake = latch.release
         self._wakers.add(wake)
         try:
             if not self.is_set():
-                limit = -1 if timeout is None else min(max(timeout, 0), threading.TIMEOUT_MAX)
-                latch.acquire(timeout=limit)
+                latch.acquire()
             return self.is_set()
         finally:
             self._wakers.discard(wake)
+
+    def _pause(self, limit_s: float) -> bool:
+        # In a Python that was built without sem_clockwait(), as conda-forge's is, a lock's time-out
+        # follows the wall clock. That of poll() never does.
+        try:
+            woken = os.eventfd(0)
+        except OSError:  # The process has no descriptor left.
+            time.sleep(min(limit_s, _STOP_POLL_S))
+            return self.is_set()
+        pid, closing, is_open = os.getpid(), threading.RLock(), True
+
+        def wake() -> None:
+            # Once the descriptor is closed, as it may be after a fork, its number is another's.
+            if pid == os.getpid():
+                with closing:
+                    if is_open:
+                        os.eventfd_write(woken, 1)
+
+        try:
+            self._wakers.add(wake)
+            if not self.is_set():
+                poll = select.poll()
+                poll.register(woken, select.POLLIN)
+                poll.poll(limit_s * 1000)
+            return self.is_set()
+        finally:
+            self._wakers.discard(wake)
+            with closing:
+                is_open = False
+            os.close(woken)
 
     async def wait_async(self, timeout: float | None = None, *, stop: Stop | None = None) -> bool:
         if stop is not None and not self.is_set():

@@ -307,11 +307,10 @@ class Registration:
             message = f"{self._name} has been announced by a process that was started later"
             ticket.child.warn(message)
         if state is None and self._own_ticket():
-            restart = threading.Timer(_RESTART_PAUSE_S, self._announce_again, [self._ticket])
-            restart.daemon = True
-            restart.start()
+            threading.Thread(target=self._announce_again, args=[self._ticket], daemon=True).start()
 
     def _announce_again(self, former: Ticket) -> None:
+        time.sleep(_RESTART_PAUSE_S)  # A threading.Timer may follow the wall clock.
         with self._lock:
             if self._own_ticket() is not former:
                 return
