@@ -4,22 +4,16 @@ import contextlib
 import pathlib
 import random
 import re
-import subprocess
 from typing import Protocol
 
+from ..support.wrong_clock import build_wrong_clock
 from . import disks, network
-from .host import Host, Unit, mount
+from .host import CLOCK_LIBRARY, Host, Unit, mount
 from .manual import Manual
 
 DISK_SIZE = "1g"
 VIRTUAL_ADDRESS = "10.0.0.50"
-WRONG_CLOCK = pathlib.Path(__file__).resolve().parents[1] / "system/failover/wrong_clock.c"
 CLOCKS_AHEAD_S = (0, -300, 420)
-
-
-def build_wrong_clock(library: pathlib.Path) -> pathlib.Path:
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, WRONG_CLOCK], check=True)
-    return library
 
 
 class Connection(Protocol):
@@ -68,12 +62,11 @@ class Database(abc.ABC):
         mount("-o", f"remount,size={size}", host.folder / self.directory)
 
     def clock_variables(self, host: Host) -> list[str]:
-        """The assignments that give the database's server the time of its machine."""
+        """The assignments that give the database's server a clock of its own, which no event steps."""
         if self.settings["clocks"] == "equal":
-            return []
-        library = "/usr/local/wrong_clock.so"
-        build_wrong_clock(host.file(library))
-        return [f"LD_PRELOAD='{library}'", f"CLOCK_AHEAD_S='{CLOCKS_AHEAD_S[self.hosts.index(host)]}'"]
+            return ["CLOCK_FILE=''"]
+        build_wrong_clock(host.file(CLOCK_LIBRARY))
+        return ["CLOCK_FILE=''", f"LD_PRELOAD='{CLOCK_LIBRARY}'", f"CLOCK_AHEAD_S='{CLOCKS_AHEAD_S[self.hosts.index(host)]}'"]
 
     def value(self, host: Host) -> str:
         return f"{host.address}:{self.port}"

@@ -13,6 +13,7 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 
+from ..support.wrong_clock import WallClock, build_wrong_clock
 from . import network
 from .manual import Release
 
@@ -21,6 +22,7 @@ ROOT = pathlib.Path("/run/chaos")
 GUEST = pathlib.Path(__file__).resolve().parent / "guest"
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "LANG": "C.UTF-8"}
 LOAD_SETTINGS = "set -a; [ ! -e /etc/default/conclave ] || . /etc/default/conclave; set +a\n"
+CLOCK_LIBRARY, CLOCK_FILE = "/usr/local/wrong_clock.so", "/usr/local/clock"
 STOP_TIMEOUT_S = 45
 LIBC = ctypes.CDLL(None, use_errno=True)
 
@@ -76,6 +78,7 @@ class Host:
         self.is_behind_nat = False  # Then `address` is that of its router.
         self.router: subprocess.Popen | None = None
         self.delay: network.Delay | None = None
+        self.clock: WallClock | None = None
         self.on_boot: Callable[[], None] = lambda: None
         for path in ("etc", "etc.work", "package", "package.work", "postgresql", "root", "usr/local/bin", "usr/share/conclave",
                      "var/lib/out-of-service", "var/log", "var/backups"):
@@ -121,6 +124,11 @@ class Host:
             raise SetUpError(f"there is no {program}: run scripts/setup.sh chaos")
         (self.folder / "usr/local/bin" / name).touch()
         mount("--bind", "-o", "ro", program, self.folder / "usr/local/bin" / name)
+
+    def add_clock(self) -> None:
+        """Gives the host's processes a wall clock that can be stepped. Call it before the first boot."""
+        build_wrong_clock(self.file(CLOCK_LIBRARY))
+        self.clock = WallClock(self.file(CLOCK_FILE))
 
     # Power
 
@@ -203,6 +211,8 @@ class Host:
         with self.lock:
             if not self.is_running:
                 return None
+            if self.clock:
+                line = f"export LD_PRELOAD={CLOCK_LIBRARY} CLOCK_FILE={CLOCK_FILE}\n{line}"
             enter_pid_namespace(f"/proc/{self.pid}/ns/pid")
             try:
                 return subprocess.Popen(

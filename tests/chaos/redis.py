@@ -10,7 +10,8 @@ from typing import Any
 
 import redis
 
-from .database import CLOCKS_AHEAD_S, Database, build_wrong_clock
+from ..support.wrong_clock import build_wrong_clock
+from .database import CLOCKS_AHEAD_S, Database
 from .host import ROOT, Host, Unit
 
 PASSWORD = "choose-a-password"

@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 from rig import BIN, PEERS
 from setup_test import SetupRig
+from wrong_clock import build_wrong_clock
 
 NOTHING = "There is nothing to do.\n"
 
@@ -39,9 +40,8 @@ class Workstation(SetupRig):
 
     def setup_with_clock(self, ahead_s: int, line: str, status: int = 0, timeout: str = "60s") -> str:
         """Runs a step on a workstation whose clock is ahead of the members' clocks."""
-        (self.folder / "clock.c").write_text("#include <time.h>\ntime_t time(time_t* copy) { struct timespec now; clock_gettime(CLOCK_REALTIME, &now);"
-                                             f"now.tv_sec += {ahead_s}; if (copy) *copy = now.tv_sec; return now.tv_sec; }}\n")
-        return self.run_line("cc -shared -fPIC -o clock.so clock.c && LD_PRELOAD=$PWD/clock.so ASAN_OPTIONS=verify_asan_link_order=0 "
+        library = build_wrong_clock(self.folder / "wrong_clock.so")
+        return self.run_line(f"LD_PRELOAD={library} CLOCK_AHEAD_S={ahead_s} ASAN_OPTIONS=verify_asan_link_order=0 "
                              f"conclave setup {line} --command-timeout {timeout}", status)
 
     def expect_nothing_to_do(self, line: str) -> None:

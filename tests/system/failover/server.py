@@ -15,6 +15,7 @@ from unittest import mock
 from network import Host
 import system_postgresql
 from rig import Rig
+from wrong_clock import build_wrong_clock
 
 HOOKS = pathlib.Path(__file__).resolve().parents[3] / "hooks"
 PROGRAMS = pathlib.Path(os.environ.get("CONCLAVE_POSTGRESQL_BIN", system_postgresql.BIN)).resolve()
@@ -126,8 +127,7 @@ class Server:
 
     def set_clock(self, ahead_s: int) -> None:
         """Applies from the next start of the server."""
-        library = self.folder / "wrong_clock.so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("wrong_clock.c")], check=True)
+        library = build_wrong_clock(self.folder / "wrong_clock.so")
         self.environment.update(LD_PRELOAD=str(library), CLOCK_AHEAD_S=str(ahead_s))
 
     def as_owner(self, *words: object) -> None:

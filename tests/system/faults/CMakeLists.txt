@@ -46,6 +46,9 @@ add_dependencies(cluster_restore_test conclave)
 target_link_libraries(cluster_cut_test PRIVATE conclave_api_grpc)
 target_link_libraries(cluster_locks_test PRIVATE conclave_api_grpc)
 
+conclave_python_test(clock_step_holds processes clock_step_test.Waits clock_step_test.Holds)
+conclave_python_test(clock_step_timeouts processes clock_step_test.AfterStepBack)
+
 # Its cases have no rounds, so a long run would add nothing.
 conclave_test(cluster_empty_test
   SOURCES cluster_empty_test.cc LINKS conclave_faults_support conclave_node LABELS processes TIMEOUT 300)
