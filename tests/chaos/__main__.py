@@ -133,6 +133,8 @@ def run_here(flags: argparse.Namespace, programs: Programs) -> int:
     try:
         site = Site(programs, settings, flags.ttl, output)
         site.database.disabled = flags.without
+        for host in site.hosts if any(step.name == "step_clock" for step in steps) else ():
+            host.add_clock()
         census = Census(site) if flags.steady else None
         Run(site, lambda text: print(f"{name} {site.history.now():4.0f} s: {text}", flush=True), census).play_all(steps)
     except (SetUpError, NotInManual) as error:

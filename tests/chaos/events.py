@@ -206,6 +206,16 @@ def kill_agent(site, act):
     time.sleep(site.ttl_s)
 
 
+@event(Kind.ROUTINE, "primary replica web member bridge", lane="clock", **{"earlier-release": "none"})
+def step_clock(site, act):
+    """The machine's clock is set an hour back or ahead, and later right again. It counts as routine, because it excuses nothing."""
+    first_s = act.chance.choice((-3600, 3600))
+    for step_s in first_s, -first_s:
+        act.host.log(f"steps its clock by {step_s:+} s")
+        act.host.clock.step(step_s)
+        act.hold()
+
+
 def finish_rollout(site) -> None:
     since = site.history.now()
     while not (result := site.operator.ask("rollout wait upgrades --timeout 3s"))[0]:
