@@ -38,7 +38,7 @@ room_for_clone_kb() {
 # after an hour, in which the database may have shrunk.
 check_room() {
   local needs_kb
-  [[ -n $(run find "$state/clone-size" -mmin -60 2> /dev/null) ]] || return 0
+  [[ -n $(run find "$state/clone-size" -mmin -60 ! -newermt '+1 minute' 2> /dev/null) ]] || return 0
   needs_kb=$(run cat "$state/clone-size")
   [[ ! $needs_kb =~ ^[0-9]+$ ]] || ((needs_kb <= $(room_for_clone_kb))) ||
     fail "has no room for a clone of $CONCLAVE_LEADER, which needs at least $((needs_kb / 1024 + 1)) MB; free some space beside $data"
