@@ -12,14 +12,15 @@ namespace conclave {
 void wake_grpc_timers_after_clock_step() {
   using std::chrono::nanoseconds;
   constexpr std::chrono::milliseconds kStepMin{50};
-  // Only a step changes the difference between these two clocks.
+  // Only a step changes the difference between these two clocks. The first call counts as a step,
+  // because one may have come since gRPC began. gRPC has a second timer thread, which this does not
+  // wake. It times only the pauses between attempts to connect, and our own timers end those.
   static std::atomic<nanoseconds> known_offset{};
   const nanoseconds offset = std::chrono::system_clock::now().time_since_epoch() -
                              std::chrono::steady_clock::now().time_since_epoch();
-  const nanoseconds known = known_offset.load(std::memory_order_relaxed);
-  if (std::chrono::abs(offset - known) < kStepMin) return;
+  if (std::chrono::abs(offset - known_offset.load(std::memory_order_relaxed)) < kStepMin) return;
   known_offset.store(offset, std::memory_order_relaxed);
-  if (offset < known && grpc_kick_poller != nullptr) grpc_kick_poller();
+  if (grpc_kick_poller != nullptr) grpc_kick_poller();
 }
 
 }  // namespace conclave
