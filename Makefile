@@ -34,7 +34,7 @@ help:
 	@echo "make asan | tsan the tests under a sanitizer;  make lint | tidy | format   style"
 
 # Two cores need some minutes when nothing is cached.
-$(BUILD)/build.ninja:
+$(BUILD)/build.ninja: CMakePresets.json
 	@scripts/setup.sh build
 	@cmake --preset $(PRESET) -B $(BUILD) > $(BUILD)-configure.log 2>&1 \
 	  || { cat $(BUILD)-configure.log; exit 1; }

@@ -1,4 +1,5 @@
 """No library or program of ours calls a function whose time-out follows the wall clock."""
+import json
 import os
 import pathlib
 import subprocess
@@ -24,7 +25,9 @@ def wall_clock_waits(compiled):
 
 class WallClockWaits(unittest.TestCase):
     def test_no_object_of_the_product_has_one(self):
-        objects = [path for folder in PRODUCT for path in (BUILD / folder).rglob("*.o")]
+        # The folder may also have objects that are left from an earlier version.
+        outputs = [BUILD / each["output"] for each in json.loads((BUILD / "compile_commands.json").read_text())]
+        objects = [path for path in outputs if path.relative_to(BUILD).parts[0] in PRODUCT and path.exists()]
         self.assertGreater(len(objects), 30)
         found = {str(path.relative_to(BUILD)): waits for path in objects if (waits := wall_clock_waits(path))}
         self.assertEqual(found, {}, "use common/base/os/condition_variable.h")
