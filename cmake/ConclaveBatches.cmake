@@ -5,7 +5,7 @@
 # compiled by itself: set_source_files_properties(a.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON).
 # A source that lacks an #include may find it in the one before. `make tidy` compiles each by itself and tells.
 option(CONCLAVE_BATCHES "compile several sources at a time; OFF compiles each by itself" ON)
-set(CONCLAVE_BATCH_SIZE 64 CACHE STRING "the most sources in a batch; with fewer, a change of one source compiles faster")
+set(CONCLAVE_BATCH_SIZE 64 CACHE STRING "the most sources in a batch, unless a room names its own batches; with fewer, a change compiles faster")
 set(CONCLAVE_EDITING "" CACHE STRING "folders or files, such as recipes/lock, whose sources are each compiled by themselves")
 foreach(place IN LISTS CONCLAVE_EDITING)
   if(NOT EXISTS ${PROJECT_SOURCE_DIR}/${place})

@@ -2,7 +2,7 @@
 # Installs GCC 16, CMake 4.4, Python 3.15 and Node.js 26 on a Debian whose own are older. It needs root and micromamba.
 # They come from conda-forge. The compiler uses Debian's C library and Debian's other libraries.
 #
-# It writes only below /opt/conclave-tools, so other programs keep their compiler, their Python and their C++ runtime.
+# It installs only below /opt/conclave-tools, so other programs keep their compiler, their Python and their C++ runtime.
 # The Makefile finds the tools. For other commands, put /opt/conclave-tools/bin first on the PATH.
 #
 #   scripts/toolchain.sh          these tools

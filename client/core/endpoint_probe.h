@@ -18,10 +18,10 @@ namespace conclave::client {
 // Finds the endpoint that would answer a busy writer soonest. A write through the wrong member
 // costs up to two more round trips: to that member, and from there to the Raft leader.
 //
-// The Raft leader is never slower than the way through a follower. But a follower that is much
-// nearer takes writes just as fast, and answers a lock's reads sooner. So an endpoint's cost is its
-// round trip, doubled for a follower. The probes are reads that a member answers alone: they risk
-// no write of the user's, and their times do not depend on the cluster's load.
+// A follower has to forward each write, so the Raft leader is better if it is about as near. But a
+// follower that is much nearer takes writes at least as fast, and answers a lock's reads sooner. So
+// an endpoint's cost is its round trip, doubled for a follower. The probes are reads that a member
+// answers alone: they risk no write of the user's, and their times do not depend on the load.
 // A client that seldom writes sends no probe, and stays where it is. So does a client whose watches
 // cannot move along, because only its calls and renewals would notice that their member hangs.
 // Learned endpoints are only a reserve, so they get no probe.
