@@ -58,9 +58,15 @@ if(CCACHE_PROGRAM AND NOT DEFINED CMAKE_CXX_COMPILER_LAUNCHER)
   if(complaint OR status OR DEFINED ENV{LD_PRELOAD})
     set(allocator GLIBC_TUNABLES=glibc.malloc.hugetlb=1)
   endif()
+  # ccache cannot tell a GCC behind a script named c++. It would then take a precompiled header from the cache only
+  # if the generated headers still have their dates, and so miss every source in a new clone.
+  set(compiler_type)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    set(compiler_type CCACHE_COMPILERTYPE=gcc)
+  endif()
   # So that another clone need not compile again what this one has. Without the sloppiness, ccache passes over every
   # source that uses a precompiled header. In depend mode, a miss does not run the preprocessor a second time.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env ${allocator}
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env ${allocator} ${compiler_type}
     CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=true CCACHE_SLOPPINESS=pch_defines,time_macros
     CCACHE_DEPEND=true CCACHE_PCH_EXTSUM=true ${CCACHE_PROGRAM})
 endif()
