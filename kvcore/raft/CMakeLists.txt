@@ -1,4 +1,4 @@
 conclave_room(raft
   SOURCES config.cc quorum.cc progress.cc log.cc read_index.cc node.cc election.cc replication.cc
-          follower.cc membership.cc
+          follower.cc membership.cc offers.cc
   DEPENDS base)

@@ -74,9 +74,12 @@ void Node::handle_append(Message message) {
   if (log_.matches({.term = message.log_term, .index = message.log_index})) {
     const Index last_new = message.log_index + message.entries.size();
     const Index commit = std::min(message.commit, last_new);
-    const bool is_commit_notice = message.entries.empty() && commit > log_.committed();
+    const bool is_empty = message.entries.empty();
+    const bool raises_commit = commit > log_.committed();
     append_from_leader(std::move(message.entries));
     log_.commit_to(commit);
+    const bool raises_offer = accept_offer(message.offer, last_new);
+    const bool is_commit_notice = is_empty && (raises_commit || raises_offer);
     if (is_commit_notice && !options_.answers_commit_notices) return;
     response.log_index = last_new;
   } else {

@@ -58,6 +58,11 @@ struct Message {
   std::vector<Entry> entries = {};  // append
   Index commit = 0;                 // append, heartbeat; rejected vote_response, pre_vote_response
 
+  // append: the leader's disk has the log up to here, and the leader is a quorum with the receiver.
+  Index offer = 0;
+  // append_response, heartbeat_response, read_index: the sender knows offers, and has its vote.
+  bool wants_offers = false;
+
   bool rejected = false;  // append_response, vote_response, pre_vote_response
   // append_response: at or below this index the follower's log may match.
   Index reject_hint = 0;

@@ -52,6 +52,8 @@ void Node::reset(Term term) {
   own_vote_wanted_ = 0;
   transferee_ = 0;
   pending_config_index_ = 0;
+  offer_ = 0;
+  withheld_ = 0;
   uncommitted_bytes_ = 0;
   reads_.clear();
   for (auto& [id, progress] : progress_) progress = new_progress(log_.last_index() + 1);
@@ -81,6 +83,9 @@ HardState Node::hard_state() const {
 void Node::send(Message message) {
   message.from = options_.id;
   if (message.term == 0) message.term = hard_state_.term;
+  message.wants_offers = !voteless_ && (message.kind == MessageKind::append_response ||
+                                        message.kind == MessageKind::heartbeat_response ||
+                                        message.kind == MessageKind::read_index);
   const bool promises = message.kind == MessageKind::append_response ||
                         message.kind == MessageKind::vote_response ||
                         message.kind == MessageKind::pre_vote_response;
@@ -190,15 +195,17 @@ void Node::persisted(std::uint64_t number) {
     voted_in = std::max(voted_in, done.vote_term);
   }
   if (role_ == Role::candidate && voted_in == hard_state_.term) record_vote(options_.id, true);
-  if (role_ != Role::leader) return;
+  if (role_ != Role::leader) return commit_offered();
   Progress* own = progress_of(options_.id);
   const bool commits = own != nullptr && own->accepted(log_.persisted()) && try_commit();
-  if (commits || settled() > settled_before) broadcast_append();
+  offer_persisted();
+  if (commits || settled() > settled_before) broadcast_commit();
 }
 
 // Entries from `from` on that are on their way to the disk are about to be overwritten there. They
 // must never count as persisted, not even if entries of the same index and term come back.
 void Node::truncate_log(Index from) {
+  CONCLAVE_CHECK(from > offer_, "an offered entry would be overwritten");
   log_.truncate(from);
   taken_ = std::min(taken_, from - 1);
   for (Unpersisted& unpersisted : unpersisted_) {
@@ -224,6 +231,7 @@ void Node::check_invariants() const {
   CONCLAVE_CHECK(log_.persisted() <= log_.last_index() && taken_ <= log_.last_index(),
                  "the disk is ahead of the log");
   CONCLAVE_CHECK(role_ != Role::leader || leader_ == options_.id, "a leader that follows another");
+  check_offer();
   for (const auto& [id, progress] : progress_) {
     CONCLAVE_CHECK(progress.match() < progress.next(), "a node's log is followed beyond its match");
   }

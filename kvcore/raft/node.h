@@ -39,8 +39,9 @@ struct Options {
   bool synchronous_storage = false;
   // False: Ready::committed stays empty, for a driver that reads the entries from log().
   bool copies_committed = true;
-  // False: an append without entries that raises the commit index is not answered. The answer
-  // would only repeat an earlier one; if that was lost, the leader asks again after a heartbeat.
+  // False: an append without entries that raises the commit index or the offer is not answered.
+  // The answer would only repeat an earlier one. If that was lost, the leader asks again after a
+  // heartbeat, with an append that raises neither.
   bool answers_commit_notices = true;
   std::uint64_t max_bytes_per_append = 1 << 20;  // payload bytes; one entry always fits
   std::uint64_t max_bytes_per_apply = 64
@@ -77,7 +78,8 @@ struct SoftState {
 };
 
 // The answer to Node::read_index(): once the state machine has applied `index`, it may answer the
-// reads of `context`, linearizably.
+// reads of `context`, linearizably. The index need not be committed yet, and the next leader's log
+// may end before it. So ask again if the leader changes first.
 struct ReadState {
   std::string context;
   Index index = 0;
@@ -163,7 +165,8 @@ struct ProgressView {
 // A member of a Raft group, as a pure state machine: Ongaro and Ousterhout, "In Search of an
 // Understandable Consensus Algorithm" (2014), with PreVote, CheckQuorum, leadership transfer,
 // ReadIndex and learners of Ongaro's thesis, and joint consensus of the paper's section 6, entered
-// and left by applied entries.
+// and left by applied entries. Among two or three voters, a follower also commits by itself what
+// the leader has offered; see DESIGN.md.
 //
 // No clock, thread, disk or socket: time is tick(), the network is step() and Ready::messages, the
 // disk is Ready::entries and persisted(). Same calls and same seed, same results.
@@ -204,6 +207,9 @@ class Node {
   // entry that has a position may still be lost: it is committed when Ready::committed brings its
   // term and index, and lost when another term comes at that index.
   Result<LogPosition, Refusal> propose(std::vector<std::string> payloads);
+  // Makes no new offer until this node has applied its whole present log. So no follower applies
+  // the last entry before the leader knows that it is committed. Leader only.
+  void withhold_offers();
   // Proposes a change of the configuration. Refused while an earlier one is not applied.
   Result<LogPosition, Refusal> propose_config_change(const ConfigChange& change);
 
@@ -322,11 +328,24 @@ class Node {
   bool send_append(NodeId to, bool even_if_empty = true);
   bool send_snapshot(NodeId to);
   void broadcast_append();
+  void broadcast_commit();
   void broadcast_heartbeat();
+  void handle_read_index(Message message);
   void queue_read(ReadRequest request);
+  void answer_read(ReadRequest request);
   void begin_read_round();
   void confirm_reads();
   bool committed_in_own_term() const;
+
+  // offers.cc
+  bool any_two_are_quorum() const;
+  bool is_quorum_with(NodeId follower) const;
+  bool takes_offers(NodeId follower) const;
+  void offer_persisted();
+  Index maybe_committed() const;  // on a leader: the highest index that any node may have committed
+  bool accept_offer(Index offer, Index matched);
+  void commit_offered();
+  void check_offer() const;
 
   // follower.cc
   void step_follower(Message message);
@@ -365,11 +384,13 @@ class Node {
   int randomized_election_ticks_ = 0;
   int rest_ticks_ = 0;  // left after abdicate()
   Votes votes_received_;
+  Index offer_ = 0;  // the highest of this term: made as the leader, or accepted as a follower
 
   // State of a leader.
   std::map<NodeId, Progress> progress_;  // every node keeps one per member; only a leader uses them
   NodeId transferee_ = 0;
   Index pending_config_index_ = 0;  // no configuration change may be proposed until it is applied
+  Index withheld_ = 0;              // no offer may be made until it is applied
   std::uint64_t uncommitted_bytes_ = 0;
   ReadIndexQueue reads_;
 

@@ -87,7 +87,9 @@ class Progress {
   std::uint64_t read_round_acked = 0;
   // Whether an answer to a heartbeat has caused a probe in this heartbeat interval.
   bool probe_repeated = false;
-  bool voteless = false;  // whether the node last said that it is voteless
+  bool voteless = false;      // whether the node last said that it is voteless
+  bool wants_offers = false;  // likewise; see Message::wants_offers
+  Index sent_offer = 0;       // how far the last append lets the node commit by itself
 
  private:
   void reset_state(ProgressState state);

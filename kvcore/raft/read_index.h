@@ -12,13 +12,13 @@ namespace conclave::raft {
 struct ReadRequest {
   NodeId from = 0;  // the node that asked: the leader itself or a follower
   std::string context;
-  Index index = 0;  // the commit index when the request came
+  Index index = 0;  // what any node may have committed when the request came
 };
 
-// The linearizable reads that a leader has not answered yet (thesis, 6.4). Each read takes the
-// commit index at its arrival. It is answered when a quorum has confirmed, in a round of heartbeats
-// that began later, that the node still leads. Reads that arrive while a round is under way share
-// the next one.
+// The linearizable reads that a leader has not answered yet (thesis, 6.4). Each read takes its
+// index at its arrival. It is answered when a quorum has confirmed, in a round of heartbeats that
+// began later, that the node still leads. Reads that arrive while a round is under way share the
+// next one.
 class ReadIndexQueue {
  public:
   void add(ReadRequest request) { waiting_.push_back(std::move(request)); }

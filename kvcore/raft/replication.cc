@@ -6,6 +6,15 @@
 #include "conclave/raft/node.h"
 
 namespace conclave::raft {
+namespace {
+
+void note_response(Progress& progress, const Message& response) {
+  progress.recently_active = true;
+  progress.voteless = response.voteless;
+  progress.wants_offers = response.wants_offers;
+}
+
+}  // namespace
 
 void Node::tick_leader() {
   ++election_elapsed_;
@@ -85,17 +94,15 @@ void Node::step_leader(Message message) {
   if (progress == nullptr) return;
   switch (message.kind) {
     case MessageKind::append_response:
-      progress->recently_active = true;
-      progress->voteless = message.voteless;
+      note_response(*progress, message);
       handle_append_response(message);
       return;
     case MessageKind::heartbeat_response:
-      progress->recently_active = true;
-      progress->voteless = message.voteless;
+      note_response(*progress, message);
       handle_heartbeat_response(message);
       return;
     case MessageKind::read_index:
-      queue_read({message.from, std::move(message.context), 0});
+      handle_read_index(std::move(message));
       return;
     default:
       return;
@@ -127,8 +134,8 @@ void Node::handle_append_response(const Message& message) {
   }
   progress.resume();
   if (try_commit()) {
-    broadcast_append();
-  } else if (progress.can_bump_commit(settled())) {
+    broadcast_commit();
+  } else if (progress.sent_offer < settled() && progress.can_bump_commit(settled())) {
     send_append(message.from);
   }
   while (send_append(message.from, /*even_if_empty=*/false)) {
@@ -191,7 +198,8 @@ bool Node::send_append(NodeId to, bool even_if_empty) {
                   .to = to,
                   .log_index = previous,
                   .log_term = *previous_term,
-                  .commit = settled()};
+                  .commit = settled(),
+                  .offer = takes_offers(to) ? offer_ : 0};
   if (progress.may_carry_entries()) {
     message.entries = log_.slice(progress.next(), log_.last_index(), options_.max_bytes_per_append);
   }
@@ -200,6 +208,7 @@ bool Node::send_append(NodeId to, bool even_if_empty) {
   for (const Entry& entry : message.entries) bytes += entry.payload.size();
   progress.sent_append(message.entries.size(), bytes);
   progress.sent_commit(settled());
+  progress.sent_offer = std::min(message.offer, previous + message.entries.size());
   send(std::move(message));
   return true;
 }
@@ -223,6 +232,13 @@ void Node::broadcast_append() {
   for (const auto& [id, progress] : progress_) send_append(id);
 }
 
+// A follower that has the offer needs no notice.
+void Node::broadcast_commit() {
+  for (const auto& [id, progress] : progress_) {
+    send_append(id, /*even_if_empty=*/progress.sent_offer < settled());
+  }
+}
+
 void Node::broadcast_heartbeat() {
   for (auto& [id, progress] : progress_) {
     if (id == options_.id) continue;
@@ -243,12 +259,20 @@ Result<void, Refusal> Node::read_index(std::string context) {
   return {};
 }
 
+// The question shows that the follower was still in this term after its read began. If the two are
+// a quorum, a round of heartbeats could prove no more.
+void Node::handle_read_index(Message message) {
+  ReadRequest request{message.from, std::move(message.context), maybe_committed()};
+  if (message.wants_offers && is_quorum_with(message.from)) return answer_read(std::move(request));
+  queue_read(std::move(request));
+}
+
 void Node::queue_read(ReadRequest request) {
   if (!committed_in_own_term()) {
     reads_.hold(std::move(request));
     return;
   }
-  request.index = log_.committed();
+  request.index = maybe_committed();
   reads_.add(std::move(request));
   if (reads_.round_wanted()) begin_read_round();
 }
@@ -265,17 +289,19 @@ void Node::confirm_reads() {
     const auto found = progress_.find(id);
     return found == progress_.end() || !counts(found->second) ? 0 : found->second.read_round_acked;
   });
-  for (ReadRequest& request : reads_.confirmed(round)) {
-    if (request.from == options_.id) {
-      read_states_.push_back({std::move(request.context), request.index});
-    } else {
-      send({.kind = MessageKind::read_index_response,
-            .to = request.from,
-            .log_index = request.index,
-            .context = std::move(request.context)});
-    }
-  }
+  for (ReadRequest& request : reads_.confirmed(round)) answer_read(std::move(request));
   if (reads_.round_wanted()) begin_read_round();
+}
+
+void Node::answer_read(ReadRequest request) {
+  if (request.from == options_.id) {
+    read_states_.push_back({std::move(request.context), request.index});
+  } else {
+    send({.kind = MessageKind::read_index_response,
+          .to = request.from,
+          .log_index = request.index,
+          .context = std::move(request.context)});
+  }
 }
 
 Result<void, Refusal> Node::transfer_leadership(NodeId successor) {

@@ -23,6 +23,7 @@ bool merge(raft::Message& first, raft::Message& next, std::uint64_t bytes_max) {
   if (!next.entries.empty() && bytes > bytes_max) return false;
   std::ranges::move(next.entries, std::back_inserter(first.entries));
   first.commit = next.commit;
+  first.offer = next.offer;
   return true;
 }
 

@@ -23,6 +23,8 @@ void encode(const raft::Message& message, RaftMessage& out) {
     encoded.set_payload(entry.payload);
   }
   out.set_commit(message.commit);
+  out.set_offer(message.offer);
+  out.set_wants_offers(message.wants_offers);
   out.set_rejected(message.rejected);
   out.set_reject_hint(message.reject_hint);
   out.set_voteless(message.voteless);
@@ -53,6 +55,8 @@ std::optional<raft::Message> decode(RaftMessage& encoded) {
                         .log_index = encoded.log_index(),
                         .log_term = encoded.log_term(),
                         .commit = encoded.commit(),
+                        .offer = encoded.offer(),
+                        .wants_offers = encoded.wants_offers(),
                         .rejected = encoded.rejected(),
                         .reject_hint = encoded.reject_hint(),
                         .voteless = encoded.voteless(),

@@ -153,7 +153,7 @@ void Reads::complete_write(RequestId id, google::protobuf::Message* response,
 void Reads::begin_round(Instant now) {
   if (!in_round_.empty()) {
     if (now - round_began_ < core_.options.election_timeout()) return;
-    leader_changed();
+    abandon_round();
   }
   if (waiting_.empty()) return;
   ++round_;
@@ -169,9 +169,16 @@ std::string Reads::context() const {
   return std::to_string(core_.options.incarnation) + "." + std::to_string(round_);
 }
 
-void Reads::leader_changed() {
+void Reads::abandon_round() {
   waiting_.insert(waiting_.begin(), in_round_.begin(), in_round_.end());
   in_round_.clear();
+}
+
+void Reads::leader_changed() {
+  abandon_round();
+  const auto uncommitted = confirmed_.upper_bound(core_.raft.log().committed());
+  for (auto read = uncommitted; read != confirmed_.end(); ++read) waiting_.push_back(read->second);
+  confirmed_.erase(uncommitted, confirmed_.end());
 }
 
 void Reads::confirm(const std::vector<raft::ReadState>& states) {

@@ -42,7 +42,8 @@ class Reads {
   void begin_round(Instant now);
   void confirm(const std::vector<raft::ReadState>& states);
   void serve_confirmed(Instant now);
-  // Requeues the reads of the current round: the old leader may have dropped the ReadIndex request.
+  // Requeues the reads that may wait in vain: the old leader may have dropped the ReadIndex
+  // request, or have named an index that the new leader's log does not reach.
   void leader_changed();
 
   // Goes on with long reads, and ends the turn.
@@ -73,6 +74,7 @@ class Reads {
   void walk(RequestId id, Response* response, Begin begin, Instant now);
   template <class Call, class Begin>
   void walk_leases(RequestId id, const Call& call, Begin begin, Instant now);
+  void abandon_round();
   void end_wait(const Waiting& read, api::Refusal refusal);
   std::string context() const;
 

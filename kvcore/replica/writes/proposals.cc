@@ -20,6 +20,12 @@ const std::string* released_by(const etcdserverpb::TxnRequest& txn) {
   return &txn.success(0).request_delete_range().key();
 }
 
+// The leader refuses some writes by its own alarms and accounts. If a follower could answer a
+// change of those first, the client's next write might be judged by the state before the change.
+bool changes_admission(const Proposal& proposal) {
+  return proposal.has_alarm_change() || (concerns_accounts(proposal) && !proposal.has_login());
+}
+
 }  // namespace
 
 std::optional<Refusal> Proposals::propose(RequestId id, google::protobuf::Message* response,
@@ -170,6 +176,7 @@ std::optional<Refusal> Proposals::append(Proposal& proposal, const WriteCosts::C
     return proposed.error() == raft::Refusal::too_many_uncommitted ? Refusal::too_many_requests
                                                                    : Refusal::no_leader;
   }
+  if (changes_admission(proposal)) core_.raft.withhold_offers();
   costs_.appended(cost);
   return std::nullopt;
 }

@@ -21,7 +21,7 @@ if(NOT CONCLAVE_SANITIZE)
 endif()
 
 conclave_test(known_bugs_test SOURCES known_bugs_test.cc lost_volume_test.cc empty_store_test.cc copied_cluster.cc forced_copy_test.cc
-  replacement_test.cc rollback_test.cc stall_test.cc paths_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
+  replacement_test.cc rollback_test.cc stall_test.cc paths_test.cc offers_test.cc upgrade_test.cc LINKS conclave_sim LABELS sim TIMEOUT 300)
 
 add_test(NAME sim_cluster_quick COMMAND sim --seeds 12)
 add_test(NAME sim_cluster COMMAND sim --first 13 --seeds 28)

@@ -105,6 +105,7 @@ Plan draw_plan(World& world, int nodes) {
   if (copy.chance(1, 3)) plan.faults.insert(Fault::lost_volume);
   if (copy.chance(1, 3)) plan.faults.insert(Fault::narrow_path);
   if (copy.chance(1, 5)) plan.faults.insert(Fault::member_copy);
+  plan.has_mixed_releases = copy.chance(1, 4);
   return plan;
 }
 

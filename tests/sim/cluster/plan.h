@@ -61,7 +61,8 @@ struct Plan {
   std::size_t slice_work = 0;  // above zero: entries are applied in slices as tiny as this
   Duration history{};          // above zero: older history goes by itself, and no operator compacts
   bool has_balancer = false;   // the users' processes know only one address for all members
-  Level first_level = kOwnLevel;  // of every member's program, until a test changes it
+  bool has_mixed_releases = false;  // at some of their starts, members know no offers
+  Level first_level = kOwnLevel;    // of every member's program, until a test changes it
 
   bool has(Fault fault) const { return faults.contains(fault); }
 };

@@ -2,22 +2,55 @@
 
 #include <utility>
 
+#include "tests/support/without_offers.h"
 #include "tests/unit/raft/test_group.h"
 
 namespace conclave::raft {
 
-Post::Post(const std::set<NodeId>& voters) {
+Post::Post(const std::set<NodeId>& voters, std::function<void(Options&)> adjust)
+    : adjust_(std::move(adjust)) {
   for (const NodeId id : voters) start(id, first_state(voters));
 }
 
 void Post::start(NodeId id, InitialState state) {
-  members_[id] = {make_node(test_options(id), std::move(state)), {}};
+  Options options = test_options(id);
+  if (adjust_) adjust_(options);
+  Member& member = members_[id] = {};
+  member.node = make_node(options, state);
+  member.disk = std::move(state);
+}
+
+void Post::send(const Member& member, const std::vector<Message>& messages) {
+  for (const Message& message : messages) {
+    waiting_.push_back(member.knows_offers ? message : without_offers(message));
+  }
+}
+
+void Post::sync(Member& member) {
+  if (member.is_disk_held) return;
+  InitialState& disk = member.disk;
+  for (const Ready& ready : std::exchange(member.writes, {})) {
+    if (ready.snapshot) {
+      disk.compacted = {.term = ready.snapshot->term, .index = ready.snapshot->index};
+      disk.applied = ready.snapshot->index;
+      disk.config = ready.snapshot->config;
+      disk.entries.clear();
+    }
+    for (const Entry& entry : ready.entries) {
+      disk.entries.resize(entry.index - disk.compacted.index - 1);
+      disk.entries.push_back(entry);
+    }
+    if (ready.hard_state) disk.hard_state = *ready.hard_state;
+    member.node->persisted(ready.number);
+    send(member, ready.messages_after_persist);
+  }
 }
 
 void Post::drive(Member& member) {
-  while (member.node->has_ready()) {
+  for (sync(member); member.node->has_ready(); sync(member)) {
     Ready ready = member.node->take_ready();
-    for (Message& message : ready.messages) waiting_.push_back(std::move(message));
+    send(member, ready.messages);
+    member.reads.insert(member.reads.end(), ready.read_states.begin(), ready.read_states.end());
     for (const Entry& entry : ready.committed) {
       const bool is_change = entry.kind == EntryKind::config_change;
       if (is_change) {
@@ -26,8 +59,7 @@ void Post::drive(Member& member) {
       member.applied.push_back(is_change ? "" : entry.payload);
     }
     if (!ready.committed.empty()) member.node->applied(ready.committed.back().index);
-    member.node->persisted(ready.number);
-    for (Message& message : ready.messages_after_persist) waiting_.push_back(std::move(message));
+    member.writes.push_back(std::move(ready));
   }
 }
 
@@ -39,7 +71,8 @@ void Post::settle(const May& may) {
       if (!may(message)) {
         waiting_.push_back(std::move(message));
       } else if (const auto to = members_.find(message.to); to != members_.end()) {
-        to->second.node->step(std::move(message));
+        delivered_.push_back(message);
+        to->second.node->step(to->second.knows_offers ? message : without_offers(message));
         moved = true;
       }
     }

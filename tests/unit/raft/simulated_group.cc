@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tests/support/raft_config_text.h"
+#include "tests/support/without_offers.h"
 
 namespace conclave::raft {
 
@@ -33,6 +34,8 @@ void SimulatedGroup::start(Member& member, Index applied) {
   options.max_bytes_per_apply = 40;
   options.max_inflight_messages = 3;
   options.max_uncommitted_bytes = 200;
+  options.answers_commit_notices = setup_.seed % 2 == 0;
+  member.knows_offers = !setup_.mixed_releases || random_.chance(2, 3);
   InitialState initial;
   initial.hard_state = member.disk.hard_state;
   initial.compacted = {.term = member.disk.base.term, .index = member.disk.base.index};
@@ -235,6 +238,7 @@ void SimulatedGroup::send(Member& from, std::vector<Message> messages) {
       }
       message.snapshot = SnapshotMetadata{index, *term, config_at(index)};
     }
+    if (!from.knows_offers) message = without_offers(std::move(message));
     network_.push_back(std::move(message));
   }
 }
@@ -250,6 +254,7 @@ void SimulatedGroup::deliver_one() {
   const NodeId from = message.from;
   const bool snapshot = message.kind == MessageKind::snapshot;
   if (!lost) {
+    if (!to.knows_offers) message = without_offers(std::move(message));
     to.node->step(std::move(message));
     check_leader(to);
   }

@@ -24,6 +24,7 @@ class SimulatedGroup {
     bool change_members = false;
     bool crashes = true;
     bool frequent_elections = false;  // an election every few dozen events
+    bool mixed_releases = false;      // at each start, a node may know no offers
   };
 
   explicit SimulatedGroup(Setup setup);
@@ -65,6 +66,7 @@ class SimulatedGroup {
     std::deque<Write> writes;
     std::deque<Entry> to_apply;
     Index applied = 0;
+    bool knows_offers = true;
   };
 
   void start(Member& member, Index applied);

@@ -53,6 +53,18 @@ TEST(RaftSimulation, ThreeNodes) {
   EXPECT_GT(totals.snapshots, 10);
 }
 
+TEST(RaftSimulation, ThreeNodesWithManyElections) {
+  run_seeds({.nodes = 3, .voters = 3, .frequent_elections = true}, 400, 5000);
+}
+
+TEST(RaftSimulation, ThreeNodesOfWhichSomeKnowNoOffers) {
+  run_seeds({.nodes = 3, .voters = 3, .mixed_releases = true}, 400, 5000);
+}
+
+TEST(RaftSimulation, TwoNodes) {
+  run_seeds({.nodes = 2, .voters = 2}, 200, 4000);
+}
+
 TEST(RaftSimulation, FiveNodes) {
   run_seeds({.nodes = 5, .voters = 5}, 400, 8000);
 }

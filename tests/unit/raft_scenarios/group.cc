@@ -4,6 +4,7 @@
 #include <regex>
 #include <stdexcept>
 
+#include "tests/support/without_offers.h"
 #include "tests/unit/raft_scenarios/format.h"
 #include "tests/unit/raft_scenarios/pure_cases.h"
 
@@ -184,7 +185,8 @@ bool Group::deliver_to(raft::NodeId id, bool drop) {
 void Group::hand_over(const Delivery& delivery) {
   raft::Node& to = node(recipient(delivery));
   if (const auto* message = std::get_if<raft::Message>(&delivery)) {
-    to.step(*message);
+    // The files describe plain Raft, so that those of other implementations can be replayed.
+    to.step(raft::without_offers(*message));
   } else if (const auto* persisted = std::get_if<Persisted>(&delivery)) {
     to.persisted(persisted->number);
   } else {

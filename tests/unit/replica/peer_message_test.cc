@@ -19,6 +19,8 @@ TEST(PeerMessage, EveryFieldOfAMessageArrives) {
                         .entries = {{5, 5, raft::EntryKind::normal, std::string("a\0b", 3)},
                                     {5, 6, raft::EntryKind::config_change, ""}},
                         .commit = 6,
+                        .offer = 21,
+                        .wants_offers = true,
                         .rejected = true,
                         .reject_hint = 7,
                         .voteless = true,

@@ -4,6 +4,7 @@
 
 #include "tests/sim/cluster/cluster.h"
 #include "tests/support/pretend_to_hash.h"
+#include "tests/support/without_offers.h"
 
 namespace conclave::sim {
 
@@ -87,6 +88,13 @@ void SimNode::plan_next_step() {
   plan_step(std::max<Duration>(clock_.in_truth(local), 10us));
 }
 
+// One process in three behaves as release 0.11, so restarts both upgrade and downgrade a member.
+void SimNode::adapt_to_release(replica::PeerContent& content) const {
+  auto* message = std::get_if<raft::Message>(&content);
+  if (message == nullptr || !site_.plan.has_mixed_releases || (id() + life_) % 3 != 0) return;
+  *message = raft::without_offers(std::move(*message));
+}
+
 void SimNode::carry_out(replica::Output output) {
   disk_order_.add(std::move(output.log_writes));
   if (output.batch != nullptr) store_job_ = std::move(output.batch);
@@ -98,6 +106,7 @@ void SimNode::carry_out(replica::Output output) {
         !vote->voteless && !wiped_) {
       site_.ledger.note_vote(id(), vote->term, message.to);
     }
+    adapt_to_release(message.content);
     const auto lane =
         replica::is_bulk(message.content) ? SimNetwork::Lane::bulk : SimNetwork::Lane::control;
     site_.network.send(id(), message.to, data_incarnation_, lane, encode(message.content));
@@ -230,6 +239,7 @@ void SimNode::receive(raft::NodeId from, std::uint64_t data_incarnation, const s
   if (links_broken_) return site_.network.report_loss(from, id());
   std::optional<replica::PeerContent> content = replica::decode_peer_content(bytes);
   if (!content) return site_.trace.violation("a message of node ", from, " cannot be read");
+  adapt_to_release(*content);
   if (!replica_->state().membership().accepts(from, data_incarnation)) {
     site_.find(from)->recover_again_if_refused_by(*this);
   }

@@ -238,6 +238,7 @@ class SimNode {
   void step();
   void plan_step(Duration delay);
   void plan_next_step();
+  void adapt_to_release(replica::PeerContent& content) const;
   void carry_out(replica::Output output);
   void fail(const Error& error, bool expected);
   void end_process();
