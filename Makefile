@@ -114,8 +114,8 @@ mutants: $(BUILD)/build.ninja
 	@$(BUILD)/bin/mutants --jobs $(JOBS)
 
 # One workload: make bench BENCH='--only W2 --repetitions 1'
-# W31 and W32 compare with the last release, which is built for them unless BENCH names its programs.
-runs_locks = $(if $(findstring --only,$(BENCH)),$(findstring W31,$(BENCH))$(findstring W32,$(BENCH)),all)
+# W31 to W33 compare with the last release, which is built for them unless BENCH names its programs.
+runs_locks = $(if $(findstring --only,$(BENCH)),$(findstring W31,$(BENCH))$(findstring W32,$(BENCH))$(findstring W33,$(BENCH)),all)
 bench_release = $(if $(findstring --release,$(BENCH)),,$(if $(runs_locks),$(BUILD)/releases/bench-$(LAST_RELEASE)))
 bench: $(BUILD)/build.ninja
 	@scripts/setup.sh bench

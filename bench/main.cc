@@ -60,7 +60,10 @@ int encode(const Options& options) {
 Result<std::vector<Row>> run_once(const Options& options, const Workload& workload,
                                   const ServerProgram& program) {
   settle_machine();
-  ServerCluster servers(program, options.directory, workload.members);
+  const std::size_t members = workload.members == kChosenMembers
+                                  ? static_cast<std::size_t>(options.parameters["members"])
+                                  : workload.members;
+  ServerCluster servers(program, options.directory, members);
   servers.launch();
   Peers peers{CONCLAVE_BIN_DIR, CONCLAVE_PEERS_DIR, options.directory,
               std::nullopt,     options.release,    options.lock_rows};

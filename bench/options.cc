@@ -26,11 +26,12 @@ po::options_description describe() {
       "only", text("W1,W2,..."), "these workloads; all if not given")(
       "rows", text("lock-1,permits,..."), "of W31 to W33, only these rows; lock means each lock-N")(
       "release", text("DIR"),
-      "has conclaved and lock-load of the last release; W31 and W32 fail on a loss against them")(
+      "has conclaved and lock-load of the last release; W31 to W33 fail on a loss against them")(
       "repetitions", number(5),
       "how often on every server; fewer of W8, W10, W11, W15 to W18 unless this is given")(
       "servers", po::value<std::string>()->default_value("conclave,etcd")->value_name("NAME,..."),
       "of conclave, etcd-3.7 and etcd-3.4; etcd is every one that is there")(
+      "follower", text("PATH"), "another release of our server, which one follower runs")(
       "conclaved", text("PATH"), "our server")("etcd", text("PATH"),
                                                "instead of the etcds: any server with their flags")(
       "conclaved-flag", po::value<std::vector<std::string>>()->value_name("--FLAG=VALUE"),
@@ -75,8 +76,8 @@ std::vector<ServerProgram> known_servers(const po::variables_map& given, const s
     return given.count(name) != 0 ? given[name].as<std::vector<std::string>>()
                                   : std::vector<std::string>();
   };
-  std::vector<ServerProgram> known{
-      {"conclave", text("conclaved", bin_dir + "/conclaved"), flags("conclaved-flag")}};
+  std::vector<ServerProgram> known{{"conclave", text("conclaved", bin_dir + "/conclaved"),
+                                    flags("conclaved-flag"), text("follower", "")}};
   if (given.count("etcd") != 0) {
     known.push_back({"etcd", text("etcd", ""), flags("etcd-flag")});
   } else {

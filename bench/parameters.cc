@@ -5,6 +5,7 @@ namespace {
 
 constexpr Parameter kParameters[] = {
     {"value-bytes", 256, 256, "size of a value; keys have 8 bytes"},
+    {"members", 3, 3, "of the clusters of W20, W32 and W33"},
     {"w1-operations", 4'000, 200, "puts of the one client"},
     {"w2-keys", 100'000, 1'000, "different keys that are put"},
     {"w2-operations-100", 60'000, 2'000, "puts by 100 clients on 10 connections"},

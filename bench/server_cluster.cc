@@ -28,7 +28,12 @@ ServerCluster::ServerCluster(const ServerProgram& program, const std::filesystem
     initial_cluster += addresses.back().name + '=' + addresses.back().peer_url();
   }
   for (const MemberAddress& address : addresses) {
-    members_.push_back(std::make_unique<ServerProcess>(program, parent, address, initial_cluster));
+    ServerProgram own = program;
+    if (!program.follower_path.empty() && members > 1 && &address == &addresses.back()) {
+      own.path = program.follower_path;
+      own.flags.emplace_back("--election-timeout=5000");  // so that another member is elected
+    }
+    members_.push_back(std::make_unique<ServerProcess>(own, parent, address, initial_cluster));
   }
 }
 

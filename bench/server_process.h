@@ -17,6 +17,7 @@ struct ServerProgram {
   std::string name;  // as the tables call it
   std::string path;
   std::vector<std::string> flags;  // beyond those that every server gets
+  std::string follower_path{};     // if not empty, the last of several members runs this instead
 };
 
 // A member's name and ports.

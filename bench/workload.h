@@ -36,6 +36,9 @@ struct Row {
   std::vector<Metric> metrics;
 };
 
+// As Workload::members: the parameter `members` has the number.
+inline constexpr std::size_t kChosenMembers = 0;
+
 struct Workload {
   const char* id;
   const char* title;
@@ -44,7 +47,7 @@ struct Workload {
   // Runs on a server that has just started with an empty store. Errors: a call failed, an answer is
   // wrong, or a count is not what the workload must give.
   Result<std::vector<Row>> (*run)(Rig& rig);
-  std::size_t members = 1;  // of the cluster that it runs on
+  std::size_t members = 1;    // of the cluster that it runs on
   bool starts_peers = false;  // itself, and so runs on our server alone
 };
 

@@ -35,6 +35,7 @@ constexpr char kLoadUsage[] = R"(usage: lock-load NAME SECONDS WARM_UP_SECONDS
 Each line of the input is `ENDPOINTS ROUND`. These are the rounds:
 
   put:N          N contenders write the key NAME
+  read:N         N contenders read the key NAME, linearizably
   lock:N         N contenders take the lock NAME and release it at once
   write:N        the same, with one guarded write in each turn
   leave:N        as lock, but nobody waits for the answer to a release
@@ -144,6 +145,7 @@ void try_at_once(const Settings& settings, const std::string& round) {
 
 enum class Kind : char {
   put,
+  read,
   lock,
   write,
   leave,
@@ -181,6 +183,7 @@ Plan plan_of(const std::string& text) {
   if (is("write", 1)) return {.kind = Kind::write, .contenders = at(1)};
   if (is("leave", 1)) return {.kind = Kind::leave, .contenders = at(1)};
   if (is("put", 1)) return {.kind = Kind::put, .contenders = at(1)};
+  if (is("read", 1)) return {.kind = Kind::read, .contenders = at(1)};
   if (is("age", 1)) return {.kind = Kind::age, .turns_max = at(1)};
   if (is("semaphore", 2)) return {.kind = Kind::semaphore, .contenders = at(1), .permits = at(2)};
   for (const auto& [name, kind] : {std::pair("names", Kind::names), {"busy", Kind::busy}}) {
@@ -264,7 +267,7 @@ class Round {
     if (plan_.turns_max > 0) return;
     // A client with several members chooses among them only after some writes.
     const bool chooses = settings_.endpoints.front().find('+') != std::string::npos;
-    while (chooses && attempts_ < 8 * plan_.contenders) {
+    while (chooses && !has_chosen_member()) {
       std::this_thread::sleep_for(std::chrono::milliseconds(10));
     }
     std::this_thread::sleep_for(settings_.warm_up);
@@ -300,6 +303,7 @@ class Round {
   std::shared_ptr<Connection> connect(int client) const {
     return std::make_shared<Connection>(settings_.endpoints[client % settings_.endpoints.size()]);
   }
+  bool has_chosen_member() const { return attempts_ > 8 * plan_.contenders; }
   bool has_new_names() const { return plan_.kind == Kind::names || plan_.kind == Kind::busy; }
   int holders_max() const {
     return has_new_names() ? plan_.contenders : std::max(1, plan_.permits - plan_.idle_holders);
@@ -322,8 +326,13 @@ class Round {
     conclave::Semaphore semaphore = semaphore_of(session, settings_, plan_);
     const conclave::PermitOptions options = options_of(self);
     const auto take_turn = [&] {
-      if (plan_.kind == Kind::put) {
+      // Readers begin with writes, so that they choose their member as the other rounds do.
+      if (plan_.kind == Kind::put || (plan_.kind == Kind::read && !has_chosen_member())) {
         checked(connection->client.put(settings_.name, "value"));
+        return phase_ == Phase::measuring;
+      }
+      if (plan_.kind == Kind::read) {
+        checked(connection->client.get(settings_.name));
         return phase_ == Phase::measuring;
       }
       if (has_new_names()) return hold(self, checked(lock_new_name(session)));

@@ -162,7 +162,7 @@ void add_peers(Row& row, const LockRow& plan, const RoundFigures& ours,
   if (go != nullptr && curator != nullptr) add(kTimesBetterPeer);
   if (curator != nullptr && !plan.has_go) add(kTimesCurator);
   if (go == nullptr) return;
-  if (plan.on_etcd || plan.round.starts_with("leave")) return add(kTimesGo);
+  if (plan.on_etcd || !plan.has_curator) return add(kTimesGo);
   row.metrics.push_back({kLessCpuThanGo, "", go->client_cpu_us / ours.client_cpu_us});
 }
 
@@ -210,7 +210,9 @@ std::vector<LockRow> lock_rows(const Parameters& parameters,
 }
 
 std::vector<LockRow> zone_rows(const std::vector<std::string>& chosen) {
-  std::vector<LockRow> rows{{.name = "put", .title = "puts", .round = "put:1", .has_go = true}};
+  std::vector<LockRow> rows{
+      {.name = "put", .title = "puts", .round = "put:1", .has_go = true},
+      {.name = "read", .title = "linearizable reads", .round = "read:1", .has_go = true}};
   for (const LockRow& row :
        lock_rows(Parameters(), {"lock-1", "lock-2", "lock-16", "names", "permits"})) {
     rows.push_back(row);
@@ -272,22 +274,17 @@ std::vector<const LockRuns*> next_to_run(const LockRow& row, const LockFigures& 
 }
 
 double limit_in_zones(const std::string& round, const ZoneDelays& delays) {
-  // The leader syncs while its entry travels, so a commit takes one round trip and one sync.
-  const double commit_us = delays.round_trip_us + delays.sync_us;
-  const double via_follower_us = commit_us + delays.round_trip_us;
-  const double write_us = round.ends_with(kBesideFollower) ? via_follower_us : commit_us;
+  // The leader syncs while its entry travels, so a write takes one round trip and one sync.
+  const double write_us = delays.round_trip_us + delays.sync_us;
   const int threads = std::stoi(round.substr(round.find(':') + 1));
+  if (round.starts_with("read")) return 1e6 * threads / delays.round_trip_us;
   // A release that nobody waits for travels beside the next acquisition.
   if (round.starts_with("put") || round.starts_with("leave")) return 1e6 * threads / write_us;
   // The guarded write shares the commit of the release.
   const bool is_one_lock = round.starts_with("lock") || round.starts_with("write");
   if (!is_one_lock || threads == 1) return 1e6 * threads / (kWritesPerTurn * write_us);
-  // A hand-over is one commit. The release travels to the leader first, and the news travels from
-  // there, unless that contender is beside the leader, as every third is.
-  const double beside_followers = 1 - std::ceil(threads / 3.0) / threads;
-  const double handover_us = commit_us + beside_followers * delays.round_trip_us;
-  // A contender must also queue again between its turns, which few cannot do in time.
-  return 1e6 / std::max(handover_us, kWritesPerTurn * via_follower_us / threads);
+  // A hand-over is one write, beside which the former holder queues again.
+  return 1e6 / write_us;
 }
 
 const RoundFigures* median_run(const LockRuns& runs, const std::string& round) {
@@ -355,7 +352,7 @@ Row row_of(const LockRow& row, const LockFigures& figures) {
     made.metrics.push_back({"share of the rate", "", ours->rate / base->rate});
   }
   add_peers(made, row, *ours, figures);
-  if (row.group != Group::aged && !figures.zones) add_release(made, runs, row.round);
+  if (row.group != Group::aged) add_release(made, runs, row.round);
   return made;
 }
 

@@ -57,7 +57,8 @@ struct ZoneDelays {
   double sync_us = 0;
 };
 
-// The most turns a second that Raft allows in a round of zone_rows(), if nothing else takes time.
+// The most turns a second that three members allow in a round of zone_rows(), in whichever zone, if
+// nothing else takes time.
 double limit_in_zones(const std::string& round, const ZoneDelays& delays);
 
 struct LockFigures {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <format>
 #include <list>
 #include <map>
 #include <optional>
@@ -59,7 +60,6 @@ struct Zones {
 
   // The data is in memory, since three members would otherwise wait for each other's real syncs.
   static constexpr char kDataDir[] = "/dev/shm";
-  static constexpr std::size_t kMembers = 3;
 
   Relay relay;
   SlowDisk disk;
@@ -83,7 +83,8 @@ class LockComparison {
       : rig_(rig),
         peers_(rig.peers()),
         zones_(zones),
-        members_(zones != nullptr ? Zones::kMembers : rig.servers().size()),
+        members_(zones != nullptr ? static_cast<std::size_t>(rig.parameter("members"))
+                                  : rig.servers().size()),
         data_dir_(zones != nullptr ? Zones::kDataDir : peers_.data_dir),
         plan_(zones != nullptr ? zone_rows(peers_.lock_rows)
                                : lock_rows(rig.parameters(), peers_.lock_rows)) {
@@ -123,7 +124,9 @@ class LockComparison {
     std::erase_if(rows, [](const Row& row) { return row.metrics.empty(); });
     for (Row& row : rows) {
       row.id.insert(0, zones_ != nullptr ? "W33/" : members_ == 1 ? "W31/" : "W32/");
-      if (members_ > 1) row.title.insert(0, zones_ != nullptr ? "3 zones, " : "3 members, ");
+      if (members_ == 1) continue;
+      row.title.insert(0,
+                       std::format("{} {}, ", members_, zones_ != nullptr ? "zones" : "members"));
     }
     return rows;
   }
@@ -196,12 +199,12 @@ class LockComparison {
     add_client(runs.ours, {name, {peers_.bin_dir / "lock-load"}, servers, "load", true});
   }
 
-  bool has_release() const { return zones_ == nullptr && !peers_.release_dir.empty(); }
+  bool has_release() const { return !peers_.release_dir.empty(); }
 
   // The release has locks of its own, so that neither meets the other's deleted keys on etcd.
   void add_release(LibraryRuns& runs, const LockServers& servers) {
     add_client(runs.release,
-               {"the last release", {peers_.release_dir / "lock-load"}, servers, "last"});
+               {"the last release", {peers_.release_dir / "lock-load"}, servers, "last", true});
   }
 
   Result<LockServers> start_cluster(const ServerProgram& program) {

@@ -52,6 +52,7 @@ type round struct {
 	settings
 	contenders int
 	puts       bool                 // each turn is a put
+	reads      bool                 // each turn is a linearizable read
 	writes     bool                 // each holder makes one guarded write
 	leaves     bool                 // nobody waits for the answer to an Unlock
 	turnsMax   int64                // 0: the time ends the round
@@ -94,8 +95,12 @@ func (r *round) contend(self int, connected *sync.WaitGroup) (latencies []time.D
 	connected.Wait()
 	for r.phase.Load() != over && (r.turnsMax == 0 || r.turns.Load() < r.turnsMax) {
 		began := time.Now()
-		if r.puts {
-			checked(session.Client().Put(context.Background(), r.name, "value"))
+		if r.puts || r.reads {
+			op := clientv3.OpPut(r.name, "value")
+			if r.reads {
+				op = clientv3.OpGet(r.name)
+			}
+			checked(session.Client().Do(context.Background(), op))
 			if r.phase.Load() == measuring {
 				r.hasCounted.Store(true)
 				latencies = append(latencies, time.Since(began))
@@ -191,10 +196,10 @@ func main() {
 		given.endpoints = strings.Split(endpoints, ",")
 		kind, number, _ := strings.Cut(text, ":")
 		count, err := strconv.Atoi(number)
-		if err != nil || count < 1 || !slices.Contains([]string{"put", "lock", "write", "leave", "names", "age"}, kind) {
-			check(fmt.Errorf("'%s' is none of put:N, lock:N, write:N, leave:N, names:N and age:N", text))
+		if err != nil || count < 1 || !slices.Contains([]string{"put", "read", "lock", "write", "leave", "names", "age"}, kind) {
+			check(fmt.Errorf("'%s' is none of put:N, read:N, lock:N, write:N, leave:N, names:N and age:N", text))
 		}
-		r := round{settings: given, contenders: count, puts: kind == "put", writes: kind == "write", leaves: kind == "leave"}
+		r := round{settings: given, contenders: count, puts: kind == "put", reads: kind == "read", writes: kind == "write", leaves: kind == "leave"}
 		if kind == "age" {
 			r.contenders, r.turnsMax = 1, int64(count)
 		}

@@ -129,13 +129,15 @@ TEST(LockRows, TheLimitInZonesFollowsFromTheDelays) {
     return 1'000 / limit_in_zones(round, {.round_trip_us = 2'000, .sync_us = 1'000});
   };
   EXPECT_DOUBLE_EQ(ms_per_turn("put:1"), 3);
-  EXPECT_DOUBLE_EQ(ms_per_turn("put:1@follower"), 5);
+  EXPECT_DOUBLE_EQ(ms_per_turn("put:1@follower"), 3);
+  EXPECT_DOUBLE_EQ(ms_per_turn("read:1"), 2);
+  EXPECT_DOUBLE_EQ(ms_per_turn("read:1@follower"), 2);
   EXPECT_DOUBLE_EQ(ms_per_turn("lock:1"), 6);
-  EXPECT_DOUBLE_EQ(ms_per_turn("lock:1@follower"), 10);
-  EXPECT_DOUBLE_EQ(ms_per_turn("leave:1@follower"), 5);
-  EXPECT_DOUBLE_EQ(ms_per_turn("lock:2"), 5);
-  EXPECT_DOUBLE_EQ(ms_per_turn("write:2"), 5);
-  EXPECT_DOUBLE_EQ(ms_per_turn("lock:16"), 3 + 2 * 10 / 16.0);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:1@follower"), 6);
+  EXPECT_DOUBLE_EQ(ms_per_turn("leave:1@follower"), 3);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:2"), 3);
+  EXPECT_DOUBLE_EQ(ms_per_turn("write:2"), 3);
+  EXPECT_DOUBLE_EQ(ms_per_turn("lock:16"), 3);
   EXPECT_DOUBLE_EQ(ms_per_turn("names:64"), 6 / 64.0);
 }
 
