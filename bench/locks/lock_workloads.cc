@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <format>
 #include <list>
 #include <map>
 #include <optional>
@@ -12,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "conclave/base/text/format.h"
 #include "conclave/bench/leadership.h"
 #include "conclave/bench/load/checked_floods.h"
 #include "conclave/bench/locks/load_run.h"
@@ -125,8 +125,7 @@ class LockComparison {
     for (Row& row : rows) {
       row.id.insert(0, zones_ != nullptr ? "W33/" : members_ == 1 ? "W31/" : "W32/");
       if (members_ == 1) continue;
-      row.title.insert(0,
-                       std::format("{} {}, ", members_, zones_ != nullptr ? "zones" : "members"));
+      row.title.insert(0, formatted("{} {}, ", members_, zones_ != nullptr ? "zones" : "members"));
     }
     return rows;
   }

@@ -1,6 +1,6 @@
 // W20: the floods of W1, W2 and W4 on a cluster of three members.
-#include <format>
 
+#include "conclave/base/text/format.h"
 #include "conclave/bench/leadership.h"
 #include "conclave/bench/load/checked_floods.h"
 #include "conclave/bench/load/sources.h"
@@ -27,8 +27,8 @@ Result<void> add_puts(Rig& rig, const std::string& suffix, const std::string& wh
     Result<Row> row =
         flood_of_puts(rig, plan_of(size.clients, size.connections, rig.parameter(size.operations)),
                       rig.parameter("w20-keys"), "W20/" + clients + suffix,
-                      std::format("{} members, put, {} client{}, {}", rig.servers().size(), clients,
-                                  size.clients == 1 ? "" : "s", where));
+                      formatted("{} members, put, {} client{}, {}", rig.servers().size(), clients,
+                                size.clients == 1 ? "" : "s", where));
     if (!row) return row.error();
     rows.push_back(*std::move(row));
   }
@@ -42,8 +42,8 @@ Result<void> add_ranges(Rig& rig, std::vector<Row>& rows) {
   RangeSource source(kRangePrefix, keys, rig.parameter("value-bytes"), /*serializable=*/false);
   Result<Row> row =
       flood_of_ranges(rig, plan_of(1000, 50, rig.parameter("w20-ranges")), source, "W20/lin",
-                      std::format("{} members, range, 1000 clients, on the leader, linearizable",
-                                  rig.servers().size()));
+                      formatted("{} members, range, 1000 clients, on the leader, linearizable",
+                                rig.servers().size()));
   if (!row) return row.error();
   rows.push_back(*std::move(row));
   return {};
