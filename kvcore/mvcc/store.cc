@@ -160,6 +160,15 @@ std::optional<mvccpb::KeyValue> Store::value_before(std::string_view key,
   return record;
 }
 
+bool Store::has_changed_since(std::string_view key, std::int64_t revision) const {
+  bool has_changed = false;
+  index_.visit({key, {}}, [&](std::string_view, const KeyIndex::Entry& entry) {
+    has_changed = entry.head().modified.main >= revision;
+    return false;
+  });
+  return has_changed;
+}
+
 api::Reply<Store::EventPage> Store::events_from(std::int64_t from, std::size_t max_revisions,
                                                 std::uint64_t max_bytes) const {
   if (from < compacted_) return api::Refusal::compacted;

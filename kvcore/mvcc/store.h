@@ -118,6 +118,8 @@ class Store {
   // The value that `key` had just before main revision `revision`, for an event's prev_kv. Empty if
   // the key had none, or if that revision is compacted.
   std::optional<mvccpb::KeyValue> value_before(std::string_view key, std::int64_t revision) const;
+  // Whether `key` was put or deleted at `revision` or later. `revision` must not be compacted.
+  bool has_changed_since(std::string_view key, std::int64_t revision) const;
   // The events of the revisions in [from, current], oldest first, as far as they still have
   // records: at most `max_revisions` revisions and not many more than `max_bytes` bytes. A revision
   // is never split. `next` is the revision to go on from; current + 1 if nothing is left. `from`

@@ -94,6 +94,12 @@ void WatchHub::add(WatcherId id, WatchSpec spec) {
   const std::int64_t current = store_.current_revision();
   const std::int64_t start = watcher->spec.start_revision;
   watcher->next = start > 0 ? start : current + 1;
+  // A lock's waiter watches one key from the revision of its read. If many arrive at once, each
+  // would otherwise look through the events of all the others.
+  if (watcher->next <= current && start >= store_.compact_revision() &&
+      watcher->spec.range_end.empty() && !store_.has_changed_since(watcher->spec.key, start)) {
+    watcher->next = current + 1;
+  }
   set_lagging(*watcher, watcher->next <= current);
   if (watcher->lagging) announce(*watcher);
   index_.add(id, watcher->spec.key, watcher->spec.range_end);

@@ -137,6 +137,28 @@ TEST_F(WatchHubTest, ACatchUpStepMayFindNothing) {
   EXPECT_EQ(take(1), Seen{"5:b"});
 }
 
+TEST_F(WatchHubTest, AWatcherOfOneUnchangedKeyHasNothingToCatchUpWith) {
+  put("a", "1");  // 2
+  put("b", "1");
+  del("b");  // 4
+  put("c", "1");
+  add(1, "a", "", 3);
+  add(2, "absent", "", 2);
+  EXPECT_FALSE(hub.has_ready());
+  EXPECT_EQ(hub.progress_revision(1), 5);
+  add(3, "a", "", 2);
+  add(4, "b", "", 4);
+  EXPECT_EQ(take(3), Seen{"2:a"});
+  EXPECT_EQ(take(4), Seen{"4:b"});
+  put("a", "2");
+  EXPECT_EQ(take(1), Seen{"6:a"});
+
+  ASSERT_TRUE(store->compact(compaction_request(5)));
+  store.compact_physically();
+  add(5, "b", "", 4);
+  EXPECT_EQ(hub.take(5, 100).compact_revision, 5) << "the deletion is no longer known";
+}
+
 TEST_F(WatchHubTest, WaitsForAFutureRevision) {
   add(1, "a", "", 4);
   put("a", "1");

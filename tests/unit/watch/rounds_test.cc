@@ -305,6 +305,7 @@ TEST_F(WatchRoundsTest, LookingThroughUnwantedEventsIsBoundedToo) {
     for (int i = 0; i < kWatchers; ++i) {
       WatchCreateRequest request;
       request.set_key("other" + std::to_string(i));
+      request.set_range_end("p");  // a watcher of one unchanged key looks through nothing
       request.set_start_revision(store_.current_revision());
       streams_.create(id, std::move(request));
     }
