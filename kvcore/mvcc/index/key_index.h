@@ -47,10 +47,9 @@ class KeyIndex {
     tree_.visit_at(std::numeric_limits<std::int64_t>::max(), range, on_key, on_block);
   }
   // As KeyTree::visit_at().
-  template <class Visit, class OnBlock>
-  void visit_at(std::int64_t revision, const KeyRange& range, Visit&& visit,
-                OnBlock&& on_block) const {
-    tree_.visit_at(revision, range, std::forward<Visit>(visit), std::forward<OnBlock>(on_block));
+  template <class... Callbacks>
+  void visit_at(std::int64_t revision, const KeyRange& range, Callbacks&&... callbacks) const {
+    tree_.visit_at(revision, range, std::forward<Callbacks>(callbacks)...);
   }
   template <class Visit>
   void visit_all(Visit&& visit) const {

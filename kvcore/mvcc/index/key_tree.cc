@@ -124,6 +124,7 @@ KeyEntry& KeyTree::insert(Place place, KeyEntry::Owner owner) {
                      {head_of(key, block.prefix_size), owner.release()});
   const auto before = below<decltype(block.existing)>(place.slot);
   block.existing = (block.existing & before) | ((block.existing & ~before) << 1);
+  if (block.order) block.order->make_room(place.slot);
   block.note_newest(place.slot);
   if (place.slot == 0) block.head = head_of(key, prefix_size_);
   ++size_;
@@ -138,6 +139,7 @@ void KeyTree::Block::note_newest(std::size_t slot) {
   const KeyEntry& entry = *slots[slot].entry;
   existing[slot] = entry.is_live();
   newest_revision = std::max(newest_revision, entry.head().modified.main);
+  if (order) order->changed(slots, slot);
 }
 
 void KeyTree::erase(const KeyEntry& entry) {
@@ -148,6 +150,7 @@ void KeyTree::erase(const KeyEntry& entry) {
   auto& existing = blocks_[place.block].existing;
   const auto before = below<std::remove_reference_t<decltype(existing)>>(place.slot);
   existing = (existing & before) | ((existing >> 1) & ~before);
+  blocks_[place.block].order.reset();
   KeyEntry::Destroy()(place.entry);
   --size_;
   if (slots.empty()) {
@@ -210,6 +213,7 @@ void KeyTree::split(std::size_t index) {
   upper.existing = blocks_[index].existing >> slots.size();
   upper.newest_revision = blocks_[index].newest_revision;
   blocks_[index].existing &= below<decltype(upper.existing)>(slots.size());
+  blocks_[index].order.reset();
   blocks_[index].tighten_prefix();
   upper.tighten_prefix();
   upper.head = head_of(upper.first_key(), prefix_size_);
@@ -229,6 +233,7 @@ void KeyTree::merge_small(std::size_t index) {
       std::max(blocks_[index].newest_revision, blocks_[index + 1].newest_revision);
   slots.append_range(following);
   blocks_.erase(blocks_.begin() + static_cast<std::ptrdiff_t>(index) + 1);
+  blocks_[index].order.reset();
   blocks_[index].tighten_prefix();
 }
 

@@ -4,10 +4,13 @@
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
+#include <memory>
 #include <string_view>
 #include <vector>
 
 #include "conclave/mvcc/index/key_entry.h"
+#include "conclave/mvcc/index/revision_order.h"
 
 namespace conclave::mvcc {
 
@@ -53,6 +56,26 @@ class KeyRange {
 // Not thread-safe.
 class KeyTree {
  public:
+  static constexpr std::size_t kSlotsMax = 256;
+  static_assert(kSlotsMax - 1 <= std::numeric_limits<RevisionOrder::SlotNumber>::max());
+
+  struct Block {
+    // The eight bytes of the first key that follow the tree's common prefix.
+    std::uint64_t head = 0;
+    std::size_t prefix_size = 0;       // length of the common prefix of its keys
+    std::vector<KeySlot> slots;        // ascending, never empty
+    std::bitset<kSlotsMax> existing;   // by slot: the newest version is no deletion
+    std::int64_t newest_revision = 0;  // no entry has a newer version
+    // Null until a RevisionSearch needs it, and again after a split, a merge or an erasure.
+    mutable std::unique_ptr<RevisionOrder> order;
+
+    std::string_view first_key() const { return slots.front().entry->key(); }
+    std::size_t lower_bound(std::string_view key) const;
+    void set_prefix(std::size_t size);
+    void tighten_prefix();
+    void note_newest(std::size_t slot);
+  };
+
   KeyTree() = default;
   KeyTree(KeyTree&& other) noexcept;
   KeyTree& operator=(KeyTree&& other) noexcept;
@@ -95,12 +118,16 @@ class KeyTree {
 
   // What `on_block` tells visit_at() to do with a block whose keys all lie in the range.
   enum class Next : std::uint8_t { visit, skip, stop };
+  struct TakesNone {
+    bool operator()(const Block&) const { return false; }
+  };
   // As visit(), but passes over keys that are known not to exist at `revision`. Before each block
   // that has not changed since `revision`, it calls on_block(std::string_view first_key,
-  // std::size_t existing), which decides about the whole block.
-  template <class Visit, class OnBlock>
-  void visit_at(std::int64_t revision, const KeyRange& range, Visit&& visit,
-                OnBlock&& on_block) const {
+  // std::size_t existing), which decides about the whole block. Before it would visit a block
+  // that lies in the range, changed or not, it skips that block if takes(const Block&) is true.
+  template <class Visit, class OnBlock, class Takes = TakesNone>
+  void visit_at(std::int64_t revision, const KeyRange& range, Visit&& visit, OnBlock&& on_block,
+                Takes&& takes = {}) const {
     const Place start = locate(range.begin());
     if (range.is_single()) {
       if (start.entry != nullptr) visit(start.entry->key(), *start.entry);
@@ -112,10 +139,11 @@ class KeyTree {
       const std::vector<Slot>& slots = block.slots;
       if (slot == 0 && range.is_past(block.first_key())) return;
       const bool unchanged = block.newest_revision <= revision;
-      if (unchanged && slot == 0 && !range.is_past(slots.back().entry->key())) {
-        const Next next = on_block(block.first_key(), block.existing.count());
+      if (slot == 0 && !range.is_past(slots.back().entry->key())) {
+        const Next next =
+            unchanged ? on_block(block.first_key(), block.existing.count()) : Next::visit;
         if (next == Next::stop) return;
-        if (next == Next::skip) continue;
+        if (next == Next::skip || takes(block)) continue;
       }
       for (; slot < slots.size(); ++slot) {
         if (unchanged && !block.existing[slot]) continue;
@@ -132,26 +160,7 @@ class KeyTree {
   }
 
  private:
-  static constexpr std::size_t kSlotsMax = 256;
-
-  struct Slot {
-    std::uint64_t head;  // the eight bytes of the key after the block's prefix, big-endian
-    KeyEntry* entry;
-  };
-  struct Block {
-    // The eight bytes of the first key that follow the tree's common prefix.
-    std::uint64_t head = 0;
-    std::size_t prefix_size = 0;       // length of the common prefix of its keys
-    std::vector<Slot> slots;           // ascending, never empty
-    std::bitset<kSlotsMax> existing;   // by slot: the newest version is no deletion
-    std::int64_t newest_revision = 0;  // no entry has a newer version
-
-    std::string_view first_key() const { return slots.front().entry->key(); }
-    std::size_t lower_bound(std::string_view key) const;
-    void set_prefix(std::size_t size);
-    void tighten_prefix();
-    void note_newest(std::size_t slot);
-  };
+  using Slot = KeySlot;
 
   std::size_t block_of(std::string_view key) const;
   void share_prefix(std::string_view key);

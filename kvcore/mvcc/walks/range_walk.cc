@@ -1,6 +1,7 @@
 #include <limits>
 
 #include "conclave/mvcc/store.h"
+#include "conclave/mvcc/walks/revision_search.h"
 #include "conclave/mvcc/walks/walk.h"
 
 namespace conclave::mvcc {
@@ -89,11 +90,13 @@ bool RangeWalk::collect(WalkBudget& budget) {
     budget.take(1);
     return !stopped;
   };
-  const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
-    if (!may_look(key)) return false;
+  const auto look = [&](const KeyIndex::Entry& entry) {
     const std::optional<KeyVersion> version =
         before_ ? entry.last_before(*before_) : entry.at(revision_);
-    return !version || version->is_deletion() || look_at(key, *version, budget);
+    return !version || version->is_deletion() || look_at(entry.key(), *version, budget);
+  };
+  const auto on_key = [&](std::string_view key, const KeyIndex::Entry& entry) {
+    return may_look(key) && look(entry);
   };
   const auto on_block = [&](std::string_view first_key, std::size_t existing) {
     const bool wants_more = found_count_ < max_found_;
@@ -103,7 +106,16 @@ bool RangeWalk::collect(WalkBudget& budget) {
     count_ += static_cast<std::int64_t>(existing);  // the rest is only counted
     return KeyTree::Next::skip;
   };
-  store_->index_.visit_at(before_ ? revision_ - 1 : revision_, range, on_key, on_block);
+  const std::int64_t seen_whole = before_ ? revision_ - 1 : revision_;
+  std::optional<RevisionSearch> search;  // most ranges cover no whole block, and need none
+  const auto takes = [&](const KeyTree::Block& block) {
+    if (max_found_ != kNoLimit) return false;
+    if (!search) search.emplace(*request_, seen_whole, budget, look);
+    return search->take(block);
+  };
+  store_->index_.visit_at(seen_whole, range, on_key, on_block, takes);
+  const std::int64_t unvisited = search ? search->finish() : 0;
+  count_ += unvisited;
   if (sorts_) close_run();
   if (refusal_) return false;
   if (stopped) {
