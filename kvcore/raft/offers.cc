@@ -26,7 +26,8 @@ bool Node::takes_offers(NodeId follower) const {
 void Node::offer_persisted() {
   if (log_.persisted() <= maybe_committed() || withheld_ > log_.applied()) return;
   for (const auto& [id, progress] : progress_) {
-    if (!takes_offers(id)) continue;
+    // Reads wait for the offer, so make none for a follower that is away or awaits a snapshot.
+    if (!takes_offers(id) || progress.state() != ProgressState::replicate) continue;
     offer_ = log_.persisted();
     send_append(id);
   }

@@ -245,6 +245,16 @@ TEST_F(Offers, EveryReadCoversWhatAFollowerHasCommitted) {
   EXPECT_EQ(post_.reads(1), (std::vector<ReadState>{{"own", 3}}));
 }
 
+TEST_F(Offers, NoReadWaitsForAnEntryThatNoFollowerCanGet) {
+  post_[1].report_unreachable(2);
+  post_[1].report_unreachable(3);
+  ASSERT_TRUE(post_[1].propose({"x"}));
+  post_.settle(among({1}));
+  lose_all();
+  ASSERT_TRUE(reads_at_once(2));
+  EXPECT_EQ(post_.reads(2).back().index, post_[1].log().committed());
+}
+
 TEST_F(Offers, ADeposedLeaderConfirmsNoReadOfAFollowerThatHasVoted) {
   ASSERT_TRUE(wins(3, 2));
   lose_all();
