@@ -51,7 +51,6 @@ class FirstLeaderTest : public OneOfThreeTest {
   void from_second(raft::MessageKind kind, raft::Index index = 0) {
     raft::Message message{.kind = kind, .from = 2, .term = replica_->raft().term()};
     message.log_index = index;
-    message.landmark = second_.SerializeAsString();
     receive(message, now_);
     settle();
   }
@@ -74,7 +73,6 @@ class FirstLeaderTest : public OneOfThreeTest {
   }
 
   Instant now_ = kStart;
-  Landmark second_;
 };
 
 TEST_F(FirstLeaderTest, RaisesTheRevisionToItsClock) {
@@ -83,13 +81,6 @@ TEST_F(FirstLeaderTest, RaisesTheRevisionToItsClock) {
   EXPECT_EQ(first_served_revision(), kNowUs);
   EXPECT_EQ(replica_->state().store().compact_revision(), kNowUs);
   EXPECT_EQ(replica_->state().membership().dating(), Dating::done);
-}
-
-TEST_F(FirstLeaderTest, LeavesTheRevisionIfItsVoterCannotRaiseIt) {
-  begin(Dating::wanted, kNowUs);
-  second_.set_revision(1);
-  elect();
-  EXPECT_EQ(first_served_revision(), 1);
 }
 
 TEST_F(FirstLeaderTest, LeavesARevisionThatTheRestoreHasPutAheadOfItsClock) {
