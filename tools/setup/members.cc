@@ -39,7 +39,12 @@ Result<void> remove_from_cluster(Issuer& issuer, Client& client, const Member& m
   etcdserverpb::MemberRemoveRequest removal;
   removal.set_id(found->id);
   if (issuer.is_dry_run) return {};
-  const auto removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
+  auto removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
+  // If the request went to the member that is removed, the others may stop it before it answers.
+  if (!removed && removed.error().code == Errc::unknown_outcome) {
+    removed = change_members<api::MemberRemoveCall>(client, removal, listed.size() == 2);
+    if (!removed && removed.error().code == Errc::not_found) return {};
+  }
   return removed ? Result<void>() : removed.error();
 }
 
