@@ -31,7 +31,7 @@ class Offers : public testing::Test {
   static bool is_no_acknowledgement(const Message& message) {
     return message.kind != MessageKind::append_response;
   }
-  static Post::May among(std::set<NodeId> nodes) {
+  static Post::May among(const std::set<NodeId>& nodes) {
     return [nodes](const Message& message) {
       return nodes.contains(message.from) && nodes.contains(message.to);
     };
