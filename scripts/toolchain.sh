@@ -53,6 +53,8 @@ get_compiler "$processor" "${processor#x86_}" '' "-specs=$tools/run-path.specs"
 ln -sf -t "$tools/runtime" "$tools/gcc-$processor"/lib/lib{stdc++,gcc_s,atomic,*san}.so.[0-9]*
 if [ "${1:-}" = arm64 ]; then get_compiler aarch64 aarch64 aarch64-linux-gnu-; fi
 get cmake cmake=4.4
+# CMake also looks for libraries in its own folder, and would link programs with conda's OpenSSL in the place of Debian's.
+rm -rf "$tools"/cmake/{include,lib/{cmake,pkgconfig,*.a,*.so}}
 get python python=3.15 pip pytest
 get node nodejs=26
 ln -sf -t "$tools/bin" "$tools"/cmake/bin/{cmake,ctest} "$tools/python/bin/python3" "$tools"/node/bin/{node,npm}

@@ -11,8 +11,8 @@ from rig import Rig
 SOURCE = pathlib.Path(__file__).resolve().parents[3]
 MICROMAMBA = """#!/bin/bash -e
 while [ "$1" != -p ]; do shift; done
-mkdir -p "$2"/{bin,lib}
-touch "$2"/builtin.specs "$2"/lib/lib{atomic,asan,z}.so.1
+mkdir -p "$2"/{bin,include,lib/cmake/OpenSSL}
+touch "$2"/lib/libssl.so{,.3} "$2"/builtin.specs "$2"/lib/lib{atomic,asan,z}.so.1
 for name in libstdc++.so.6 libgcc_s.so.1; do ln -s "$("$REAL" -print-file-name=$name)" "$2/lib"; done
 install /dev/stdin "$2/bin/$(uname -m)-conda-linux-gnu-g++" << END
 #!/bin/sh
@@ -59,6 +59,11 @@ class Toolchain(Rig):
         self.assertRegex(self.call("objdump", "-p", "a.out"), rf"PATH .*{self.tools}/runtime")
         self.assertEqual({path.name.split(".")[0] for path in (self.tools / "runtime").iterdir()},
                          {"libstdc++", "libgcc_s", "libatomic", "libasan"})
+
+    def test_cmake_keeps_the_libraries_that_it_loads_but_offers_none(self) -> None:
+        self.assertTrue((self.tools / "cmake/lib/libssl.so.3").exists())
+        for name in "include", "lib/cmake", "lib/libssl.so":
+            self.assertFalse((self.tools / "cmake" / name).exists(), name)
 
     def test_a_program_that_contains_the_runtime_has_no_run_path(self) -> None:
         self.call(self.tools / "bin/g++", "app.cc", "-static-libstdc++", "-static-libgcc")
