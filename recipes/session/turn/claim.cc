@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "conclave/base/timeout.h"
 #include "conclave/store/caller_runs.h"
 
 namespace conclave::session {
@@ -18,17 +17,6 @@ Error take_error(std::optional<Error>& kept) {
   CONCLAVE_CHECK(error.has_value(), "an error has been kept");
   return std::move(*error);
 }
-
-struct LastCommit {
-  void finish_part() {
-    if (--open_parts == 0) done(std::move(answer));
-  }
-
-  Store::Done<TxnResult> done;
-  std::vector<RemoveKey> keys{};
-  Result<TxnResult> answer = TxnResult();
-  int open_parts = 2;  // the transaction and the release each decrement this when they finish
-};
 
 }  // namespace
 
@@ -63,45 +51,25 @@ bool Claim::valid() const {
 
 Instant Claim::valid_until() const {
   if (!held_.load()) return Instant::min();
-  return std::min(heartbeat_due_.load(),
+  return std::min(heartbeat_.due(),
                   outlives_session_ ? Instant::max() : session_->valid_until());
 }
 
-bool Claim::is_overdue() const {
-  const Instant due = heartbeat_due_;
-  return due != Instant::max() && executor().now() >= due;
-}
-
-// This call can race with check_heartbeat(), which releases the lock if the heartbeat is late. Both
-// functions compare-and-swap `heartbeat_due_`, so only one of them wins.
 void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) {
-  if (!executor().runs_here()) return;
-  const Instant now = executor().now();
-  const Instant due = within >= Timeout::kLongest ? Instant::max() : now + within;
-  Instant former = heartbeat_due_;
-  while (now < former && !heartbeat_due_.compare_exchange_weak(former, due)) {
-  }
-  // If the deadline has not moved earlier, keep the timer. It rereads the deadline when it fires.
-  if (former <= due) return;
+  if (!executor().runs_here() || !heartbeat_.expect(executor().now(), within)) return;
   caller_runs::post_to_own_thread(executor(),
                                   [self = shared_from_this(), on_overdue = std::move(on_overdue)] {
-                                    self->on_overdue_ = on_overdue;
+                                    self->heartbeat_.set_on_overdue(on_overdue);
                                     self->check_heartbeat();
                                   });
 }
 
 void Claim::check_heartbeat() {
-  executor().cancel(std::exchange(heartbeat_timer_, 0));
+  heartbeat_.cancel_timer(executor());
   // Do not test `held_`: it turns false when one of several locks is lost, while we hold the rest.
   if (machine_->phase() != ClaimMachine::Phase::holding) return;
-  Instant due = heartbeat_due_;
-  if (executor().now() < due || !heartbeat_due_.compare_exchange_strong(due, Instant::min())) {
-    if (due == Instant::max()) return;
-    heartbeat_timer_ =
-        executor().run_at(due, machine::if_alive(*this, [this] { check_heartbeat(); }));
-    return;
-  }
-  if (on_overdue_) on_overdue_();
+  const auto check_again = machine::if_alive(*this, [this] { check_heartbeat(); });
+  if (!heartbeat_.expire_or_wait(executor(), check_again)) return;
   // Report the loss first, so that the holder knows before the next waiter gets the lock.
   report(ClaimLost{overdue_error()});
   machine_->release();
@@ -145,8 +113,8 @@ void Claim::release(Instant deadline, Done done) {
 
 void Claim::end_hold(Instant deadline, std::function<void()> done) {
   const auto ended = [done = std::move(done)](const auto&) { done(); };
-  if (!resign_) return release(deadline, ended);
-  resign_();
+  if (!last_commit_.needs_resignation()) return release(deadline, ended);
+  last_commit_.resign();
   // This wait never succeeds. It fails, and so calls `done`, when the claim ends or time runs out.
   add_wait({.deadline = deadline, .attempt = [] { return false; }, .fail = ended});
 }
@@ -159,15 +127,13 @@ void Claim::commit_and_release(Txn txn, Instant deadline, Store::Done<TxnResult>
   };
   // If the claim is no longer held, answer as if the transaction's guard had failed.
   if (is_lost_ || machine_->phase() != ClaimMachine::Phase::holding) return end_with(TxnResult());
-  if (std::exchange(has_last_commit_, true)) return done(TxnResult());
-  if (resign_) return store().txn(std::move(txn), deadline, end_with);
+  if (!last_commit_.begin()) return done(TxnResult());
+  if (last_commit_.needs_resignation()) return store().txn(std::move(txn), deadline, end_with);
 
-  // Call `done` only when both the release and the transaction have finished. The release may time
-  // out or lose its session first, but only the transaction's answer says if the write was applied.
-  const auto last = std::make_shared<LastCommit>(LastCommit{std::move(done)});
-  withheld_ = &last->keys;
+  const auto last = std::make_shared<LastCommit::Pending>(LastCommit::Pending{std::move(done)});
+  last_commit_.collect_removals_in(last.get());
   release(deadline, [last](const Result<void>&) { last->finish_part(); });
-  withheld_ = nullptr;
+  last_commit_.collect_removals_in(nullptr);
   // Put the deletes first, because conclaved recognizes a lock release by its first operation. The
   // server then lets the writes that follow share one disk sync.
   for (const RemoveKey& own : last->keys) txn.success.emplace(txn.success.begin(), Delete{own.key});
@@ -215,8 +181,7 @@ void Claim::after_actions() {
 
 void Claim::report(RemoveKey remove) {
   ++removals_;
-  if (withheld_ != nullptr) return withheld_->push_back(std::move(remove));
-  remove_key(std::move(remove));
+  if (!last_commit_.withhold(remove)) remove_key(std::move(remove));
 }
 
 void Claim::remove_key(RemoveKey remove) {
@@ -277,8 +242,8 @@ void Claim::report(Ended ended) {
 }
 
 void Claim::report(ClaimLost lost) {
-  // After commit_and_release(), `resign_` deletes the key on purpose, so do not report a loss.
-  if (resign_ && has_last_commit_) return count_hold();
+  // After commit_and_release(), the resignation deletes the key on purpose, which is no loss.
+  if (last_commit_.needs_resignation() && last_commit_.has_begun()) return count_hold();
   if (!is_lost_) first_loss_ = lost.reason;
   is_lost_ = true;
   held_ = false;
@@ -349,7 +314,7 @@ void Claim::leave_session_if_done() {
   if (remover_ && removals_ > 0) return;
   // Stop the watches here, on the executor: the user may destroy the claim on another thread.
   stop();
-  executor().cancel(std::exchange(heartbeat_timer_, 0));
+  heartbeat_.cancel_timer(executor());
   report(StopFollowing{});
   set_need(RenewalNeed::none);
   session_->dismiss(shared_from_this());

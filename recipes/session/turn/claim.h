@@ -16,6 +16,8 @@
 #include "conclave/session/fence.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/turn/claim_machine.h"
+#include "conclave/session/turn/heartbeat.h"
+#include "conclave/session/turn/last_commit.h"
 #include "conclave/store/executor.h"
 
 namespace conclave::session {
@@ -51,13 +53,12 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
     has_nonce_ = true;
   }
 
-  // Lets the user call commit_and_release(). Call it before the user gets the claim. If `resign` is
-  // set, the transaction deletes nothing, and `resign` has to end the hold after it.
+  // Lets the user call commit_and_release(). Call it before the user gets the claim.
+  // LastCommit::allow() explains `resign`.
   void allow_last_commit(std::function<void()> resign = nullptr) {
-    allows_last_commit_ = true;
-    resign_ = std::move(resign);
+    last_commit_.allow(std::move(resign));
   }
-  bool allows_last_commit() const { return allows_last_commit_; }
+  bool allows_last_commit() const { return last_commit_.is_allowed(); }
 
   // Calls `done` once: with success when the claim is granted, otherwise with the error, as soon as
   // the claim's keys are removed or half a second has passed. The session then goes on removing
@@ -120,7 +121,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   void remove_key(RemoveKey remove);
   void settle_last_commit(const std::vector<RemoveKey>& keys, Result<TxnResult>& answer);
   void on_removed(bool own_key, Removed removed);
-  bool is_overdue() const;
+  bool is_overdue() const { return heartbeat_.is_overdue(executor()); }
   void check_heartbeat();
   void set_need(RenewalNeed need);
   void count_hold();
@@ -148,10 +149,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   int removals_ = 0;                     // keys that are being removed
   bool own_key_found_ = true;            // whether the removal found our key
   std::shared_ptr<KeyRemover> remover_;  // removes a key that outlives the session
-  bool allows_last_commit_ = false;
-  bool has_last_commit_ = false;
-  std::function<void()> resign_;
-  std::vector<RemoveKey>* withheld_ = nullptr;  // collects the removals for commit_and_release()
+  LastCommit last_commit_;
   // Limits how long the user waits for keys to be removed.
   Executor::TimerId grace_timer_ = 0;
 
@@ -165,11 +163,7 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
 
   std::string key_;
   Fence fence_;
-
-  // Instant::max(): no limit. Instant::min(): the claim was given up because the limit had passed.
-  std::atomic<Instant> heartbeat_due_ = Instant::max();
-  Executor::TimerId heartbeat_timer_ = 0;
-  std::function<void()> on_overdue_;
+  Heartbeat heartbeat_;
 };
 
 }  // namespace conclave::session
