@@ -10,6 +10,7 @@
 
 #include "conclave/base/bytes.h"
 #include "conclave/base/os/random_seed.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/base/text/format.h"
 #include "conclave/machine/blocking_follower.h"
 #include "conclave/registry/entries.h"
@@ -33,6 +34,7 @@ namespace conclave {
 namespace {
 
 constexpr std::chrono::seconds kTryTimeout(5);
+constexpr std::chrono::seconds kSkipAnswerTime(5);  // a host reads its permit every second
 constexpr int kMostConflicts = 100;
 constexpr const char* kStartEvent = "start";
 
@@ -155,6 +157,23 @@ Result<void> carry_out(Store& store, const Keys& keys, SeenTimers& timers,
   if (is_store_full) txn.success.pop_back();
   const Result<TxnResult> erased = session::commit(store, std::move(txn));
   return erased ? Result<void>() : erased.error();
+}
+
+// A host that is in touch answers a skip, and frees its permit once its script has ended. Frees the
+// permit of a host that stays silent.
+Result<void> await_skipped_host(Store& store, const Keys& keys, SeenTimers& timers,
+                                const RolloutOrder& order) {
+  const Instant deadline = store.executor().now() + kSkipAnswerTime;
+  for (;; sleep_for(std::chrono::milliseconds(100), std::stop_token())) {
+    bool waits = false;
+    const auto make = [&](const Snapshot& snapshot, std::int64_t now_ms) -> Result<Edit> {
+      Txn txn = rollout::silent_host_txn(keys, snapshot, now_ms);
+      waits = !txn.success.empty() && store.executor().now() < deadline;
+      return waits ? Edit{} : Edit{std::move(txn)};
+    };
+    Result<void> done = edit(store, keys, timers, order, make);
+    if (!done || !waits) return done;
+  }
 }
 
 // A rollout marks a host's service instances and election candidates as out of service during its
@@ -467,6 +486,8 @@ Result<void> Rollout::order(const RolloutOrder& order) const {
   }
   const Keys keys(name_, store_->key_namespace());
   Result<void> done = carry_out(*store_, keys, *timers_, order, /*is_store_full=*/false);
+  if (done && order.kind == RolloutOrder::Kind::skip)
+    return await_skipped_host(*store_, keys, *timers_, order);
   if (done && order.kind == RolloutOrder::Kind::retire) {
     done = end_drains(*store_, registry::registry_prefix(), name_, order.host);
     if (done) done = end_drains(*store_, std::string(roots::kElections), name_, order.host);

@@ -144,8 +144,10 @@ struct RolloutOrder {
     forgive,  // Clears failures and warnings, so a stopped rollout continues. A pause stays.
     hold,     // Keeps the host out of this and all later versions, until `unhold`.
     unhold,
-    // Lets the rollout go on without upgrading this host, and frees the host's permit. If the host
-    // has already upgraded, the next wave stops waiting for it to repeat its health check.
+    // Lets the rollout go on without upgrading this host. A host that keeps a pinned permit is told
+    // to stop, and frees the permit with its result. If it does not answer within 5 s, order()
+    // frees the permit. If the host has already upgraded, the next wave stops waiting for it to
+    // repeat its health check.
     skip,
     retry,    // Lets a failed, overdue, skipped or finished host run again.
     release,  // Frees the host's permit. The host cannot run again until `retry`.
@@ -262,7 +264,7 @@ class Rollout {
   // Returns the plan. Unlike status(), this does not read the hosts that are waiting or done.
   Result<RolloutTerms> terms() const;
   // Executes an operator's command. A failed command has changed nothing, unless the error is
-  // unknown_outcome or the command is `retire`.
+  // unknown_outcome or the command is `skip` or `retire`.
   // Errors: invalid_argument (see RolloutPlan::check()); refused if the rollout's state forbids the
   // command; mismatch (see RolloutOrder::if_revision).
   Result<void> order(const RolloutOrder& order) const;

@@ -144,7 +144,7 @@ void add_holders(HostTable& table, const Snapshot& snapshot, std::int64_t now_ms
     host.holds_permit = true;
     host.zone = holder.zone;
     host.version = holder.version;
-    host.note = holder.failure;
+    host.note = holder.is_skipped() ? "it is skipped, and is ending its script" : holder.failure;
     const bool escapes_deadline =
         holder.deadline_ms == 0 && snapshot.plan.value().terms.deadline.count() != 0;
     if (escapes_deadline && host.note.empty()) host.note = "it was admitted without a deadline";

@@ -81,6 +81,16 @@ Result<void> replace_terms(const Keys& keys, const Snapshot& snapshot, const Rol
   return {};
 }
 
+// A host that may be running its script keeps the permit for now, so that no other host begins
+// beside that script. Only the host of a pinned permit reads it while it works.
+void take_permit(Holder holder, const RolloutOrder& order, Change& change) {
+  if (order.kind != OrderKind::skip || holder.machine.empty() || !holder.failure.empty())
+    return change.free_permit(holder, RolloutHost::State::skipped, order.reason);
+  if (!holder.is_skipped()) holder.token += Holder::kSkippedSuffix;
+  holder.skip_reason = order.reason;
+  change.write(holder);
+}
+
 Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Change& change) {
   const Holder* own = snapshot.own();
   if (snapshot.plan.value().terms.is_standing()) {
@@ -92,7 +102,7 @@ Result<void> skip_host(const Snapshot& snapshot, const RolloutOrder& order, Chan
     change.waive_recheck();
     return {};
   }
-  if (own != nullptr) change.free_permit(*own, RolloutHost::State::skipped, order.reason);
+  if (own != nullptr) take_permit(*own, order, change);
   if (own != nullptr && own->round == snapshot.round()) return {};
   Record record = snapshot.record;
   record.state = RolloutHost::State::skipped;
@@ -214,6 +224,14 @@ Result<void> apply_order(const Keys& keys, const Snapshot& snapshot, const Rollo
 }
 
 }  // namespace
+
+Txn silent_host_txn(const Keys& keys, const Snapshot& snapshot, std::int64_t now_ms) {
+  const Holder* own = snapshot.own();
+  if (own == nullptr || !snapshot.plan || !own->is_skipped() || own->stopping) return {};
+  Change change(keys, snapshot, now_ms);
+  change.free_skipped_permit(*own);
+  return change.txn();
+}
 
 // Each permit has a marker key (its receipt), which is not deleted here. A host that finds its
 // marker knows that its permit was revoked, not lost, even if a full store refused the put below.

@@ -167,6 +167,11 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   }
   const StoredPlan& plan = snapshot.plan.value();
   if (const Holder* own = snapshot.own()) {
+    // A host that asks for a permit runs no script, so a skip need not wait for it.
+    if (own->is_skipped()) {
+      change.free_skipped_permit(*own);
+      return send(clocks, Request::update, change.txn());
+    }
     return end(clocks, RolloutAdmission{SavedPermit{*own, plan}.permit(own->token != token_)});
   }
   if (snapshot.tally_revision != attempt_.tally_revision) attempt_ = {};

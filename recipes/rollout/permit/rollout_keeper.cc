@@ -137,6 +137,19 @@ bool RolloutKeeper::lacks_result() const {
 }
 
 bool RolloutKeeper::conclude(machine::Clocks clocks) {
+  // An operator has skipped this host. First say that the host is in touch, and free the permit
+  // only when the script has ended.
+  const Holder* own = snapshot_.own();
+  const bool is_skipped = own != nullptr && snapshot_.plan &&
+                          own->token == permit_.holder.token + std::string(Holder::kSkippedSuffix);
+  if (is_skipped && (goal() == Goal::record || !own->stopping)) {
+    Holder stopping = *own;
+    stopping.stopping = true;
+    Change change(keys_, snapshot_, clocks.wall_ms);
+    goal() == Goal::record ? change.free_skipped_permit(*own) : change.write(stopping);
+    send(clocks.now, Request::update, change.txn());
+    return true;
+  }
   // Our permit is not in the store. Return false if the host is still upgrading or has failed
   // midway. The caller then writes the permit back, or reports that the permit was revoked.
   if (goal() != Goal::record || result_.kind == RolloutResult::Kind::broken) return false;

@@ -32,6 +32,9 @@ class Change {
   // Deletes the permit, but keeps its key below Keys::receipts. From that leftover key, the host
   // learns that the permit was revoked and not lost.
   void free_permit(const Holder& holder, RolloutHost::State state, const std::string& reason);
+  void free_skipped_permit(const Holder& holder) {
+    free_permit(holder, RolloutHost::State::skipped, holder.skip_reason);
+  }
   // Writes back a permit that the store has lost, and pauses the rollout. The plan's limits are not
   // checked, because the host is already upgrading. If the store has lost the plan too, the plan is
   // written back only if `may_write_plan` is true.

@@ -256,6 +256,8 @@ void Holder::describe(FieldCodec& codec) {
   codec.if_set("timer", timer);
   codec.if_set("timer_ms", timer_ms);
   codec.if_set("former_machines", former_machines);
+  codec.if_set("skip_reason", skip_reason);
+  codec.if_set("stopping", stopping);
 }
 
 std::string Holder::encode() const {

@@ -193,7 +193,12 @@ struct Holder {
   std::vector<std::string> former_machines{};
   std::string reboot_mode{};  // Whether the run reboots the machine. Empty if that is unknown.
   std::string rollout{};      // Set only in GroupSurvey::other_permits. Not stored.
+  std::string skip_reason{};  // The operator's reason, if is_skipped().
+  bool stopping = false;      // The host has seen the skip, and frees the permit after its script.
 
+  // A skip changes the token. So the host finds its permit revoked, while the permit still counts.
+  static constexpr std::string_view kSkippedSuffix = "-skipped";
+  bool is_skipped() const { return token.ends_with(kSkippedSuffix); }
   bool is_counted() const { return overdue || !failure.empty(); }
   // Whether the deadline has passed. `now_ms` matters only for permits written by release 0.2.0,
   // which have no timer in the store.

@@ -225,7 +225,12 @@ void RolloutChecker::take_holder(const Event& event, const RolloutEvent& news) {
     }
     return;
   }
-  const rollout::Holder holder = rollout::Holder::decode(id, event.kv.value, 0);
+  rollout::Holder holder = rollout::Holder::decode(id, event.kv.value, 0);
+  if (holder.is_skipped()) {
+    // It is still the same permit, but its host is right to give it up.
+    holder.token.resize(holder.token.size() - rollout::Holder::kSkippedSuffix.size());
+    freed_.insert(holder.token);
+  }
   if (holder.overdue && event.kv.version > 1 && !known_.holders[id].overdue &&
       !is_past_deadline(id))
     fail(id + " is overdue before its deadline");

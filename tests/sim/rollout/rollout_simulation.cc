@@ -457,8 +457,16 @@ class RolloutSimulation final : public Simulation {
     const auto send = [this, txn = *txn, restores = checker_.restores()] {
       if (restores == checker_.restores()) static_cast<void>(commit(txn));
     };
+    if (order.kind == Order::skip) {
+      world.after(5s, [this, host = order.host, keys] { free_if_silent(host, keys); });
+    }
     if (setting_.calm || world.chance(3, 4)) return send();
     world.after(world.between(1ms, 3s), send);
+  }
+
+  void free_if_silent(const std::string& host, const rollout::Keys& keys) {
+    const Txn txn = rollout::silent_host_txn(keys, look(host, keys), checker_.now_ms());
+    if (!txn.success.empty()) static_cast<void>(commit(txn));
   }
 
   void whim() {

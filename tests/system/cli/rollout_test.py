@@ -196,6 +196,27 @@ class OnConclaved(Fleet):
         self.ends(second, 121)
         self.assertEqual(self.hosts(), {"a": "failed"})
 
+    def test_a_skip_frees_the_permit_when_the_script_has_ended(self) -> None:
+        self.order("start", "--version", "v1", "--limit", 1)
+        first = self.host("a", f"trap 'touch told' TERM; {BLOCK}")
+        self.until("the script", (self.folder / "ran").exists)
+        self.order("skip", "a")
+        self.until("the signal", (self.folder / "told").exists)
+        self.ends(self.host("b", NOTE, "--timeout", 0), 120)
+        (self.folder / "go").touch()
+        self.ends(first, 121)
+        self.ends(self.host("b"))
+        self.assertEqual(self.hosts(), {"a": "skipped", "b": "done"})
+
+    def test_a_skip_frees_the_permit_of_a_silent_host(self) -> None:
+        self.order("start", "--version", "v1", "--limit", 1)
+        first = self.host("a", BLOCK)
+        self.until("the script", (self.folder / "ran").exists)
+        first.terminate()
+        self.ends(first, -15)
+        self.order("skip", "a")
+        self.assertEqual(self.hosts(), {"a": "skipped"})
+
     def test_a_command_that_cannot_start_keeps_the_permit_until_a_retry(self) -> None:
         self.order("start", "--version", "v1")
         self.ends(self.conclave("rollout", "run", "up", "--id", "a", "--state-dir", "a", "--", "./missing"), 127)

@@ -95,7 +95,7 @@ function hostRow({ name, may, may_retire, version }, host) {
       }),
       version && host.state !== "done" && host.state !== "skipped" && actionButton(may, {
         action: action("skip"), verb: "Skip", title: `Skip ${id}?`, done: `Skipped ${id}`, field: REASON, dangerous: isAtWork,
-        text: `It does without ${version}.${isAtWork ? " It loses its permit, and a running command is terminated." : ""}`,
+        text: `It does without ${version}.${isAtWork ? " A running command is terminated, and then the permit is freed." : ""}`,
       }),
       (host.state !== "skipped" || host.held) && actionButton(may_retire, {
         action: action("retire"), verb: "Retire", title: `Retire ${id}?`, done: `Retired ${id}`, field: REASON, dangerous: true,
