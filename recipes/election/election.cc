@@ -8,6 +8,7 @@
 #include "conclave/election/campaign.h"
 #include "conclave/election/leader_state.h"
 #include "conclave/session/session_core.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/write_order.h"
 
@@ -30,7 +31,8 @@ void Leadership::async_publish(std::string state, AsyncOptions options, Handler<
 
 Result<void> Leadership::proclaim(std::string value) {
   GuardedTxn txn = this->txn();
-  txn.then(Put{.key = key(), .value = std::move(value), .lease = lease()});
+  // A break or a pause may have moved the key to another lease, where it has to stay.
+  txn.then(Put{.key = key(), .value = std::move(value), .ignore_lease = true});
   const Result<TxnResult> done =
       txn.read(proclamations_->commit(store(), txn.build(), key(), std::chrono::seconds(5)));
   if (!done) return done.error();
@@ -116,6 +118,11 @@ Result<std::optional<Leader>> Election::leader(Store& store, const std::string& 
 
 Result<QueueState> Election::list(Store& store, const std::string& name) {
   return session::read_queue_state(store, name);
+}
+
+Result<void> Election::break_leader(Store& store, const std::string& name, Fence leader,
+                                    const BreakOptions& options) {
+  return session::break_holder(store, name, leader, options);
 }
 
 }  // namespace conclave

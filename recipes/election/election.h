@@ -123,8 +123,8 @@ class Observer {
 // our leaders and we theirs. Use a name for a lock or for an election, not for both, and keep no
 // data below it, as lock/mutex.h says.
 //
-// Linking: Conclave::plain_election has the campaigns, run(), leader(), list() and observe(). The
-// other methods belong to failover, and need Conclave::election, which links both. A build of the
+// Linking: Conclave::plain_election has the campaigns, run(), leader(), list(), observe() and
+// break_leader(). The other methods belong to failover, and need Conclave::election, which links both. A build of the
 // core alone (CONCLAVE_CORE_ONLY) lacks them, and the compiler warns of each call, unless it also
 // finds the headers of a full install.
 //
@@ -166,6 +166,11 @@ class Election {
 
   // Leader and candidates in line, from one read at one revision.
   static Result<QueueState> list(Store& store, const std::string& name);
+
+  // For an operator: ends the term with that fence. It blocks until the leader has stopped, for one
+  // TTL at most. Errors: those of Mutex::break_holder(); refused: the election is paused.
+  static Result<void> break_leader(Store& store, const std::string& name, Fence leader,
+                                   const BreakOptions& options = {});
 
   // To resume, pass the revision of the last LeaderChange that you saw as `after`; 0 starts with
   // the current leader. The observer's next() reports any error.

@@ -8,6 +8,7 @@
 
 #include "conclave/machine/driver.h"
 #include "conclave/session/fields.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/store/expected_refusal.h"
 #include "conclave/store/reads.h"
 
@@ -40,9 +41,10 @@ class StateRemoval {
   void on_read(Instant now, const TxnResult& answer) {
     const KeyValue& own = key_at(answer, 0);
     const KeyValue& state = key_at(answer, 1);
-    // If the leader's key is still on our lease, wait for its deletion. If it is on another lease,
-    // the election has been paused and the term continues, so keep the state.
-    if (own.version != 0) return own.lease == lease_ ? try_later(now) : finish();
+    // If the leader's key is still on our lease or on that of a break, wait for its deletion.
+    // Otherwise the election has been paused and the term continues, so keep the state.
+    if (own.version != 0)
+      return own.lease == lease_ || session::is_broken_leader(own) ? try_later(now) : finish();
     if (session::Fields::of(state.value).text("key") != key_) return finish();
     send(now, {.compares = {modified_at(state_key_, state.mod_revision),
                             value_is(state_key_, state.value)},

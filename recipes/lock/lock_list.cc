@@ -64,7 +64,8 @@ class ContenderScan {
           {.key = first->key, .range_end = std::prev(end)->key + '\0', .revision = revision_});
       if (!run) return run.error();
       for (KeyValue& kv : run->kvs) {
-        const LeaseId named = session::is_broken(kv.value) ? 0 : lease_named_by(kv.key);
+        const bool has_moved = session::is_broken(kv.value) || session::is_broken_leader(kv);
+        const LeaseId named = has_moved ? 0 : lease_named_by(kv.key);
         if (kv.lease == 0 || (named != 0 && named != kv.lease)) continue;
         GetResult& queue = queues_[kv.key.substr(0, kv.key.rfind('/'))];
         queue.kvs.push_back(std::move(kv));

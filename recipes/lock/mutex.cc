@@ -7,7 +7,7 @@
 #include "conclave/base/check.h"
 #include "conclave/lock/held_locks.h"
 #include "conclave/session/session_core.h"
-#include "conclave/session/store_calls.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
@@ -128,19 +128,9 @@ Result<QueueState> Mutex::list(Store& store, const std::string& name) {
   return session::read_queue_state(store, name);
 }
 
-Result<void> Mutex::break_holder(Store& store, const std::string& name, Fence holder) {
-  const Result<QueueState> queue = list(store, name);
-  if (!queue) return queue.error();
-  const Error gone{Errc::not_held, "that holder of " + name + " has gone"};
-  const auto found = std::ranges::find(queue->contenders, holder, &Contender::fence);
-  if (found == queue->contenders.end() || !found->holds) return gone;
-  // A holder stays one for as long as its key has this create revision.
-  const Result<TxnResult> answer = session::commit(
-      store,
-      {.compares = {created_at(found->key, holder.revision)}, .success = {Delete{found->key}}});
-  if (!answer) return answer.error();
-  if (!answer->succeeded) return gone;
-  return {};
+Result<void> Mutex::break_holder(Store& store, const std::string& name, Fence holder,
+                                 const BreakOptions& options) {
+  return session::break_holder(store, name, holder, options);
 }
 
 }  // namespace conclave

@@ -141,10 +141,11 @@ class Mutex {
   static Result<QueueState> list(Store& store, const std::string& name);
 
   // For an operator: takes the lock from the holder with that fence, which may be one of several
-  // readers, and from nobody else. The holder learns of it by lost(), perhaps late, and may work on
-  // until then: only its writes through txn() and those under its fence are refused at once.
-  // Errors: not_held: that holder has gone already. unknown_outcome, unavailable: list() again.
-  static Result<void> break_holder(Store& store, const std::string& name, Fence holder);
+  // readers, and from nobody else. It blocks until the holder has stopped, for one TTL at most; see
+  // BreakOptions (session/queue.h). Errors: those of BreakOptions. not_held: that holder has gone
+  // already. unknown_outcome, unavailable: list() again.
+  static Result<void> break_holder(Store& store, const std::string& name, Fence holder,
+                                   const BreakOptions& options = {});
 
  private:
   session::TurnConfig turn_config() const;

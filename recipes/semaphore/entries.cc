@@ -132,7 +132,9 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.key = kv.key;
   holder.create_revision = kv.create_revision;
   holder.zone = decode_part(rest.substr(0, slash));
-  const std::string_view own = rest.substr(slash + 1);
+  std::string_view own = rest.substr(slash + 1);
+  holder.broken = own.ends_with(kStandInSuffix);
+  if (holder.broken) own.remove_suffix(kStandInSuffix.size());
   holder.id = decode_part(own.substr(0, own.find('+')));
   holder.run = holder.id.empty() ? std::string(own) : holder.id;
   holder.durable = kv.lease == 0;
@@ -147,6 +149,18 @@ std::optional<Holder> Holder::decode(const Keys& keys, const KeyValue& kv) {
   holder.reserved = !fields.text("admit_id").empty() && kv.mod_revision == kv.create_revision;
   holder.batch = std::max<std::int64_t>(1, fields.bounded_number("batch"));
   return holder;
+}
+
+Contender stand_in_of(const Holder& holder, LeaseId session) {
+  const Holder share{.weight = holder.weight,
+                     .slot = holder.slot,
+                     .info = holder.info,
+                     .transient_limit = holder.transient_limit};
+  Contender stand_in;
+  stand_in.key = stand_in_key(holder.key);
+  stand_in.value = share.encode();
+  stand_in.lease = session;
+  return stand_in;
 }
 
 std::string encode_latest_pin(std::int64_t pinned_ms) {

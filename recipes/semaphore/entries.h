@@ -58,6 +58,12 @@ inline bool is_generated_id(std::string_view id) {
   return id.starts_with('+');
 }
 
+// While a permit is being broken, this key counts in place of the holder's key.
+inline constexpr std::string_view kStandInSuffix = "+broken";
+inline std::string stand_in_key(const std::string& holder_key) {
+  return holder_key + std::string(kStandInSuffix);
+}
+
 // Tickets of waiters that have read the store at `revision`.
 std::string ticket(std::int64_t revision, std::uint64_t nonce);
 inline std::string ticket_of(const std::string& waiter_key) {
@@ -98,6 +104,7 @@ struct Holder {
   bool admissible = false;  // of a waiter: another waiter may admit it
   bool reserved = false;    // another waiter has admitted this id, and its owner has yet to confirm
   std::int64_t batch = 1;   // how many waiters the transaction that admitted it has included
+  bool broken = false;      // not stored: this is the stand-in of a permit that is being broken
 
   bool is_overdue(std::int64_t wall_clock_ms) const {
     if (!timer.empty()) return !timer_running;
@@ -110,6 +117,10 @@ struct Holder {
   // nullopt: not a holder's key. A key with an unreadable value counts as a holder of weight 1.
   static std::optional<Holder> decode(const Keys& keys, const KeyValue& kv);
 };
+
+// The stand-in that does not exist yet, as session/turn/key_break.h takes it. It has the holder's
+// share of the limit, but no pin or deadline. `session` is the lease of the holder's process.
+Contender stand_in_of(const Holder& holder, LeaseId session);
 
 // The value of Keys::latest_pin(), and the way back.
 std::string encode_latest_pin(std::int64_t pinned_ms);

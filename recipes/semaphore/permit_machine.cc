@@ -30,6 +30,7 @@
 #include "conclave/semaphore/permit_watches.h"
 #include "conclave/semaphore/shortcuts.h"
 #include "conclave/session/session_machine.h"
+#include "conclave/store/reads.h"
 
 namespace conclave::semaphore {
 namespace {
@@ -165,7 +166,7 @@ class PermitMachine final : public session::ClaimMachine {
   void check_held(Moment moment, const TxnResult& answer) {
     const GetResult* own =
         answer.results.empty() ? nullptr : std::get_if<GetResult>(&answer.results.front());
-    if (own == nullptr) return;
+    if (own == nullptr || is_broken_) return;
     read_revision_ = answer.revision;
     const bool durable = config_.demand.durable;
     const bool deleted = own->kvs.empty() || !own_keys_.is_own_holder(own->kvs.front());
@@ -180,6 +181,13 @@ class PermitMachine final : public session::ClaimMachine {
     if (!deleted) own_keys_.remove_holder(RunEnd::unfinished);
     watches_.stop_all();
     if (own_keys_.has_unanswered_write()) own_keys_.remove_all();
+    // The stand-in keeps the next waiter out until release() or its expiry.
+    is_broken_ = deleted && key_at(answer, 1).version != 0;
+    if (is_broken_) {
+      const Error error{Errc::not_held, "somebody has taken the permit away"};
+      actions_.emplace_back(session::ClaimLost{error});
+      return;
+    }
     const std::string what = deleted ? "deleted " : "overwritten ";
     end(Phase::ended, session::ClaimLost{{Errc::not_held, "somebody else has " + what + key()}});
   }
@@ -188,6 +196,10 @@ class PermitMachine final : public session::ClaimMachine {
     if (phase_ != Phase::holding) return;
     phase_ = Phase::ended;
     watches_.stop_all();
+    if (is_broken_) {
+      actions_.emplace_back(session::RemoveKey{.key = stand_in_key(key())});
+      return;
+    }
     own_keys_.remove_holder(config_.terms->run_end);
     own_keys_.remove_from_queues();
   }
@@ -301,7 +313,7 @@ class PermitMachine final : public session::ClaimMachine {
     const Error error{Errc::session_lost, reason.message, reason.reason};
     // The machine removes no keys here, because the store deletes them when the lease ends.
     if (underway()) return end(Phase::ended, session::Ended{error});
-    if (phase_ != Phase::holding) {
+    if (phase_ != Phase::holding || is_broken_) {
       phase_ = Phase::ended;
     } else if (!config_.demand.durable) {
       end(Phase::ended, session::ClaimLost{error});
@@ -359,6 +371,7 @@ class PermitMachine final : public session::ClaimMachine {
   std::int64_t read_revision_ = 0;  // the store's revision in the latest response
   Instant recheck_at_ = Instant::max();
   std::optional<std::string> reported_key_{};  // the key in the latest Waiting report
+  bool is_broken_ = false;  // an operator has replaced the holder's key by a stand-in
 };
 
 }  // namespace

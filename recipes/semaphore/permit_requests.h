@@ -73,7 +73,9 @@ class PermitRequests {
   Request look(Level level) const;
   // Like look(Level::outside) if somebody waits, but cheaper, because it does not check that.
   Request look_at_limit() const;
-  Request look_at_holder() const { return {.txn = {.success = {Get{.key = holder_key_}}}}; }
+  Request look_at_holder() const {
+    return {.txn = {.success = {Get{.key = holder_key_}, Get{.key = stand_in_key(holder_key_)}}}};
+  }
   Request enter() const;
   // Like enter(), for a contender that expects others ahead. If the entry succeeds,
   // it reads only the next older waiter, and may miss one whose ticket is much older than ours.

@@ -141,10 +141,12 @@ class Semaphore {
   // have frozen the semaphore already, `reason` is added to theirs.
   static Result<void> freeze(Store& store, const std::string& name, const std::string& reason);
   static Result<void> unfreeze(Store& store, const std::string& name);
-  // Takes the permit from the holder with that id (PermitHolder::id). The holder learns of it by
-  // lost(), perhaps late. A run that it has stays unfinished; while the store is full, it also
-  // counts as failed.
-  static Result<void> release_holder(Store& store, const std::string& name, const std::string& id);
+  // Takes the permit from the holder with that id (PermitHolder::id). Unlike the other calls, it
+  // blocks until the holder has stopped, for one TTL at most; see BreakOptions (session/queue.h).
+  // A durable permit that no live session uses ends at once, as does one without `locks_id`. The
+  // holder's run stays unfinished; while the store is full, it also counts as failed.
+  static Result<void> release_holder(Store& store, const std::string& name, const std::string& id,
+                                     const BreakOptions& options = {});
   // Removes an unfinished run and its checkpoint.
   static Result<void> forget(Store& store, const std::string& name, const std::string& id);
   // Removes the semaphore with its limit. Errc::refused: it has holders, waiters or unfinished

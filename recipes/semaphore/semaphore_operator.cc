@@ -10,7 +10,10 @@
 #include "conclave/semaphore/semaphore.h"
 #include "conclave/semaphore/semaphore_calls.h"
 #include "conclave/session/store_calls.h"
+#include "conclave/session/turn/key_break.h"
+#include "conclave/session/turn/turn.h"
 #include "conclave/session/wall_clock.h"
+#include "conclave/store/reads.h"
 
 // The changes that operators make to a semaphore.
 
@@ -93,6 +96,73 @@ Result<void> change_limit(Store& store, const std::string& name, const Change& c
   return busy(name);
 }
 
+Contender as_contender(const KeyValue& kv) {
+  Contender contender;
+  contender.key = kv.key;
+  contender.value = kv.value;
+  contender.mod_revision = kv.mod_revision;
+  contender.lease = kv.lease;
+  return contender;
+}
+
+// The writes that end a holder's permit. Its run is not a failure, but somebody else may have to
+// finish it.
+Txn end_of_permit(const Keys& keys, const Holder& holder, bool writes_run) {
+  Txn txn{.compares = {created_at(holder.key, holder.create_revision)},
+          .success = {Delete{holder.key}}};
+  if (!holder.timer.empty())
+    txn.success.emplace_back(Delete{.key = keys.timer(holder.run), .prev_kv = true});
+  if (!writes_run) return txn;
+  Run run{.id = holder.run, .state = Run::State::failed, .reason = "released by an operator"};
+  run.counted = true;
+  run.info = holder.info;
+  Txn if_there{.compares = {exists(keys.run(run.id))}};
+  if (holder.id.empty()) {
+    if_there.success.emplace_back(Delete{.key = keys.run(run.id)});
+  } else {
+    if_there.success.emplace_back(Put{.key = keys.run(run.id), .value = run.encode()});
+  }
+  txn.success.emplace_back(std::move(if_there));
+  return txn;
+}
+
+// Replaces the holder's key by a stand-in, or only deletes it if there is nobody to wait for. The
+// key itself cannot move: a durable permit has no lease, and its timer and its pin have to end now.
+Result<bool> begin_break(Store& store, const Keys& keys, const KeyValue& own, bool force,
+                         bool writes_run) {
+  const Holder holder = Holder::decode(keys, own).value();
+  LeaseId lease = own.lease;
+  if (holder.durable && !force) {
+    // The process that uses a durable permit holds the lock of its id.
+    const Result<QueueState> users = session::read_queue_state(store, keys.user_lock(holder.id));
+    if (!users) return users.error();
+    if (!users->contenders.empty()) lease = session::session_lease_of(users->contenders.front());
+  }
+  const Contender stand_in = semaphore::stand_in_of(holder, lease);
+  auto step = session::write_break(store, stand_in, force, end_of_permit(keys, holder, writes_run));
+  if (step || !machine::is_store_full(step.error())) return step;
+  // A full store still deletes. The run is then left as that of a holder that has died.
+  return session::write_break(store, stand_in, force, end_of_permit(keys, holder, false));
+}
+
+// Makes the writes that are due. Returns true if the holder and its stand-in have gone.
+Result<bool> advance_release(Store& store, const Keys& keys, const std::string& holder_key,
+                             bool force, bool writes_run) {
+  const std::string stand_in_key = semaphore::stand_in_key(holder_key);
+  for (;;) {
+    const auto found = read(store, {.key = holder_key, .range_end = stand_in_key + '\0'});
+    if (!found) return found.error();
+    const KeyValue& own = key_in(*found, holder_key);
+    const KeyValue& stand_in = key_in(*found, stand_in_key);
+    if (own.version == 0 && stand_in.version == 0) return true;
+    const auto step = stand_in.version != 0
+                          ? session::write_break(store, as_contender(stand_in), force)
+                          : begin_break(store, keys, own, force, writes_run);
+    if (!step) return step.error();
+    if (!*step) return false;
+  }
+}
+
 }  // namespace
 
 Result<void> semaphore::count_failures(Store& store, const std::string& name, Duration timeout) {
@@ -151,8 +221,8 @@ Result<void> Semaphore::unfreeze(Store& store, const std::string& name) {
                        .forgives = [](const StoredLimit&) { return true; }});
 }
 
-Result<void> Semaphore::release_holder(Store& store, const std::string& name,
-                                       const std::string& id) {
+Result<void> Semaphore::release_holder(Store& store, const std::string& name, const std::string& id,
+                                       const BreakOptions& options) {
   if (Result<void> good = semaphore::check_part("name", name); !good) return good;
   const Keys keys(name);
   const Result<void> counted = semaphore::count_failures(store, name);
@@ -163,27 +233,11 @@ Result<void> Semaphore::release_holder(Store& store, const std::string& name,
   for (const KeyValue& kv : holders->kvs) {
     const std::optional<Holder> holder = Holder::decode(keys, kv);
     if (!holder || holder->run != id) continue;
-    Txn txn{.compares = {created_at(kv.key, kv.create_revision)}, .success = {Delete{kv.key}}};
-    if (!holder->timer.empty())
-      txn.success.emplace_back(Delete{.key = keys.timer(id), .prev_kv = true});
-    // The run is not a failure, but somebody else may have to finish it.
-    Run run{.id = id, .state = Run::State::failed, .reason = "released by an operator"};
-    run.counted = true;
-    run.info = holder->info;
-    Txn if_there{.compares = {exists(keys.run(id))}};
-    if (holder->id.empty()) {
-      if_there.success.emplace_back(Delete{.key = keys.run(id)});
-    } else {
-      if_there.success.emplace_back(Put{.key = keys.run(id), .value = run.encode()});
-    }
-    Txn with_run = txn;
-    if (counted) with_run.success.emplace_back(std::move(if_there));
-    Result<TxnResult> answer = commit(store, std::move(with_run));
-    // A full store still deletes. The run is then left as that of a holder that has died.
-    if (!answer && machine::is_store_full(answer.error())) answer = commit(store, std::move(txn));
-    if (!answer) return answer.error();
-    if (answer->succeeded) return {};
-    break;
+    const std::size_t suffix = holder->broken ? semaphore::kStandInSuffix.size() : 0;
+    const std::string key = kv.key.substr(0, kv.key.size() - suffix);
+    return session::await_break(store, options, [&] {
+      return advance_release(store, keys, key, options.force, counted.has_value());
+    });
   }
   return Error{Errc::not_found, name + " has no holder with the id " + id};
 }

@@ -37,7 +37,8 @@ void add_holder(SemaphoreState& state, Holder holder, std::int64_t now_ms) {
                      .deadline_ms = holder.deadline_ms,
                      .overdue = holder.is_overdue(now_ms),
                      .info = std::move(holder.info),
-                     .pin = std::move(holder.pin)};
+                     .pin = std::move(holder.pin),
+                     .broken = holder.broken};
   shown.age = age_of(shown.info, now_ms);
   state.holders.push_back(std::move(shown));
 }

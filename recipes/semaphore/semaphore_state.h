@@ -31,6 +31,7 @@ struct PermitHolder {
   // Our wall clock minus info.since_ms.
   std::chrono::milliseconds age{};
   PermitPin pin{};
+  bool broken = false;  // an operator is taking it away, and its weight still counts
 };
 
 struct PermitWaiter {

@@ -8,6 +8,7 @@
 
 #include "conclave/session/fields.h"
 #include "conclave/session/holder_pid.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
 #include "conclave/session/turn/turn_key.h"
 #include "conclave/session/wall_clock.h"
@@ -79,6 +80,7 @@ QueueState queue_state(const std::string& name, const GetResult& read) {
           std::chrono::milliseconds(std::max<std::int64_t>(0, now_ms - contender.info->since_ms));
     }
     contender.shared = is_reader(prefix, kv);
+    contender.broken = is_lock_contender(contender) ? is_broken(kv.value) : is_broken_leader(kv);
     contender.holds =
         state.contenders.empty() ||
         (contender.shared && state.contenders.back().shared && state.contenders.back().holds);

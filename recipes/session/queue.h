@@ -58,6 +58,7 @@ struct Contender {
   std::optional<std::chrono::milliseconds> age;
   bool shared = false;  // a reader; all others are writers
   bool holds = false;   // it is the first, or a reader with only readers ahead
+  bool broken = false;  // an operator is taking its hold away, and the next waiter still waits
 };
 
 // The holder and the waiters of a name at one revision, in the order in which they get their turn.
@@ -89,6 +90,22 @@ struct AcquireOptions {
   // for it to return. If it throws, acquire() leaves the queue and passes the exception on.
   std::function<void(const WaitStatus&)> on_wait{};
   std::chrono::milliseconds status_interval{5000};
+};
+
+// How to take a lock, a leadership or a permit away from its holder.
+//
+// The holder learns of the break by lost(). The next waiter gets its turn when the holder has
+// released its hold or closed its session, and at the latest when the holder's TTL has passed. The
+// call blocks until then, and waits for a store that is away. If you break your own hold, it
+// therefore blocks for a TTL, unless you set `force`.
+//
+// Errors: would_block, cancelled: `deadline` has passed, or `stop` was requested. The break has
+// begun then, and ends by itself. refused: the store is full, so only `force` works.
+struct BreakOptions {
+  bool force = false;  // ends the hold at once, although its holder may still work
+  std::stop_token stop{};
+  std::optional<Instant> deadline{};
+  std::function<void()> on_wait{};  // called once, on this thread, if the holder is slow to stop
 };
 
 }  // namespace conclave

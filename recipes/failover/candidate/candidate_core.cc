@@ -188,7 +188,9 @@ void CandidateCore::on_turn(const Result<void>& granted) {
   if (!granted) return machine_.on_turn(present(), granted.error());
   on_turn_lost_ = std::make_unique<std::stop_callback<std::function<void()>>>(
       turn_->lost(), later(turn_serial_, [](CandidateCore& self) {
-        if (!self.leaving_) self.machine_.on_turn_lost(self.present());
+        if (self.leaving_) return;
+        if (self.turn_->needs_release()) return self.machine_.on_turn_broken(self.present());
+        self.machine_.on_turn_lost(self.present());
       }));
   machine_.on_turn(present(), turn_->fence());
 }

@@ -434,6 +434,7 @@ std::optional<StopReason> CandidateMachine::reason_to_stop(Moment moment) {
   // After a failed demotion we give up our queue key on purpose, so do not report the key as lost.
   if (!holds && role_.state() == RoleState::demotion_failed) return std::nullopt;
   if (!holds || (session_.is_rolled_back() && !failsafe_.needs_no_lease())) return StopReason::lost;
+  if (place_.is_broken()) return StopReason::lost;
   // After the store is wiped, we can be elected before the election's history is written back. Step
   // down if that history shows that an operator had paused failover while another candidate led.
   const Term* paused = memory_.view().awaited_term();
@@ -584,6 +585,11 @@ void CandidateMachine::on_turn(Moment moment, const Result<Fence>& turn) {
 
 void CandidateMachine::on_turn_lost(Moment moment) {
   place_.on_turn_lost();
+  advance(moment);
+}
+
+void CandidateMachine::on_turn_broken(Moment moment) {
+  place_.on_turn_broken();
   advance(moment);
 }
 

@@ -47,6 +47,7 @@ class CandidateMachine {
   void on_waiting() { place_.on_waiting(); }
   void on_turn(Moment moment, const Result<Fence>& turn);
   void on_turn_lost(Moment moment);
+  void on_turn_broken(Moment moment);
   void on_left(Moment moment, const Result<void>& left);
 
   void on_get(Moment moment, std::uint64_t request, const Result<GetResult>& answer);

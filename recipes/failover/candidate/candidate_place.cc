@@ -12,6 +12,7 @@
 #include "conclave/failover/rules/drain.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/failover/rules/succession.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
@@ -144,7 +145,7 @@ void CandidatePlace::enter() {
   const CandidateConfig& config = context_.config;
   session::TurnConfig turn = turn_of(config);
   turn.lease = session_.link().lease;
-  turn.nonce = (std::uint64_t{session_.link().id} << 32) | ++keys_made_;
+  turn.nonce = session::candidate_nonce((std::uint64_t{session_.link().id} << 32) | ++keys_made_);
   turn.only_if_free = config.first_campaign.only_if_free && !context_.has_led;
   turn.deadline = deadline();
   turn.reports_restore = config.first_campaign.ends_after_restore;
@@ -157,7 +158,7 @@ void CandidatePlace::enter() {
   // If a restore has removed our previous queue key, our status key might be gone too. Rewrite it.
   if (context_.keys.entry_of(former_key) == session_.entry_key()) session_.invalidate();
   state_ = State::waiting;
-  takes_back_ = has_offered_key_ = false;
+  takes_back_ = has_offered_key_ = is_broken_ = false;
   context_.actions.emplace_back(Enter{std::move(turn)});
 }
 
@@ -181,7 +182,7 @@ void CandidatePlace::take_back(const std::string& key, Fence fence) {
   if (ready_.key != key) ready_ = {.key = key};
   state_ = State::waiting;
   takes_back_ = true;
-  has_offered_key_ = false;
+  has_offered_key_ = is_broken_ = false;
   // The leader's registry key is back on this session's lease, so resume keeping it up to date.
   session_.invalidate();
   context_.actions.emplace_back(Enter{std::move(turn)});
@@ -218,6 +219,14 @@ void CandidatePlace::on_turn(Instant now, const Result<Fence>& turn) {
     enter_at_ = now + kPauseAfterRefusal;
     stays || machine::is_store_full(error) ? context_.on_refused(error) : context_.end(error);
   }
+}
+
+// A leader leaves the queue after its demotion. While a term resumes, the service may be promoted
+// without a demotion to wait for, so that key is left to expire.
+void CandidatePlace::on_turn_broken() {
+  is_broken_ = true;
+  if (state_ == State::resuming) return on_turn_lost();
+  if (has_turn() && state_ != State::holding) leave();
 }
 
 bool CandidatePlace::use_turn(session::Moment moment, const Verdict& verdict) {
@@ -353,8 +362,9 @@ void CandidatePlace::leave() {
 void CandidatePlace::on_left(const Result<void>& left) {
   if (state_ != State::leaving) return;
   state_ = State::out;
-  // After a hand-over the key is already gone, so a failure to delete it is not an error.
-  if (!left && context_.ending && !context_.error && last_term_ != StopReason::hand_over) {
+  // After a hand-over the key is already gone, and a break has been reported as a lost term.
+  const bool is_expected = last_term_ == StopReason::hand_over || is_broken_;
+  if (!left && context_.ending && !context_.error && !is_expected) {
     context_.error = left.error();
   }
 }

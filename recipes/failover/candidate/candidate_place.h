@@ -71,6 +71,8 @@ class CandidatePlace {
   void on_waiting();
   void on_turn(Instant now, const Result<Fence>& turn);
   void on_turn_lost() { state_ = State::out; }
+  // An operator has broken our turn. Our key holds the next candidate back until we delete it.
+  void on_turn_broken();
   void on_left(const Result<void>& left);
   void on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer);
   void on_read_refused(Instant now);
@@ -82,6 +84,7 @@ class CandidatePlace {
   void check_invariants() const;
 
   State state() const { return state_; }
+  bool is_broken() const { return is_broken_; }
   bool has_turn() const { return state_ >= State::deciding && state_ <= State::handing_over; }
   // Whether the term continues without a new election, as after --resume or a cancelled hand-over.
   bool resumes() const {
@@ -150,6 +153,7 @@ class CandidatePlace {
   std::int64_t caught_up_request_ = 0;  // the revision of the request whose successor has caught up
   Instant has_turn_since_{};
   bool has_offered_key_ = false;  // a transaction that gives way may delete `key_` at any time
+  bool is_broken_ = false;        // an operator has broken the turn of `key_`
   bool takes_back_ = false;
   bool leads_without_key_ = false;
   bool was_last_resort_ = false;  // when the candidate was elected

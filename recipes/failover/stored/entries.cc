@@ -10,6 +10,7 @@
 #include "conclave/base/text/numbers.h"
 #include "conclave/failover/rules/eligibility.h"
 #include "conclave/session/key_part.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn_key.h"
 
 namespace conclave::election {
@@ -386,7 +387,9 @@ const Signal* Snapshot::pending_request() const {
 
 const Place* Snapshot::acting_leader() const {
   if (queue.empty() || is_lock(queue.front())) return nullptr;
-  return ready || !queue.front().entry ? &queue.front() : nullptr;
+  // The key of a broken leader may outlast its entry, and is then no foreign leader's.
+  const bool is_foreign = !queue.front().entry && !session::is_broken_leader(queue.front().kv);
+  return ready || is_foreign ? &queue.front() : nullptr;
 }
 
 const Entry* Snapshot::entry_of(std::string_view candidate) const {

@@ -51,8 +51,7 @@ bool Claim::valid() const {
 
 Instant Claim::valid_until() const {
   if (!held_.load()) return Instant::min();
-  return std::min(heartbeat_.due(),
-                  outlives_session_ ? Instant::max() : session_->valid_until());
+  return std::min(heartbeat_.due(), outlives_session_ ? Instant::max() : session_->valid_until());
 }
 
 void Claim::expect_heartbeat(Duration within, std::function<void()> on_overdue) {

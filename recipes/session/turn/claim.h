@@ -72,6 +72,8 @@ class Claim final : public machine::Driver<Claim>, public SessionMember {
   // Like release(), but through the `resign` of allow_last_commit(), if there is one.
   void end_hold(Instant deadline, std::function<void()> done);
   bool is_lost() const { return is_lost_; }
+  // Also true after a break, which leaves the key for release() to delete.
+  bool needs_release() const { return machine_->phase() == ClaimMachine::Phase::holding; }
   void on_session_lost(const Error& reason) override;
   void list_keys(KeySet& keys) const override { machine_->list_keys(keys); }
 

@@ -4,6 +4,7 @@
 
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
+#include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/queue_place.h"
 #include "conclave/session/turn/turn_key.h"
 
@@ -104,7 +105,7 @@ std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfi
   // The Claim calls this lambda only once, so the lambda may move from `config`.
   auto make_machine = [config = std::move(config)](LeaseId lease, std::uint64_t nonce) mutable {
     config.lease = lease;
-    config.nonce = nonce;
+    config.nonce = config.is_lock() ? nonce : candidate_nonce(nonce);
     return std::make_unique<TurnMachine>(std::move(config));
   };
   auto turn = std::make_shared<Claim>(std::move(session), std::move(make_machine), reuses_keys);

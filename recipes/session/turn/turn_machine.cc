@@ -115,7 +115,7 @@ void TurnMachine::on_watch(Moment moment, WatchId watch, const WatchNotice& noti
   if (notice.kind != Kind::events) return on_watch_ended(moment.now, watch, notice);
   if (OwnKey* own = keys_.watched_by(watch)) {
     if (const auto loss = key_loss_in(notice.events)) on_key_lost(moment, *own, *loss);
-    if (!notice.events.empty()) check_for_break(*own, notice.events.back().kv);
+    for (const Event& event : notice.events) check_for_break(*own, event.kv);
   } else if (keys_.predecessor_has_left(notice.events)) {
     actions_.emplace_back(StopWatch{kPredecessor});
     reread_queue(moment.now);
@@ -248,10 +248,11 @@ void TurnMachine::check_own_keys(Moment moment, Reads own_keys, std::int64_t rev
   }
 }
 
-// A broken lock is lost, but its key keeps the next waiter out until release() or its expiry.
+// A broken hold is lost, but its key keeps the next waiter out until release() or its expiry.
 void TurnMachine::check_for_break(const OwnKey& own, const KeyValue& kv) {
-  if (!config_.is_lock() || !is_broken(kv.value)) return;
-  const Error error{Errc::not_held, "somebody has broken the lock " + own.name};
+  if (config_.is_lock() ? !is_broken(kv.value) : !is_broken_leader(kv)) return;
+  const std::string what = config_.is_lock() ? "the lock " : "the leadership of ";
+  const Error error{Errc::not_held, "somebody has broken " + what + own.name};
   if (underway()) leave(error);
   if (phase_ == Phase::holding) actions_.emplace_back(ClaimLost{error});
 }

@@ -3,7 +3,8 @@ conclave_test_library(recipe_process
   SOURCES recipe_process.cc seeds.cc simulation.cc
   LINKS conclave_session conclave_test_model GTest::gtest)
 
-conclave_test(lock_break_sim_test SOURCES lock_break_sim_test.cc LINKS recipe_process LABELS sim core TIMEOUT 300)
+conclave_test(lock_break_sim_test SOURCES lock_break_sim_test.cc LINKS recipe_process conclave_semaphore
+  LABELS sim core TIMEOUT 300)
 
 conclave_use_planted_copies()
 conclave_test(recipes_sim_test

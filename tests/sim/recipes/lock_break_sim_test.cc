@@ -12,6 +12,8 @@
 
 #include <gtest/gtest.h>
 
+#include "conclave/semaphore/entries.h"
+#include "conclave/semaphore/permit_machine.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/key_break.h"
 #include "conclave/session/turn/turn.h"
@@ -24,6 +26,28 @@ namespace conclave::sim {
 namespace {
 
 using namespace std::chrono_literals;
+
+constexpr const char* kElection = "e";
+constexpr const char* kSemaphore = "s";
+
+// A permit stays the same hold when a stand-in replaces its key, so its revision is left out.
+using KeyId = std::pair<std::string, std::int64_t>;
+KeyId id_of(std::string key, std::int64_t create_revision) {
+  if (key.ends_with(semaphore::kStandInSuffix))
+    key.resize(key.size() - semaphore::kStandInSuffix.size());
+  const bool is_permit = key.starts_with(roots::kSemaphores);
+  return {std::move(key), is_permit ? 0 : create_revision};
+}
+
+Contender contender_of(const KeyValue& kv) {
+  Contender contender;
+  contender.key = kv.key;
+  contender.value = kv.value;
+  contender.fence = {kv.create_revision};
+  contender.mod_revision = kv.mod_revision;
+  contender.lease = kv.lease;
+  return contender;
+}
 
 // The work under one acquisition. It ends when its process says so, or with its session.
 struct Work {
@@ -49,13 +73,13 @@ struct BreakWorld final : Simulation {
 
   // A move keeps the key for as long as the holder's lease had left before the move was decided.
   void note_move(const KeyValue& kv) {
-    if (!session::is_broken(kv.value)) return;
-    Contender holder;
-    holder.value = kv.value;
-    const Instant expiry = server.store().expires_at(session::session_lease_of(holder));
-    const auto [entry, is_first] = broken.try_emplace(
-        {kv.key, kv.create_revision},
-        BrokenKey{world.now(), expiry, first_seen_expiry[{kv.key, kv.create_revision}]});
+    if (!session::is_broken(kv.value) && !session::is_broken_leader(kv)) return;
+    const Instant expiry = server.store().expires_at(session::session_lease_of(contender_of(kv)));
+    const KeyId id = id_of(kv.key, kv.create_revision);
+    const auto [entry, is_first] =
+        broken.try_emplace(id, BrokenKey{world.now(), expiry, first_seen_expiry[id]});
+    if (session::is_broken_leader(kv)) count("moves of leaders");
+    if (kv.key.ends_with(semaphore::kStandInSuffix)) count("moves of permits");
     if (!is_first) entry->second.stays_until = entry->second.expiry_at_mark;
     count(is_first ? "first moves" : "second moves");
   }
@@ -69,10 +93,12 @@ struct BreakWorld final : Simulation {
   }
 
   void check_key(const Work& work, const std::string& name) {
-    const std::string key = session::sibling_key(name, work.turn->key());
+    const std::string key =
+        name == kSemaphore ? work.turn->key() : session::sibling_key(name, work.turn->key());
     const KeyValue* own = server.store().find(key);
-    const auto mark = broken.find({key, work.turn->fence().revision});
-    if (own != nullptr && own->create_revision == work.turn->fence().revision) {
+    const auto mark = broken.find(id_of(key, work.turn->fence().revision));
+    if ((own != nullptr && own->create_revision == work.turn->fence().revision) ||
+        server.store().find(semaphore::stand_in_key(key)) != nullptr) {
       const bool is_late =
           calm && mark != broken.end() && world.now() > mark->second.marked_at + 1s;
       if (is_late && (work.is_command || work.turn->valid())) fail(key + " ignores its break");
@@ -81,12 +107,12 @@ struct BreakWorld final : Simulation {
     }
   }
 
-  using KeyId = std::pair<std::string, std::int64_t>;
   const bool calm;
   const bool deletes_at_once;
   std::list<WorkPointer> works;
   std::map<KeyId, BrokenKey> broken;
   std::map<KeyId, Instant> first_seen_expiry;  // of the holder's lease, when a breaker first saw it
+  std::uint64_t writes = 0;
   int sessions_lost = 0;
 };
 
@@ -108,17 +134,32 @@ class BreakHolder final : public RecipeProcess {
   void acquire() {
     if (all_.ending) return;
     if (!has_session()) return rest();
+    if (world_.chance(1, 4)) return acquire_permit();
     std::vector<std::string> names{world_.chance(1, 2) ? "a" : "b"};
     if (world_.chance(1, 4)) names = {"a", "b"};
     session::TurnConfig config{.name = names.front(), .value = {}, .shared = world_.chance(1, 3)};
     config.also = names;
     config.value = HolderInfo{"", "host", 1, 1, config.shared, 0, names}.encode();
-    session::async_wait_for_turn(session_, config, {}, [this, names](auto turn) {
-      if (!turn) return rest();
-      const auto work = std::make_shared<Work>(Work{*turn, names, world_.chance(1, 2)});
-      all_.works.push_back(work);
-      go_on(work, executor_.now() + world_.between(0ms, 4s));
+    if (world_.chance(1, 3)) {
+      names = {kElection};
+      config = {.name = kElection, .kind = session::TurnKind::election, .value = "host"};
+    }
+    session::async_wait_for_turn(session_, config, {},
+                                 [this, names](auto turn) { turn ? begin(*turn, names) : rest(); });
+  }
+
+  void acquire_permit() {
+    semaphore::Demand demand{.name = kSemaphore, .limit = SemaphoreLimit{.total = {2}}};
+    const auto permit = semaphore::make_permit(session_, {.demand = std::move(demand)});
+    session::async_wait_for(permit, {}, [this, permit](const Result<void>& granted) {
+      granted ? begin(permit, {kSemaphore}) : rest();
     });
+  }
+
+  void begin(const std::shared_ptr<session::Claim>& turn, const std::vector<std::string>& names) {
+    const auto work = std::make_shared<Work>(Work{turn, names, world_.chance(1, 2)});
+    all_.works.push_back(work);
+    go_on(work, executor_.now() + world_.between(0ms, 4s));
   }
 
   void go_on(const WorkPointer& work, Instant end) {
@@ -134,19 +175,21 @@ class BreakHolder final : public RecipeProcess {
   BreakWorld& all_;
 };
 
-// Sends the requests of advance_break(), and gives up at the first error.
+// Sends the requests of Mutex::break_holder() and its twins, and gives up at the first error.
 class Breaker final : public RecipeProcess {
  public:
   Breaker(BreakWorld& all, Weather weather)
       : RecipeProcess(all.server, weather, all.calm, all.sessions_lost), all_(all) {}
 
-  void advance(const std::string& name, std::optional<Fence> fence) {
+  // Breaks the hold `wanted`, or else the first one.
+  void advance(const std::string& name, const std::optional<KeyId>& wanted) {
     if (!all_.calm && world_.chance(1, 8)) return all_.count("interruptions");
+    if (name == kSemaphore) return advance_permit(wanted);
     client_.get(session::read_queue(name, SortOrder::ascending, 0), deadline(),
                 [=, this](const Result<GetResult>& read) {
                   if (!read) return;
                   for (const Contender& one : session::queue_state(name, *read).contenders) {
-                    if (one.holds && one.fence == fence.value_or(one.fence)) return ask(name, one);
+                    if (one.holds && is_wanted(one, wanted)) return ask(name, one, {});
                   }
                 });
   }
@@ -154,18 +197,40 @@ class Breaker final : public RecipeProcess {
  private:
   Instant deadline() { return executor_.now() + 3s; }
 
-  void ask(const std::string& name, const Contender& holder) {
+  static bool is_wanted(const Contender& one, const std::optional<KeyId>& wanted) {
+    return !wanted || *wanted == id_of(one.key, one.fence.revision);
+  }
+
+  void advance_permit(const std::optional<KeyId>& wanted) {
+    const semaphore::Keys keys(kSemaphore);
+    const auto take = [=, this](const Result<GetResult>& read) {
+      if (!read) return;
+      for (const KeyValue& kv : read->kvs) {
+        if (!is_wanted(contender_of(kv), wanted)) continue;
+        const semaphore::Holder holder = semaphore::Holder::decode(keys, kv).value();
+        if (holder.broken) return ask(kSemaphore, contender_of(kv), {});
+        const Txn end{.compares = {created_at(kv.key, kv.create_revision)},
+                      .success = {Delete{kv.key}}};
+        return ask(kSemaphore, semaphore::stand_in_of(holder, kv.lease), end);
+      }
+    };
+    client_.get({.key = keys.holders, .range_end = prefix_end(keys.holders)}, deadline(), take);
+  }
+
+  void ask(const std::string& name, const Contender& holder, const Txn& with) {
     const LeaseId id = session::session_lease_of(holder);
-    all_.first_seen_expiry.try_emplace({holder.key, holder.fence.revision},
-                                       all_.server.store().expires_at(id));
-    client_.lease_info(id, false, deadline(), [=, this](const Result<LeaseInfo>& lease) {
+    const KeyId hold = id_of(holder.key, holder.fence.revision);
+    all_.first_seen_expiry.try_emplace(hold, all_.server.store().expires_at(id));
+    client_.lease_info(id, false, deadline(), [=, this](Result<LeaseInfo> lease) {
       if (!lease) return;
-      const Duration left = all_.deletes_at_once ? Duration(-1) : lease->remaining;
-      const auto write = session::next_break_write(holder, left);
-      const auto again = [=, this] { advance(name, holder.fence); };
+      if (all_.deletes_at_once) lease->remaining = Duration(-1);
+      const auto write = session::next_break_write(holder, *lease, ++all_.writes << 34);
+      const auto again = [=, this] { advance(name, hold); };
       if (!write) return static_cast<void>(executor_.run_at(executor_.now() + 1s, again));
-      const auto commit = [=, this](const Txn& txn) {
-        client_.txn(txn, deadline(), [=](const Result<TxnResult>& answer) {
+      const auto commit = [=, this](Txn txn) {
+        txn.compares.append_range(with.compares);
+        txn.success.append_range(with.success);
+        client_.txn(std::move(txn), deadline(), [=](const Result<TxnResult>& answer) {
           if (answer) again();
         });
       };
@@ -173,7 +238,7 @@ class Breaker final : public RecipeProcess {
         all_.count("deletions");
         return commit(write->txn);
       }
-      client_.grant(*write->ttl, 0, deadline(), [=](const Result<Grant>& grant) {
+      client_.grant(*write->ttl, write->lease, deadline(), [=](const Result<Grant>& grant) {
         if (!grant) return;
         Txn txn = write->txn;
         std::get<Put>(txn.success.front()).lease = grant->id;
@@ -185,7 +250,8 @@ class Breaker final : public RecipeProcess {
   BreakWorld& all_;
 };
 
-// Readers, writers and holders of two locks, which several operators break at once. Checked:
+// Readers, writers, holders of two locks, leaders and holders of permits, whose holds several
+// operators break at once. Checked:
 //
 // - Without faults, no key goes while its holder works, and the holder learns of a break at once.
 // - With faults, a broken key stays at least as long as its holder's lease had left, so a holder
@@ -198,8 +264,9 @@ SimReport run_breaks(std::uint64_t seed, bool deletes_at_once) {
   for (int i = 0; i < 3; ++i) holders.emplace_back(all, weather);
   std::list<Breaker> breakers;
   for (int i = 0; i < 2; ++i) breakers.emplace_back(all, weather);
-  all.repeat(100ms, 3s, [&] {
-    const std::string name = all.world.chance(1, 2) ? "a" : "b";
+  all.repeat(100ms, 2s, [&] {
+    std::string name = all.world.chance(1, 2) ? "a" : "b";
+    if (all.world.chance(1, 2)) name = all.world.chance(1, 2) ? kElection : kSemaphore;
     for (Breaker& breaker : breakers) {
       if (all.world.chance(2, 3)) breaker.advance(name, std::nullopt);
     }
@@ -211,14 +278,17 @@ SimReport run_breaks(std::uint64_t seed, bool deletes_at_once) {
   all.advance(90s);
   all.works.clear();
   if (all.failed()) return all.report;
-  for (const auto& [key, kv] : all.server.store().keys()) all.fail(key + " was left behind");
+  for (const auto& [key, kv] : all.server.store().keys()) {
+    if (key != semaphore::Keys(kSemaphore).limit) all.fail(key + " was left behind");
+  }
   return all.report;
 }
 
 TEST(LockBreak, HoldsUnderFaults) {
-  expect_no_violation(200, [](std::uint64_t seed) { return run_breaks(seed, false); },
-                      {"first moves", "second moves", "deletions", "interruptions",
-                       "ended commands", "keys that were left"});
+  expect_no_violation(
+      200, [](std::uint64_t seed) { return run_breaks(seed, false); },
+      {"first moves", "second moves", "deletions", "interruptions", "ended commands",
+       "keys that were left", "moves of leaders", "moves of permits"});
 }
 
 TEST(LockBreak, FindsABreakerThatDeletesAtOnce) {

@@ -1,4 +1,4 @@
-"""`conclave lock --break` lets no waiter start beside the holder, on real processes."""
+"""Taking a lock, a leadership or a permit away lets no waiter start beside the holder, on real processes."""
 import json
 import pathlib
 import signal
@@ -121,6 +121,69 @@ class OnConclaved(Rig):
         self.start("/usr/bin/flock", "alive", "true").wait(60)
         holder.send_signal(signal.SIGCONT)
         self.assertEqual(holder.wait(60), 121, self.recent())
+
+    def contend(self, holder: tuple[object, ...], waiter: tuple[object, ...], listing: tuple[object, ...]) -> tuple[Process, Process]:
+        """The waiter fails if the holder's program still lives."""
+        (self.folder / "ready").unlink(missing_ok=True)
+        first = self.conclave(*holder, "--", "flock", "alive", "sh", "-c", "touch ready; exec sleep 600")
+        self.until("the holder", (self.folder / "ready").exists)
+        second = self.conclave(*waiter, "--", "flock", "-n", "alive", "true")
+        self.until("the waiter", lambda: "1 waiting" in self.output(*listing))
+        return first, second
+
+    def test_a_live_holder_of_a_permit_ends_first_without_waiting_for_the_ttl(self) -> None:
+        for name, flags in (("plain", ()), ("durable", ("--durable",)), ("pinned", ("--durable", "--pinned", "--state-dir", "state"))):
+            verb = ("semaphore", name)
+            pair = self.contend((*verb, "--limit", 1, "--id", "a", "--ttl", "10m", *flags), verb, (*verb, "--status"))
+            self.assertEqual([each.wait(60) for each in (self.conclave(*verb, "--release", "a"), *pair)], [0, 121, 0], self.recent())
+
+    def test_a_stopped_holder_of_a_permit_is_listed_as_broken_and_ends_first(self) -> None:
+        verb = ("semaphore", "s")
+        holder, waiter = self.contend((*verb, "--limit", 1, "--id", "a", "--durable", "--ttl", 6), verb, (*verb, "--status"))
+        holder.send_signal(signal.SIGSTOP)
+        self.assertEqual(self.conclave(*verb, "--release", "a", "--timeout", 0).wait(60), 120, self.recent())
+        self.assertIn("being broken", self.output(*verb, "--status"))
+        self.assertEqual(waiter.wait(60), 0, self.recent())
+
+    def test_a_stopped_leader_is_listed_as_broken_and_ends_first(self) -> None:
+        holder, waiter = self.contend(("elect", "a", "one", "--ttl", 6), ("elect", "a", "two"), ("elect", "a", "--list"))
+        fence = self.queue()[0]["fence"]
+        holder.send_signal(signal.SIGSTOP)
+        self.assertEqual(self.conclave("elect", "a", "--break", fence, "--timeout", 0).wait(60), 120, self.recent())
+        self.assertIn("being broken", self.output("elect", "a", "--list"))
+        self.assertEqual(waiter.wait(60), 0, self.recent())
+
+    def test_force_frees_a_permit_and_a_leadership_at_once(self) -> None:
+        verb = ("semaphore", "s")
+        holder, waiter = self.contend((*verb, "--limit", 1, "--id", "a", "--ttl", "10m"), verb, (*verb, "--status"))
+        leader = self.conclave("elect", "a", "one", "--ttl", "10m")
+        self.until("the leader", self.queue)
+        for each in (holder, leader):
+            each.send_signal(signal.SIGSTOP)
+        self.do(*verb, "--release", "a", "--force")
+        self.do("elect", "a", "--break", self.queue()[0]["fence"], "--force")
+        self.assertEqual([waiter.wait(60), self.queue()], [1, []], self.recent())
+
+    def test_a_broken_leader_is_demoted_before_the_next_is_promoted(self) -> None:
+        log = self.folder / "log"
+        for count, value in enumerate(("one", "two"), 1):
+            self.conclave("elect", "a", value, "--ttl", "10m", "--on-leader", f"echo lead {value} >> log",
+                          "--on-demote", f"sleep 1; echo demote {value} >> log")
+            self.until("the candidate", lambda: log.exists() and "lead one" in log.read_text() and len(self.queue()) == count)
+        self.do("elect", "a", "--break", self.queue()[0]["fence"])
+        self.until("the promotion", lambda: "lead two" in log.read_text())
+        after = log.read_text().partition("lead one\n")[2]
+        self.assertIn("demote one", after.partition("lead two")[0])
+
+    def test_the_leader_of_another_client_loses_its_lease_unless_that_holds_more(self) -> None:
+        for name, holds_more in (("a", False), ("b", True)):
+            lease = self.output("lease", "grant", 600).split()[1]
+            self.do("put", f"{name}/{lease.lstrip('0')}", "value", "--lease", lease)
+            if holds_more:
+                self.do("put", "other/key", "", "--lease", lease)
+            self.assertEqual(self.conclave("elect", name, "--break", self.queue(name)[0]["fence"], "--timeout", 0).wait(60), 120)
+            self.assertEqual(lease in self.output("lease", "list"), holds_more)
+            self.assertEqual([(each["value"], each["broken"]) for each in self.queue(name)], [("value", True)])
 
     def test_force_alone_is_refused(self) -> None:
         self.assertEqual(self.conclave("lock", "a", "--force", "--", "true").wait(60), 123, self.recent())

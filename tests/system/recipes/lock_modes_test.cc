@@ -64,7 +64,7 @@ TEST_F(LockModesTest, ReadersShareAndWritersDowngrade) {
   const std::shared_lock reading(mutex);
   EXPECT_GT(mutex.held().fence(), writer.fence());
   EXPECT_EQ(Mutex(*session_, "n").try_acquire().error().code, Errc::would_block);
-  EXPECT_TRUE(Mutex::break_holder(*client_, "n", mutex.held().fence()));
+  EXPECT_TRUE(Mutex::break_holder(*client_, "n", mutex.held().fence(), {.force = true}));
   EXPECT_TRUE(writer.valid());
 }
 
@@ -72,7 +72,7 @@ TEST_F(LockModesTest, AMultiLockTakesAllLocksOrNoneAndKeepsTheRestAfterALoss) {
   MultiLock both = MultiMutex(*session_, {"a", "b", "a"}).acquire().value();
   EXPECT_EQ(MultiMutex(*session_, {"c", "b"}).try_acquire().error().code, Errc::would_block);
   EXPECT_TRUE(Mutex(*session_, "c").try_acquire());
-  ASSERT_TRUE(Mutex::break_holder(*client_, "b", both.fence()));
+  ASSERT_TRUE(Mutex::break_holder(*client_, "b", both.fence(), {.force = true}));
   EXPECT_EQ(both.txn().then(Put{.key = "data"}).commit().error().code, Errc::not_held);
   ASSERT_TRUE(test::wait_until([&] { return both.lost().stop_requested(); }));
   EXPECT_FALSE(Mutex(*session_, "a").try_acquire());
@@ -240,7 +240,8 @@ TEST_F(LockModesTest, AFailedCommitAndReleaseWritesNothingButStillReleases) {
     const MultiLock both = mutex.try_acquire().value();
     GuardedTxn txn = both.txn().then(Put{.key = "data"});
     if (code == Errc::mismatch) txn.when(exists("nothing"));
-    if (code == Errc::not_held) Mutex::break_holder(*client_, "b", both.fence()).value();
+    if (code == Errc::not_held)
+      Mutex::break_holder(*client_, "b", both.fence(), {.force = true}).value();
     if (code == duplicate_key) txn.then(Put{.key = both.key()});
     EXPECT_EQ(txn.commit_and_release().error().code, code);
     EXPECT_EQ(client_->get(Get{.key = "a", .range_end = "z"}).value().count, 0);

@@ -139,10 +139,26 @@ TEST(Election, RunTellsThatTheTermWasTaken) {
   Session session = open(store);
   const Result<void> ran =
       Election(session, "e").run("one", [&](Leadership& term, const std::stop_token& over) {
-        EXPECT_TRUE(Mutex::break_holder(store, "e", term.fence()));
+        EXPECT_TRUE(Mutex::break_holder(store, "e", term.fence(), {.force = true}));
         while (!over.stop_requested()) std::this_thread::yield();
       });
   EXPECT_EQ(ran.error().code, Errc::not_held);
+}
+
+TEST(Election, ABrokenLeaderKeepsOthersOutUntilItResigns) {
+  test::LocalStore store;
+  Session session = open(store);
+  Election election(session, "e");
+  Leadership term = election.campaign("one").value();
+  EXPECT_EQ(
+      Election::break_leader(store, "e", term.fence(), {.deadline = Instant::min()}).error().code,
+      Errc::would_block);
+  while (!term.lost().stop_requested()) std::this_thread::yield();
+  ASSERT_TRUE(term.proclaim("two"));
+  EXPECT_TRUE(Election::list(store, "e").value().contenders.at(0).broken);
+  EXPECT_EQ(election.try_campaign("three").error().code, Errc::would_block);
+  EXPECT_EQ(term.resign().error().message, "somebody has broken the leadership of e");
+  EXPECT_TRUE(election.try_campaign("three"));
 }
 
 TEST(Election, AnExceptionPassesThroughAfterResigning) {

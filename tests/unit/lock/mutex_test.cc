@@ -59,7 +59,7 @@ TEST(Mutex, SaysThatAnotherClusterAnswers) {
   test::Completion<bool> lost;
   const std::stop_callback on_lost(lock->lost(), [&lost] { lost.set(true); });
   store.set_cluster_id(0xb);
-  ASSERT_TRUE(Mutex::break_holder(store, "n", lock->fence()));
+  ASSERT_TRUE(Mutex::break_holder(store, "n", lock->fence(), {.force = true}));
   lost.wait();
   const Result<void> released = lock->release();
   ASSERT_FALSE(released);
@@ -270,7 +270,7 @@ TEST(Mutex, AnOperatorTakesItFromThatHolderOnly) {
   EXPECT_TRUE(lock.valid());
   test::Completion<bool> lost;
   const std::stop_callback on_lost(lock.lost(), [&lost] { lost.set(true); });
-  EXPECT_TRUE(Mutex::break_holder(store, "n", lock.fence()));
+  EXPECT_TRUE(Mutex::break_holder(store, "n", lock.fence(), {.force = true}));
   lost.wait();
   EXPECT_FALSE(lock.valid());
   EXPECT_EQ(lock.release().error().code, Errc::not_held);
@@ -371,7 +371,7 @@ void expect_answers_on_any_thread() {
   EXPECT_TRUE(is_valid_elsewhere());
   test::Completion<Fence> lost;
   const std::stop_callback on_lost(mutex.lost(), [&] { lost.set(mutex.fence()); });
-  ASSERT_TRUE(Mutex::break_holder(store, "n", mutex.fence()));
+  ASSERT_TRUE(Mutex::break_holder(store, "n", mutex.fence(), {.force = true}));
   EXPECT_EQ(lost.wait(), mutex.fence());
   const std::jthread next([&] {
     const std::lock_guard own(mutex);

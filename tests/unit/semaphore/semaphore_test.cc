@@ -376,10 +376,27 @@ TEST_F(SemaphoreTest, AnOperatorTakesAPermit) {
   std::atomic<bool> lost = false;
   const std::stop_callback on_lost(held->lost(), [&] { lost = true; });
   EXPECT_EQ(Semaphore::release_holder(store_, "s", "x").error().code, Errc::not_found);
-  ASSERT_TRUE(Semaphore::release_holder(store_, "s", state().holders.at(0).id));
+  ASSERT_TRUE(Semaphore::release_holder(store_, "s", state().holders.at(0).id, {.force = true}));
   while (!lost) std::this_thread::sleep_for(1ms);
   EXPECT_EQ(held->release().error().code, Errc::not_held);
   EXPECT_TRUE(semaphore.try_acquire());
+}
+
+TEST_F(SemaphoreTest, ABrokenPermitKeepsOthersOutUntilItIsReleased) {
+  Semaphore semaphore(session_, "s", limit_of(1));
+  for (const PermitOptions& options :
+       {PermitOptions{}, PermitOptions{.id = "a"}, PermitOptions{.id = "b", .durable = true}}) {
+    Permit held = semaphore.try_acquire(options).value();
+    const std::string id = state().holders.at(0).id;
+    EXPECT_EQ(Semaphore::release_holder(store_, "s", id, {.deadline = Instant::min()}).error().code,
+              Errc::would_block);
+    while (!held.lost().stop_requested()) std::this_thread::sleep_for(1ms);
+    EXPECT_EQ(state().holders.at(0).id, id);
+    EXPECT_TRUE(state().holders.at(0).broken);
+    EXPECT_EQ(semaphore.try_acquire().error().code, Errc::would_block);
+    EXPECT_EQ(held.release().error().code, Errc::not_held);
+    EXPECT_TRUE(state().holders.empty());
+  }
 }
 
 TEST_F(SemaphoreTest, HasNothingToDoWithALockOfItsName) {
@@ -458,7 +475,7 @@ TEST_F(SemaphoreTest, NeitherAFailedWaitNorALostPermitKeepsItsIdLocked) {
   EXPECT_THROW(static_cast<void>(semaphore.acquire(throwing)), std::runtime_error);
   ASSERT_TRUE(other.release());
   const Permit lost = semaphore.try_acquire(durable).value();
-  ASSERT_TRUE(Semaphore::release_holder(store_, "s", "job"));
+  ASSERT_TRUE(Semaphore::release_holder(store_, "s", "job", {.force = true}));
   EXPECT_TRUE(semaphore.acquire(durable).value().release());
 }
 

@@ -44,7 +44,7 @@ class TransientSemaphoreTest : public test::SemaphoreTest {
          EXPECT_TRUE(session::commit(store_, {.success = {Delete{.key = permit->key()}}}));
        }},
       {"taken away", [this](auto& name, auto&, auto&) {
-         EXPECT_TRUE(Semaphore::release_holder(store_, name, "job"));
+         EXPECT_TRUE(Semaphore::release_holder(store_, name, "job", {.force = true}));
        }}};
   const std::vector<std::string> none_;
 };

@@ -43,8 +43,10 @@ TEST_F(SemaphoreTroubleTest, OnlyUnfreezeEndsAFreezeCausedByAnOverdueHolder) {
   using Event = std::function<void(const std::string& name, Permit& permit)>;
   const std::map<std::string, Event> events{
       {"success", [](const auto&, Permit& permit) { EXPECT_TRUE(permit.release()); }},
-      {"operator", [&](const auto& name,
-                       Permit&) { EXPECT_TRUE(Semaphore::release_holder(store_, name, "web")); }},
+      {"operator",
+       [&](const auto& name, Permit&) {
+         EXPECT_TRUE(Semaphore::release_holder(store_, name, "web", {.force = true}));
+       }},
       {"forget",
        [&](const auto& name, Permit& permit) {
          EXPECT_TRUE(permit.fail("bad") && permit.release());
@@ -114,7 +116,7 @@ TEST_F(SemaphoreTroubleTest, AWaiterKeepsWaitingWhileTheStoreIsFull) {
   });
   while (state().queue.empty() || !state().queue[0].at_gate) std::this_thread::sleep_for(1ms);
   store_.set_full(true);
-  EXPECT_TRUE(Semaphore::release_holder(store_, "s", "web"));
+  EXPECT_TRUE(Semaphore::release_holder(store_, "s", "web", {.force = true}));
   EXPECT_TRUE(told.wait());
   EXPECT_EQ(Semaphore(session_, "s").acquire().error().code, Errc::resource_exhausted);
   store_.set_full(false);

@@ -1,6 +1,5 @@
 #include "conclave/pipe/monitoring.h"
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <functional>
@@ -8,10 +7,8 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
-#include "conclave/base/os/stop.h"
 #include "conclave/lock/lock_list.h"
 #include "conclave/lock/mutex.h"
-#include "conclave/session/turn/key_break.h"
 
 namespace conclave::pipe_bridge {
 namespace {
@@ -110,21 +107,9 @@ Result<void> break_lock(Calls& calls, const Call& call, Request& request) {
   const bool force = request.flag("force");
   if (Result<void> good = request.check(); !good) return good;
   answer_with(calls, call, [name, fence, force, stop = call.stop](Store& store) -> Result<Json> {
-    const Result<QueueState> queue = Mutex::list(store, name);
-    if (!queue) return queue.error();
-    const auto holder = std::ranges::find(queue->contenders, fence, &Contender::fence);
-    if (holder == queue->contenders.end() || !holder->holds) return Json{{"broken", false}};
-    if (force) {
-      const Result<void> broken = Mutex::break_holder(store, name, fence);
-      if (!broken && broken.error().code != Errc::not_held) return broken.error();
-      return Json{{"broken", static_cast<bool>(broken)}};
-    }
-    do {
-      const Result<bool> gone = session::advance_break(store, name, fence);
-      if (!gone) return gone.error();
-      if (*gone) return Json{{"broken", true}};
-    } while (sleep_for(std::chrono::milliseconds(500), stop));
-    return Error{Errc::cancelled, "the lock is broken, but its holder may still run"};
+    const auto broken = Mutex::break_holder(store, name, fence, {.force = force, .stop = stop});
+    if (!broken && broken.error().code != Errc::not_held) return broken.error();
+    return Json{{"broken", broken.has_value()}};
   });
   return {};
 }

@@ -188,7 +188,7 @@ bool goes_with_action(const Flag& flag, const Flag& action) {
     return std::ranges::count(split_at(list, ' '), name) > 0;
   };
   if (flag == kTimeoutFlag)
-    return is_among(action.name, "break hand-over step-down go-alone pause resume");
+    return is_among(action.name, "break release hand-over step-down go-alone pause resume");
   return (flag.acts_on_existing && !flag.runs_command) ||
          is_among(flag.name,
                   "quiet force reason vacancies database limit zone-limit fleet failure-budget");

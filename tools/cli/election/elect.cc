@@ -62,6 +62,7 @@ struct ElectFlags {
   bool force = false;
   std::optional<Instant> deadline{};  // of a hand-over, a pause or its end
   std::int64_t fence = 0;             // of --break
+  BreakOptions breaking{};
 };
 
 // The hooks of a candidate, from its folders and its flags.
@@ -432,7 +433,7 @@ int hand_over_election(Client& client, const ElectFlags& flags) {
 }
 
 int break_leader(Client& client, const ElectFlags& flags) {
-  return break_holder(client, flags.name, flags.fence);
+  return break_holder(client, flags.name, flags.fence, flags.breaking);
 }
 
 // What `elect` does instead of campaigning, and the flag that asks for it.
@@ -480,9 +481,10 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
   }
   const bool changes_leader = flags.action == hand_over || flags.action == step_down;
   const bool may_be_forced = changes_leader || flags.action == resume || flags.action == forget ||
-                             flags.action == go_alone;
+                             flags.action == go_alone || flags.action == break_term;
   if (flags.force && !may_be_forced) {
-    return usage_error("--force needs --hand-over, --step-down, --resume, --forget or --go-alone");
+    return usage_error(
+        "--force needs --hand-over, --step-down, --resume, --forget, --go-alone or --break");
   }
   if (flags.action == campaign) {
     if (arguments.operands.size() < 2) {
@@ -496,6 +498,7 @@ Result<ElectFlags> elect_flags(const Arguments& arguments, const ElectAction& ac
     for (const std::string& text : hooks->folders.warnings) say("warning: " + printable(text));
   } else if (flags.action == break_term) {
     flags.fence = arguments.get(kBreakFlag);
+    flags.breaking = break_options(arguments, flags.force);
   } else if (flags.action != listen) {
     const Result<bool> json = wants_json(arguments, dashed(action.flag));
     if (!json) return json.error();

@@ -33,6 +33,7 @@ Json candidate_json(const CandidateStatus& candidate) {
     out.add("label", contender.info->label);
   }
   if (contender.age) out.add("age_ms", contender.age->count());
+  if (contender.broken) out.add("broken", true);
   if (candidate.priority) out.add("priority", *candidate.priority);
   if (!candidate.hindrance.empty()) out.add("hindrance", candidate.hindrance);
   if (!candidate.reason.empty()) out.add("reason", candidate.reason);

@@ -21,7 +21,8 @@ constexpr Flag kElectFlags[] = {
               "listed above"}},
     kTtlRow,
     {kTimeoutFlag,
-     {.help = "how long to wait for the leadership, a switchover or a pause; with 0, campaign only "
+     {.help = "how long to wait for the leadership, a switchover, a pause or a break; with 0, "
+              "campaign only "
               "if nobody leads (default: no limit)"}},
     kConflictRow,
     kQuietRow,
@@ -146,7 +147,8 @@ constexpr Flag kElectFlags[] = {
      {.help = "accept a loss of data; with --hand-over or --step-down: ignore --max-lag, --copies "
               "and a failed demotion; with --resume: resume even if conclave is not running on the "
               "leader, or the candidate with the data cannot lead; with --forget: ignore --copies "
-              "and a failed demotion; with --go-alone: accept candidates without --copies"}},
+              "and a failed demotion; with --go-alone: accept candidates without --copies; "
+              "with --break: do not wait for the leader's demotion"}},
     {kElectForgetFlag,
      {.help = "stop waiting for the candidate with this VALUE, which is gone for good",
       .acts_on_existing = true,

@@ -12,7 +12,6 @@
 
 #include "conclave/base/text/key_namespace.h"
 #include "conclave/base/text/numbers.h"
-#include "conclave/base/timeout.h"
 #include "conclave/cli/args/input_rules.h"
 #include "conclave/cli/format/json_value.h"
 #include "conclave/cli/turns/queue_text.h"
@@ -24,9 +23,7 @@
 #include "conclave/lock/lock_token.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/lock/summary.h"
-#include "conclave/runner/supervisor/retry.h"
 #include "conclave/session/key_roots.h"
-#include "conclave/session/turn/key_break.h"
 
 namespace conclave::cli {
 namespace {
@@ -171,25 +168,6 @@ int use_token(Client& client, const LockFlags& flags) {
   return fail(error);
 }
 
-int break_and_wait(Client& client, const Arguments& arguments, const LockFlags& flags) {
-  if (arguments.get(kBreakForceFlag)) return break_holder(client, flags.name, flags.fence);
-  runner::PollOptions polling{.say = arguments.get(kQuietFlag) ? +[](const std::string&) {} : say};
-  if (arguments.has(kTimeoutFlag))
-    polling.deadline = Timeout(arguments.get(kTimeoutFlag)).deadline_from(BootClock::now());
-  const auto poll = [&, polls = 0]() mutable -> Result<std::optional<int>> {
-    const Result<bool> gone = session::advance_break(client, flags.name, {flags.fence});
-    if (!gone) return gone.error();
-    if (!*gone && ++polls == 2)
-      polling.say("waiting until the holder stops or its TTL has passed; --force does not wait");
-    return *gone ? std::optional(0) : std::nullopt;
-  };
-  return break_holder(client, flags.name, flags.fence, [&]() -> Result<void> {
-    const auto ended = runner::poll_store(polling, poll);
-    if (!ended || *ended) return ended ? Result<void>() : ended.error();
-    return Error{Errc::would_block, "timed out: the lock is broken, but its holder may still run"};
-  });
-}
-
 // Also serves `unlock`.
 int run_lock(const Arguments& arguments) {
   using enum LockFlags::Action;
@@ -202,7 +180,10 @@ int run_lock(const Arguments& arguments) {
   }
   auto client = connect(arguments);
   if (!client) return fail(client.error());
-  if (flags->action == break_lock) return break_and_wait(*client, arguments, *flags);
+  if (flags->action == break_lock) {
+    const BreakOptions options = break_options(arguments, arguments.get(kBreakForceFlag));
+    return break_holder(*client, flags->name, flags->fence, options);
+  }
   if (flags->action != list) return use_token(*client, *flags);
   return flags->name.empty() ? list_all_locks(*client, flags->json) : list_queue(*client, *flags);
 }

@@ -11,6 +11,7 @@
 #include "conclave/cli/semaphore/semaphore_text.h"
 #include "conclave/cli/turns/queue_text.h"
 #include "conclave/cli/turns/supervised.h"
+#include "conclave/cli/turns/turn_queue.h"
 #include "conclave/cli/verbs/context.h"
 #include "conclave/runner/permit/semaphore_policy.h"
 #include "conclave/runner/supervisor/retry.h"
@@ -136,8 +137,9 @@ int run_semaphore(const Arguments& arguments) {
     case Action::set_limit:
       return set_limit(*client, name, flags->options.limit);
     case Action::release:
-      return print_if_changed(Semaphore::release_holder(*client, name, value),
-                              "permit of " + name_text(name) + " taken from " + name_text(value));
+      return print_if_changed(
+          Semaphore::release_holder(*client, name, value, break_options(arguments, flags->force)),
+          "permit of " + name_text(name) + " taken from " + name_text(value));
     case Action::freeze:
       return print_if_changed(Semaphore::freeze(*client, name, value),
                               name_text(name) + " is frozen: nobody gets in until --unfreeze");

@@ -31,6 +31,7 @@ constexpr BooleanFlag kSemaphoreResumeFlag{"resume"};
 constexpr DurationFlag kSemaphoreDeadlineFlag{"deadline"};
 constexpr TextFlag kSetLimitFlag{"set-limit", ValueKind::word};
 constexpr TextFlag kReleaseFlag{"release", ValueKind::key_part};
+constexpr BooleanFlag kReleaseForceFlag{"force"};
 constexpr BooleanFlag kFreezeFlag{"freeze"};
 constexpr TextFlag kSemaphoreReasonFlag{"reason"};
 constexpr BooleanFlag kUnfreezeFlag{"unfreeze"};
@@ -136,6 +137,7 @@ Result<void> take_operator_flags(const Arguments& arguments, FlagId flag, Semaph
   }
   if (flags.action == SemaphoreAction::release || flags.action == SemaphoreAction::forget) {
     flags.value = arguments.get(flag == kReleaseFlag ? kReleaseFlag : kSemaphoreForgetFlag);
+    flags.force = arguments.get(kReleaseForceFlag);
     return semaphore::check_part("id", flags.value);
   }
   flags.value =
@@ -210,6 +212,10 @@ constexpr Flag kSemaphoreFlags[] = {
      {.help = "take the permit from the holder with this id (see --status); its COMMAND is killed",
       .acts_on_existing = true,
       .excludes = "freeze unfreeze forget"}},
+    {kReleaseForceFlag,
+     {.help = "with --release: free the permit at once, although its holder may still run",
+      .excludes = "timeout",
+      .needs = "release"}},
     {kFreezeFlag,
      {.help = "give no new permits until --unfreeze; present holders keep theirs",
       .acts_on_existing = true,
@@ -252,8 +258,9 @@ constexpr std::string_view kSemaphoreDetails =
     "make sure that COMMAND has stopped on the first machine. The default --state-dir is "
     "/var/lib/conclave-pinned for root, and ~/.local/state/conclave-pinned for other users.\n"
     "\n"
-    "--release kills the holder's COMMAND. If the holder is cut off from the cluster, its "
-    "COMMAND may still be running when the next holder starts.\n"
+    "--release kills the holder's COMMAND. --release and the next waiter wait until COMMAND has "
+    "ended, or else until the holder's TTL has passed. Only the COMMAND of a --pinned permit can "
+    "run for longer, if it is cut off from the cluster.\n"
     "\n"
     "COMMAND gets these environment variables:\n"
     "  CONCLAVE_SLOT            a number, counted from 0, that no other current holder has\n"

@@ -50,6 +50,7 @@ std::string holder_notes(const PermitHolder& holder) {
   if (holder.durable) text += ", durable";
   if (!holder.pin.machine.empty()) text += ", pinned";
   if (holder.overdue) text += ", overdue";
+  if (holder.broken) text += ", being broken";
   return without_comma(text);
 }
 
@@ -64,6 +65,7 @@ Json holder_json(const PermitHolder& holder) {
   if (!holder.pin.machine.empty()) out.add("pinned", true);
   if (holder.deadline_ms != 0) out.add("deadline_ms", holder.deadline_ms);
   out.add("overdue", holder.overdue);
+  if (holder.broken) out.add("broken", true);
   add_process(out, holder.info).add("age_ms", holder.age.count());
   return out;
 }

@@ -37,6 +37,7 @@ std::string queue_text(const std::string& name, const QueueState& queue) {
                      printable(contender.key));
     if (contender.shared) out += "  shared";
     if (contender.info && contender.info->detached_ttl_s != 0) out += "  detached";
+    if (contender.broken) out += "  being broken";
     out += "\n";
   }
   return out + strays;
@@ -54,6 +55,7 @@ Json queue_object(const std::string& name, const QueueState& queue) {
     }
     if (contender.age) out.add("age_ms", contender.age->count());
     if (contender.shared) out.add("shared", true).add("holds", contender.holds);
+    if (contender.broken) out.add("broken", true);
     if (contender.info && contender.info->detached_ttl_s != 0) {
       out.add("detached_ttl_s", contender.info->detached_ttl_s);
     }

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "conclave/cli/verbs/context.h"
+#include "conclave/session/queue.h"
 
 namespace conclave::cli {
 
@@ -12,9 +12,12 @@ namespace conclave::cli {
 Result<etcdserverpb::RangeResponse> read_key(Client& client, const std::string& key,
                                              std::int64_t revision = 0);
 
-// Evicts the holder of a lock or leadership, provided that its fencing token is `fence`. Calls
-// `take` to evict it, or deletes the holder's key if `take` is null. Returns the exit status.
+// Reads --timeout and --quiet of a command that takes a hold away.
+BreakOptions break_options(const Arguments& arguments, bool force);
+
+// Evicts the holder of a lock or leadership, provided that its fencing token is `fence`. Returns
+// the exit status.
 int break_holder(Client& client, const std::string& name, std::int64_t fence,
-                 const std::function<Result<void>()>& take = nullptr);
+                 const BreakOptions& options);
 
 }  // namespace conclave::cli

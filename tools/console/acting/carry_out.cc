@@ -34,7 +34,10 @@ class GuardedStore final : public PartialStore {
   void get(Get get, Instant deadline, Done<GetResult> done) override {
     store_.get(std::move(get), deadline, std::move(done));
   }
-  // For the timers of a rollout. A lease changes nothing until a guarded transaction uses it.
+  void lease_info(LeaseId id, bool keys, Instant deadline, Done<LeaseInfo> done) override {
+    store_.lease_info(id, keys, deadline, std::move(done));
+  }
+  // For timers and breaks. A lease changes nothing until a guarded transaction uses it.
   void grant(Duration ttl, LeaseId id, Instant deadline, Done<Grant> done) override {
     store_.grant(ttl, id, deadline, std::move(done));
   }
@@ -149,6 +152,13 @@ Result<void> set_total(Store& store, const Action& action) {
   return Semaphore::set_limit(store, action.name, state->limit);
 }
 
+// Does not wait for the holder. The page shows the break until it has ended.
+Result<void> begin_release(Store& store, const Action& action) {
+  Result<void> done =
+      Semaphore::release_holder(store, action.name, action.target, {.deadline = Instant::min()});
+  return !done && done.error().code == Errc::would_block ? Result<void>() : done;
+}
+
 Result<void> call_recipe(Store& store, const Action& action, const std::stop_token& stop) {
   using Kind = Action::Kind;
   const std::string& name = action.name;
@@ -164,7 +174,7 @@ Result<void> call_recipe(Store& store, const Action& action, const std::stop_tok
       return without_value(Election::hand_over(store, name, action.target, stop,
                                                store.executor().now() + kHandOverTimeout));
     case Kind::release:
-      return Semaphore::release_holder(store, name, action.target);
+      return begin_release(store, action);
     case Kind::set_limit:
       return set_total(store, action);
     case Kind::forget:

@@ -26,7 +26,8 @@ function candidateRow(election, one) {
   const isUnique = election.count === everybody(election).length &&
     !election.candidates.some((other) => other !== one && other.value === one.value && other.host === one.host);
   const leads = one === head && election.has_leader;
-  const role = leads ? badge("leader") : one === head ? badge("starting", "Promoting")
+  const role = one.broken ? badge("draining", "Being broken")
+    : leads ? badge("leader") : one === head ? badge("starting", "Promoting")
     : one.position > 0 ? badge("waiting", "Follower")
       : badge("skipped", election.absent.includes(one) ? "Absent" : "Not campaigning");
   return [

@@ -60,17 +60,17 @@ function permitRow({ name, may }, one) {
   const isNamed = !one.id.startsWith("+");
   const holder = isNamed ? one.id : `${one.host}:${one.pid}`;
   return [
-    badge(one.overdue ? "overdue" : "holds"),
+    one.broken ? badge("draining", "Being broken") : badge(one.overdue ? "overdue" : "holds"),
     stacked(isNamed ? one.id : who(one), [isNamed && who(one), one.durable && " · durable",
       one.weight > 1 && ` weight ${one.weight}`]),
     one.label,
     h("", null, since(one.since_ms), one.deadline_ms > 0 && h(".remark", null, "due ", time(one.deadline_ms))),
     one.zone,
-    actionButton(may, {
+    !one.broken && actionButton(may, {
       action: { kind: "release", name, target: one.id, key: one.key, seen: one.seen },
       verb: "Release", dangerous: true, title: `Release the permit of ${holder}?`, done: `Released the permit of ${holder}`,
-      text: `The next waiter for ${name} may begin at once. If conclave still runs a command with this permit, that is killed. ` +
-        "A C++ or Python program is told to stop. A holder that cannot be reached goes on working.",
+      text: "If conclave runs a command with this permit, that is killed. A C++ or Python program is told to stop. The next " +
+        `waiter for ${name} begins when the holder has stopped, or after its TTL. A pinned command that cannot be reached goes on.`,
     }),
   ];
 }

@@ -24,9 +24,9 @@ interface Overview {
 }
 
 interface Contender extends Process {
-  position: number; holds: boolean; shared: boolean; detached: boolean; key: string; fence: string; lease: string;
+  position: number; holds: boolean; shared: boolean; detached: boolean; broken: boolean; key: string; fence: string; lease: string;
 }
-interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number; broken: boolean })[] }
+interface LockItem extends Item { may: boolean; count: number; holding: number; contenders: (Contender & { expires_ms: number })[] }
 interface Candidate extends Contender {
   value: string; takes_part: boolean; priority: string; last_position: string; lag: string; condition: string;
   position_stale?: boolean;
@@ -40,7 +40,7 @@ interface Election extends Item {
   candidates: Candidate[]; aside: Candidate[]; absent: Candidate[]; terms: Term[];
 }
 interface Permit extends Process {
-  id: string; zone: string; weight: number; durable: boolean; overdue: boolean; deadline_ms: number;
+  id: string; zone: string; weight: number; durable: boolean; overdue: boolean; broken: boolean; deadline_ms: number;
   key: string; seen: string;
 }
 interface Semaphore extends Item {

@@ -66,6 +66,7 @@ Json contender_json(const Contender& contender) {
   out["position"] = contender.position;
   out["holds"] = contender.holds;
   out["shared"] = contender.shared;
+  out["broken"] = contender.broken;
   out["detached"] = contender.info && contender.info->detached_ttl_s != 0;
   out["key"] = page_text(contender.key);
   out["fence"] = std::to_string(contender.fence.revision);
@@ -82,7 +83,6 @@ Json lock_json(const Model& model, const std::string& name, const LockRecord& lo
   out["contenders"] = first_of(all, rows, [&lock](const Contender& contender) {
     Json one = contender_json(contender);
     one["expires_ms"] = lock.expiry_of(contender);
-    one["broken"] = session::is_broken(contender.value);
     return one;
   });
   return out;
@@ -149,6 +149,7 @@ Json permits_json(const KeyCache& cached, const std::string& name, const Semapho
     out["weight"] = holder.weight;
     out["durable"] = holder.durable;
     out["overdue"] = holder.overdue;
+    out["broken"] = holder.broken;
     out["deadline_ms"] = holder.deadline_ms;
     const std::string key = stored.contains(holder.id) ? stored[holder.id]->key : "";
     out["key"] = page_text(key);

@@ -92,7 +92,7 @@ void PinKeeper::take_entry(const KeyValue& kv) {
     snapshot_.run = Run::decode(keys_, kv);
     snapshot_.run_revision = kv.mod_revision;
   } else if (auto holder = Holder::decode(keys_, kv); holder && holder->id == own.id) {
-    snapshot_.holder = std::move(holder);
+    if (!holder->broken) snapshot_.holder = std::move(holder);
   }
 }
 
