@@ -142,6 +142,18 @@ void AcquireMachine::on_read(Clocks clocks, Request sent, const TxnResult& answe
   decide(clocks, reading);
 }
 
+void AcquireMachine::on_own_permit(Clocks clocks, const Snapshot& snapshot) {
+  const Holder& own = *snapshot.own();
+  if (!own.is_skipped()) {
+    const SavedPermit saved{own, snapshot.plan.value()};
+    return end(clocks, RolloutAdmission{saved.permit(own.token != token_)});
+  }
+  // A host that asks for a permit runs no script, so a skip need not wait for it.
+  Change change(keys_, snapshot, clocks.wall_ms);
+  change.free_skipped_permit(own);
+  send(clocks, Request::update, change.txn());
+}
+
 void AcquireMachine::decide(Clocks clocks, Reading& reading) {
   const Snapshot& snapshot = reading.snapshot;
   Change change(keys_, snapshot, clocks.wall_ms);
@@ -166,14 +178,7 @@ void AcquireMachine::decide(Clocks clocks, Reading& reading) {
                                 .is_due = true});
   }
   const StoredPlan& plan = snapshot.plan.value();
-  if (const Holder* own = snapshot.own()) {
-    // A host that asks for a permit runs no script, so a skip need not wait for it.
-    if (own->is_skipped()) {
-      change.free_skipped_permit(*own);
-      return send(clocks, Request::update, change.txn());
-    }
-    return end(clocks, RolloutAdmission{SavedPermit{*own, plan}.permit(own->token != token_)});
-  }
+  if (snapshot.own() != nullptr) return on_own_permit(clocks, snapshot);
   if (snapshot.tally_revision != attempt_.tally_revision) attempt_ = {};
   if (attempt_.is_in_doubt) {
     change.cancel_admissions();

@@ -136,6 +136,7 @@ class AcquireMachine {
   void send(machine::Clocks clocks, Request sent, Txn txn);
   void on_read(machine::Clocks clocks, Request sent, const TxnResult& answer);
   void decide(machine::Clocks clocks, Reading& reading);
+  void on_own_permit(machine::Clocks clocks, const Snapshot& snapshot);
   void refuse(machine::Clocks clocks, const Reading& reading, RolloutRefusal refusal);
   bool choose_queue(machine::Clocks clocks, const Reading& reading, bool stays_out);
   bool write_note(machine::Clocks clocks, const Reading& reading);

@@ -6,6 +6,8 @@ namespace conclave::cli {
 namespace {
 
 constexpr HelpOutline::Section kWaitingSection{"Waiting, and running COMMAND", ""};
+constexpr HelpOutline::Section kSemaphoreOperatorSection{
+    "For operators", "status watch set-limit release force freeze reason unfreeze forget remove"};
 constexpr HelpOutline::Section kCheckSection{
     "Health checks",
     "check rise fall check-interval check-timeout check-status check-header check-cacert "
@@ -35,8 +37,7 @@ const std::vector<HelpOutline>& help_outlines() {
        {{"Limits", "initial-limit limit transient zone-limit fleet failure-budget weight zone"},
         kWaitingSection,
         {"Permits that outlast a crash", "id durable pinned take-over state-dir resume deadline"},
-        {"For operators",
-         "status watch set-limit release force freeze reason unfreeze forget remove"}}},
+        kSemaphoreOperatorSection}},
       {"once",
        "every standby max-runtime list",
        {{"The schedule", "every standby attempts"},
