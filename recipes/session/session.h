@@ -76,10 +76,10 @@ struct SessionOptions {
 //   - A wait that loses its session, or whose key is deleted, joins the end of the queue again. It
 //     fails with session_lost only if you close the handle or destroy the client. If the store
 //     refuses a new lease, the wait fails with the store's error, unless the store is only full.
-//   - After a lost session or a waiter's deleted key, all acquisitions on the handle pause for half
-//     the TTL, and 5 s at most. If the store was wiped or restored, a former holder that can reach
-//     the store notices that in the meantime. A deadline does not shorten the pause. A
-//     try_acquire() during the pause returns would_block at once.
+//   - After a lost session, all acquisitions on the handle pause for half the TTL, and 5 s at most.
+//     If the store was wiped or restored, a former holder that can reach the store notices that in
+//     the meantime. A deadline does not shorten the pause. A try_acquire() during the pause returns
+//     would_block at once. If only a waiter's key was deleted, only that wait pauses.
 //
 // Threads: every method from any thread. lost() callbacks run on the client's loop thread, under
 // the rules for handlers in handler.h.

@@ -1,5 +1,6 @@
 #include "conclave/session/session_source.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 
@@ -60,11 +61,13 @@ SessionSource::Core SessionSource::stop_reopening() {
   return latest();
 }
 
-std::optional<Result<SessionSource::Core>> SessionSource::outcome(InPause in_pause) const {
+std::optional<Result<SessionSource::Core>> SessionSource::outcome(const SessionWait& limits) const {
+  const InPause in_pause = limits.in_pause;
   if (is_closed_) return Result<Core>(closed_session_error());
   if (executor().shutdown_token().stop_requested()) return Result<Core>(destroyed_client_error());
   if (latest_->valid()) {
-    if (in_pause == InPause::ignore || executor().now() >= usable_at_) return Result<Core>(latest_);
+    const bool is_paused = executor().now() < std::max(usable_at_, limits.paused_until);
+    if (in_pause == InPause::ignore || !is_paused) return Result<Core>(latest_);
     if (in_pause == InPause::wait) return std::nullopt;
     return Result<Core>(Error{Errc::would_block, "former holders are being given time to stop"});
   }
@@ -97,11 +100,11 @@ Result<SessionSource::Core> SessionSource::wait_for_session(const SessionWait& l
     changed_.notify_all();
   });
   std::unique_lock lock(mutex_);
-  std::optional<Result<Core>> result = outcome(in_pause);
+  std::optional<Result<Core>> result = outcome(limits);
   if (result) return *std::move(result);
   const Instant began = executor().now();
   machine::wait_until(executor(), changed_, lock, limits.stop, limits.deadline,
-                      [&] { return (result = outcome(in_pause)).has_value(); });
+                      [&] { return (result = outcome(limits)).has_value(); });
   const Duration waited = executor().now() - began;
   if (!result) {
     result = Result<Core>(error_of_ended_wait(in_pause, limits.stop.stop_requested(), waited));
@@ -121,9 +124,9 @@ void SessionSource::async_wait_for_session(const SessionWait& limits, Handler<Co
     done(std::move(result));
   };
   machine::ChangeWait wait{.stop = limits.stop, .deadline = limits.deadline};
-  wait.attempt = [self, in_pause, finish] {
+  wait.attempt = [self, limits, finish] {
     std::unique_lock lock(self->mutex_);
-    const std::optional<Result<Core>> result = self->outcome(in_pause);
+    const std::optional<Result<Core>> result = self->outcome(limits);
     lock.unlock();
     if (result) finish(*result);
     return result.has_value();
@@ -146,10 +149,12 @@ void SessionSource::count_wait(InPause in_pause, Duration waited) const {
   if (monitor != nullptr) monitor->count_wait(waited, /*was_granted=*/false);
 }
 
-// Returns true if the failed acquisition should be retried. not_held counts as a lost session,
-// because a waiter may see its key deleted before the session notices the lost lease. The store may
-// have been wiped or restored, so the retry waits for requeue_delay() to let former holders stop.
-bool SessionSource::prepare_retry(const Core& session, const Error& error) {
+// Returns true if the failed acquisition should be retried. The store may have been wiped or
+// restored, so the retry waits for requeue_delay() to let former holders stop.
+//
+// After not_held, only this wait pauses: one deleted key says nothing about other names. If the key
+// went in a wipe, the lease went too, so any other acquisition fails with session_lost and pauses.
+bool SessionSource::prepare_retry(const Core& session, const Error& error, SessionWait& limits) {
   if (error.code != Errc::session_lost && error.code != Errc::not_held) return false;
   if (error.reason == ErrorReason::session_closed) return false;
   const Instant usable_at = executor().now() + requeue_delay(reopen_with_.value().ttl);
@@ -157,7 +162,7 @@ bool SessionSource::prepare_retry(const Core& session, const Error& error) {
     const std::lock_guard lock(mutex_);
     // If a new session has opened meanwhile, on_opened() has already started the pause.
     if (session != latest_) return true;
-    usable_at_ = usable_at;
+    (error.code == Errc::not_held ? limits.paused_until : usable_at_) = usable_at;
   }
   const auto task = [this, session, error, usable_at] {
     wake_at(usable_at);

@@ -31,6 +31,7 @@ struct SessionWait {
   std::stop_token stop{};
   std::optional<Instant> deadline{};
   InPause in_pause = InPause::wait;
+  Instant paused_until = Instant::min();  // a pause of this wait alone, after it has lost its key
 };
 
 inline InPause in_pause_for(bool only_if_free) {
@@ -65,7 +66,7 @@ class SessionSource final : public SessionMember,
   // Waits for a session, calls the blocking `attempt(session)`, and returns the attempt's Result.
   // `limits` must have the stop token and the deadline that `attempt` uses.
   template <class Attempt>
-  std::invoke_result_t<Attempt, const Core&> acquire(const SessionWait& limits, Attempt attempt) {
+  std::invoke_result_t<Attempt, const Core&> acquire(SessionWait limits, Attempt attempt) {
     if (!reopen_with_) return attempt(first_);
     // Keep this source alive: another thread may destroy the user's handles during the wait.
     const auto keep_alive = shared_from_this();
@@ -73,7 +74,7 @@ class SessionSource final : public SessionMember,
       const Result<Core> session = wait_for_session(limits);
       if (!session) return session.error();
       auto result = attempt(*session);
-      if (result || !prepare_retry(*session, result.error())) return result;
+      if (result || !prepare_retry(*session, result.error(), limits)) return result;
     }
   }
 
@@ -111,7 +112,8 @@ class SessionSource final : public SessionMember,
     async_wait_for_session(call->limits, [self = shared_from_this(), call](Result<Core> session) {
       if (!session) return call->finish(session.error());
       call->attempt(*session, [self, call, core = *session](Result<T> result) {
-        if (!result && self->prepare_retry(core, result.error())) return self->continue_call(call);
+        if (!result && self->prepare_retry(core, result.error(), call->limits))
+          return self->continue_call(call);
         call->finish(std::move(result));
       });
     });
@@ -119,10 +121,10 @@ class SessionSource final : public SessionMember,
 
   Result<Core> wait_for_session(const SessionWait& limits);
   void async_wait_for_session(const SessionWait& limits, Handler<Core> done);
-  bool prepare_retry(const Core& session, const Error& error);
+  bool prepare_retry(const Core& session, const Error& error, SessionWait& limits);
 
   // Hold mutex_ when calling these methods. outcome() returns nullopt if the wait must continue.
-  std::optional<Result<Core>> outcome(InPause in_pause) const;
+  std::optional<Result<Core>> outcome(const SessionWait& limits) const;
   Error error_of_ended_wait(InPause in_pause, bool was_cancelled, Duration waited) const;
 
   // These methods run on the executor.

@@ -105,6 +105,22 @@ TEST_F(LastingSession, AWaiterWhoseKeyIsDeletedQueuesAgainOnTheSameLease) {
   EXPECT_EQ(session_.lease(), lease);
 }
 
+TEST_F(LastingSession, AWaiterWhoseKeyIsDeletedDelaysNoOtherLock) {
+  Lock holder = Mutex(other_, "n").acquire().value();
+  auto waiter = wait_on_a_thread();
+  await_queue(2);
+  const Delete erase{.key = Mutex::list(store_, "n").value().contenders.at(1).key};
+  const Instant deleted_at = now();
+  ASSERT_TRUE(session::commit(store_, {.success = {erase}}));
+  while (Mutex::list(store_, "n").value().contenders.size() < 2) {
+    EXPECT_TRUE(Mutex(session_, "free").try_acquire());
+    std::this_thread::sleep_for(20ms);
+  }
+  EXPECT_GE(now() - deleted_at, session::requeue_delay(kTtl)) << "that wait itself pauses";
+  ASSERT_TRUE(holder.release());
+  EXPECT_TRUE(waiter.get());
+}
+
 TEST_F(LastingSession, ADeadlineDoesNotShortenTheRequeueDelay) {
   store_.expire(session_.lease());
   EXPECT_EQ(mutex_.try_acquire_for(300ms).error().code, Errc::timed_out);
