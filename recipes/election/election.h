@@ -137,6 +137,7 @@ class Observer {
 //   return term->resign();
 class Election {
  public:
+  // If the name is empty or begins with "+", every campaign fails with invalid_argument.
   Election(Session& session, std::string name);
 
   const std::string& name() const CONCLAVE_LIFETIME_BOUND { return name_; }

@@ -14,6 +14,7 @@
 #include "conclave/machine/inbox.h"
 #include "conclave/machine/operation.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/session_source.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
@@ -184,6 +185,7 @@ Result<Leadership> Election::stand(std::string value, const StandOptions& option
   Executor& executor = session_->executor();
   if (!executor.runs_here()) return forked_child_error();
   if (machine::is_own_thread(executor)) return own_thread_error();
+  if (const Result<void> good = roots::check_unreserved(name_); !good) return good.error();
   const AcquireOptions& wait = options.wait;
   if (wait.stop.stop_requested()) {
     return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};

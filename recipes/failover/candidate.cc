@@ -26,6 +26,7 @@
 #include "conclave/failover/host/running_mark.h"
 #include "conclave/machine/driver.h"
 #include "conclave/machine/own_thread.h"
+#include "conclave/session/key_roots.h"
 #include "conclave/session/session_machine.h"
 #include "conclave/store/async_call.h"
 #include "conclave/store/patience.h"
@@ -460,6 +461,7 @@ Result<Candidate> Candidate::start(Store& store, std::string name, std::string v
                                    CandidateOptions options) {
   if (!store.executor().runs_here()) return forked_child_error();
   if (name.empty()) return Error{Errc::invalid_argument, "a name must not be empty"};
+  if (const Result<void> good = roots::check_unreserved(name); !good) return good.error();
   if (options.follow && options.on_follower) {
     return Error{Errc::invalid_argument, "follow and on_follower exclude each other"};
   }

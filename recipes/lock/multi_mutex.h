@@ -67,8 +67,8 @@ struct MultiMutexOptions {
 //   Result<TxnResult> done = lock->txn().then(debit).then(credit).commit();
 class MultiMutex {
  public:
-  // Duplicate names are ignored. If `names` is empty, contains an empty name or has more than 32
-  // names, every attempt to acquire fails with invalid_argument.
+  // Duplicate names are ignored. If `names` is empty, has more than 32 names, or has one that Mutex
+  // refuses, every attempt to acquire fails with invalid_argument.
   MultiMutex(Session& session, std::vector<std::string> names, MultiMutexOptions options = {});
 
   const std::vector<std::string>& names() const CONCLAVE_LIFETIME_BOUND { return names_; }

@@ -6,6 +6,7 @@
 
 #include "conclave/base/check.h"
 #include "conclave/lock/held_locks.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/turn.h"
@@ -21,10 +22,22 @@ Guard failing_guard(const std::string& name) {
 }  // namespace
 
 Mutex::Mutex(Session& session, std::string name, MutexOptions options)
-    : session_(session.source()), name_(std::move(name)), options_(std::move(options)) {}
+    : Mutex(session, std::move(name), std::move(options), /*is_of_recipe=*/false) {}
+
+Mutex::Mutex(Session& session, std::string name, MutexOptions options, bool is_of_recipe)
+    : session_(session.source()),
+      name_(std::move(name)),
+      options_(std::move(options)),
+      is_of_recipe_(is_of_recipe) {}
+
+Mutex Mutex::of_recipe(Session& session, std::string name, MutexOptions options) {
+  return {session, std::move(name), std::move(options), /*is_of_recipe=*/true};
+}
 
 session::TurnConfig Mutex::turn_config() const {
-  return session::lock_config({name_}, options_.label, /*shared=*/false);
+  session::TurnConfig config = session::lock_config({name_}, options_.label, /*shared=*/false);
+  config.is_of_recipe = is_of_recipe_;
+  return config;
 }
 
 Result<Lock> Mutex::acquire(std::stop_token stop) {
@@ -63,13 +76,20 @@ Result<Lock> Mutex::try_acquire_for(Timeout timeout, std::stop_token stop) {
   return try_acquire_until(timeout.deadline_from(session_->executor().now()), std::move(stop));
 }
 
-void Mutex::hold(Lock lock) {
+bool Mutex::is_locked_here() const {
   const std::lock_guard guard(mutex_);
-  const bool first = held_.emplace(std::this_thread::get_id(), std::move(lock)).second;
-  CONCLAVE_CHECK(first, "a thread locks a mutex that it has locked");
+  return held_.contains(std::this_thread::get_id());
 }
 
+void Mutex::hold(Lock lock) {
+  session::note_thread_hold(lock.guard());
+  const std::lock_guard guard(mutex_);
+  held_.emplace(std::this_thread::get_id(), std::move(lock));
+}
+
+// A thread has one entry in `held_`, so it has to unlock first even if it has lost the lock.
 void Mutex::lock() {
+  if (is_locked_here()) throw Failure(session::own_lock_error(name_));
   hold(acquire().value());
 }
 
@@ -78,6 +98,7 @@ bool Mutex::try_lock() {
 }
 
 bool Mutex::lock_for(Timeout timeout) {
+  if (is_locked_here()) return false;
   Result<Lock> lock = try_acquire_for(timeout);
   if (lock) {
     hold(*std::move(lock));
@@ -94,6 +115,7 @@ void Mutex::unlock() noexcept {
   const std::lock_guard guard(mutex_);
   released = held_.extract(std::this_thread::get_id());
   CONCLAVE_CHECK(released, "unlock() by a thread that has not locked");
+  session::forget_thread_hold(released.mapped().key(), released.mapped().fence());
 }
 
 Fence Mutex::fence() const {

@@ -68,8 +68,13 @@ struct MutexOptions {
 // shared_mutex.h has readers beside writers, multi_mutex.h several locks at once, detached_lock.h a
 // lock that outlasts the process, and lock_list.h all locks of a store.
 //
-// Not recursive: a thread that acquires twice waits for itself. Threads may share a Mutex; each
-// acquire is a contender of its own. Lifetime: the Session should outlive the Mutex; see session.h.
+// Not recursive. If a thread has taken a lock with lock() or a try_lock call, and then waits for it
+// without a deadline, the wait fails with refused and the reason would_deadlock. That also holds
+// through another Mutex, a SharedMutex or a MultiMutex. But a thread that has a Lock from acquire()
+// waits for itself, because that Lock may have moved to another thread.
+//
+// Threads may share a Mutex; each acquire is a contender of its own. Lifetime: the Session should
+// outlive the Mutex; see session.h.
 //
 //   Mutex mutex(session, "deploy", {.label = "rollout 7"});
 //   Result<Lock> lock = mutex.acquire(stop);
@@ -78,8 +83,10 @@ struct MutexOptions {
 //   if (!done) return done.error();  // not_held: somebody else's turn, and nothing was written
 class Mutex {
  public:
-  // An empty name makes every acquire fail with invalid_argument.
+  // If the name is empty or begins with "+", every acquire fails with invalid_argument.
   Mutex(Session& session, std::string name, MutexOptions options = {});
+  // For Conclave's own use: a lock among the keys of another recipe, which begin with "+".
+  static Mutex of_recipe(Session& session, std::string name, MutexOptions options = {});
   Mutex(const Mutex&) = delete;
   Mutex& operator=(const Mutex&) = delete;
 
@@ -147,13 +154,16 @@ class Mutex {
   static Result<void> break_holder(Store& store, const std::string& name, Fence holder);
 
  private:
+  Mutex(Session& session, std::string name, MutexOptions options, bool is_of_recipe);
   session::TurnConfig turn_config() const;
+  bool is_locked_here() const;
   bool lock_for(Timeout timeout);
   void hold(Lock lock);
 
   std::shared_ptr<session::SessionSource> session_;
   std::string name_;
   MutexOptions options_;
+  bool is_of_recipe_;
 
   mutable std::mutex mutex_;
   // Keyed by the thread that called lock(). Two threads can have entries: one whose lock an

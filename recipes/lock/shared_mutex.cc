@@ -5,6 +5,7 @@
 #include "conclave/base/check.h"
 #include "conclave/lock/held_locks.h"
 #include "conclave/lock/lock_token.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/turn/turn.h"
 
 namespace conclave {
@@ -71,6 +72,7 @@ void SharedMutex::async_acquire_shared(AsyncOptions options, Handler<ReadWriteLo
 }
 
 void SharedMutex::hold(ReadWriteLock lock) {
+  session::note_thread_hold(lock.guard());
   const std::lock_guard guard(mutex_);
   held_.emplace(std::this_thread::get_id(), std::move(lock));
 }
@@ -102,6 +104,9 @@ void SharedMutex::unlock() noexcept {
   const auto [first, end] = held_.equal_range(std::this_thread::get_id());
   CONCLAVE_CHECK(first != end, "unlock() by a thread that has not locked");
   released = held_.extract(std::prev(end));
+  // The user may have moved the lock out of held(), which leaves the fence 0 and no key.
+  if (const ReadWriteLock& lock = released.mapped(); lock.fence() != Fence())
+    session::forget_thread_hold(lock.key(), lock.fence());
 }
 
 Fence SharedMutex::fence() const {

@@ -68,8 +68,9 @@ class [[nodiscard]] ReadWriteLock : private Holding {
 // releases of this library. The lock is fair, so nobody starves: a reader waits for all earlier
 // writers, and a writer waits for all earlier readers and writers.
 //
-// Caveats. A reader that acquires the lock a second time deadlocks if a writer has queued in
-// between. Acquiring gets slower as the number of readers grows, because a new reader fetches the
+// Caveats. A reader that acquires the lock a second time cannot get it if a writer has queued in
+// between. After lock_shared() that is an error, and after acquire_shared() a deadlock; see
+// mutex.h. Acquiring gets slower as the number of readers grows, because a new reader fetches the
 // keys of all readers that have queued since the last writer.
 //
 // Any thread may call the methods. The Session should outlive the SharedMutex.

@@ -39,6 +39,7 @@ void add_holder(SemaphoreState& state, Holder holder, std::int64_t now_ms) {
                      .info = std::move(holder.info),
                      .pin = std::move(holder.pin)};
   shown.age = age_of(shown.info, now_ms);
+  shown.key = std::move(holder.key);
   state.holders.push_back(std::move(shown));
 }
 

@@ -28,6 +28,7 @@ struct PermitHolder {
   std::int64_t deadline_ms = 0;  // by the wall clock, since 1970; 0: none
   bool overdue = false;          // as the store measures it; see PermitOptions::hold_for
   HolderInfo info{};             // since_ms: when it got the permit
+  std::string key{};
   // Our wall clock minus info.since_ms.
   std::chrono::milliseconds age{};
   PermitPin pin{};

@@ -43,7 +43,8 @@ inline constexpr Root kAll[] = {
 };
 
 // Checks the name that a user gives to a lock or an election. The queue of a lock "+elect" would
-// contain the keys of all elections.
+// contain the keys of all elections. Every acquisition checks this; the command and the pipe also
+// call it, to refuse such a name before they wait for the cluster.
 inline Result<void> check_unreserved(std::string_view name) {
   if (!name.starts_with('+')) return {};
   return Error{Errc::invalid_argument,

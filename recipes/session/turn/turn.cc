@@ -1,7 +1,12 @@
 #include "conclave/session/turn/turn.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "conclave/machine/own_thread.h"
+#include "conclave/session/key_roots.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/claim_wait.h"
 #include "conclave/session/turn/queue_place.h"
@@ -63,6 +68,14 @@ Result<std::shared_ptr<Claim>> wait_on_session(const std::shared_ptr<SessionCore
   return turn;
 }
 
+Result<void> check_user_names(const TurnConfig& config) {
+  if (config.is_of_recipe) return {};
+  for (const std::string& name : config.names()) {
+    if (Result<void> good = roots::check_unreserved(name); !good) return good;
+  }
+  return {};
+}
+
 // Copies the wait's deadline into `config`. If the deadline has passed, the lock is tried once.
 void apply_deadline(Instant now, TurnConfig& config, AsyncOptions& options) {
   if (options.deadline.value_or(Instant::max()) <= now) {
@@ -114,12 +127,30 @@ std::shared_ptr<Claim> make_turn(std::shared_ptr<SessionCore> session, TurnConfi
 
 Result<std::shared_ptr<Claim>> wait_for_turn(const std::shared_ptr<SessionSource>& source,
                                              TurnConfig config, const AcquireOptions& options) {
-  return source->acquire({options.stop, options.deadline, in_pause_for(config.only_if_free)},
-                         [&](const std::shared_ptr<SessionCore>& session) {
-                           // Copy `config` if acquire() may call us again on a new session.
-                           return wait_on_session(
-                               session, source->is_lasting() ? config : std::move(config), options);
-                         });
+  if (const Result<void> good = check_user_names(config); !good) return good.error();
+  const auto acquire = [&](const AcquireOptions& wait) {
+    return source->acquire({wait.stop, wait.deadline, in_pause_for(config.only_if_free)},
+                           [&](const std::shared_ptr<SessionCore>& session) {
+                             // Copy `config` if acquire() may call us again on a new session.
+                             return wait_on_session(
+                                 session, source->is_lasting() ? config : std::move(config), wait);
+                           });
+  };
+  // In a forked child, a thread that exists only in the parent may be using the list of holds.
+  if (options.deadline || !source->executor().runs_here()) return acquire(options);
+  const std::vector<Guard> own = thread_holds_of(config.names());
+  if (own.empty()) return acquire(options);
+  // The name alone proves nothing: readers share it, and another store or namespace may have it.
+  const auto refusal_of = [&own](const WaitStatus& status) -> std::optional<Error> {
+    const auto is_ahead = [&status](const Guard& held) {
+      return status.holder && status.holder->key == held.key() &&
+             status.holder->fence == held.fence();
+    };
+    const auto found = std::ranges::find_if(own, is_ahead);
+    if (found == own.end()) return std::nullopt;
+    return own_lock_error(found->key().substr(0, found->key().rfind('/')));
+  };
+  return acquire_unless_own(options, refusal_of, acquire);
 }
 
 Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& source,
@@ -132,7 +163,15 @@ Result<std::shared_ptr<Claim>> try_turn(const std::shared_ptr<SessionSource>& so
 
 void async_wait_for_turn(const std::shared_ptr<SessionSource>& source, TurnConfig config,
                          AsyncOptions options, Handler<std::shared_ptr<Claim>> done) {
-  apply_deadline(source->executor().now(), config, options);
+  Executor& executor = source->executor();
+  if (const Result<void> good = check_user_names(config); !good) {
+    if (!executor.runs_here()) return done(forked_child_error());
+    return executor.post([&executor, error = good.error(), done = std::move(done)] {
+      machine::mark_own_thread(executor);
+      done(error);
+    });
+  }
+  apply_deadline(executor.now(), config, options);
   const SessionWait limits{options.stop, options.deadline, in_pause_for(config.only_if_free)};
   auto attempt = [config = std::move(config), options](const std::shared_ptr<SessionCore>& session,
                                                        Handler<std::shared_ptr<Claim>> ended) {

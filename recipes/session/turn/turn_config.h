@@ -29,6 +29,7 @@ struct TurnConfig {
   // If a restore of the store removes a waiter's key, a lock fails with session_lost. Set this to
   // make an election do the same.
   bool reports_restore = false;
+  bool is_of_recipe = false;  // another recipe has chosen the name, so it may begin with "+"
 
   bool is_lock() const { return kind == TurnKind::lock; }
   std::vector<std::string> names() const {

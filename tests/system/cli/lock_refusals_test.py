@@ -24,6 +24,16 @@ class Refusals(Rig):
             self.expect(f"conclave lock {outer} -- conclave lock {inner}", 1, "runs under the lock a, and would wait for itself")
             self.assertEqual(self.output("lock", "--list"), "no lock is held\n")
 
+    def test_a_command_does_not_wait_for_the_permit_that_it_runs_under(self) -> None:
+        for outer, inner in (("one --limit 1", "one"), ("one -- conclave lock a", "one --quiet"), ("two --limit 2", "two --weight 2"),
+                             ("two -- conclave semaphore two", "two"), ("two --id x", "two --id x"),
+                             ("two --id x --durable", "two --id x --durable"),
+                             ("zones --limit 9 --zone-limit 1 --zone a", "zones --zone a")):
+            self.expect(f"conclave semaphore {outer} -- conclave semaphore {inner} -- true", 1, "would wait for itself")
+        self.expect("conclave semaphore two -- conclave semaphore two -- true", 0)
+        self.expect("conclave semaphore zones --zone a -- conclave semaphore zones --zone b -- true", 0)
+        self.expect("conclave semaphore one -- conclave semaphore one --timeout 1s -- true", 120)
+
     def test_other_nested_locks_work(self) -> None:
         self.expect("conclave lock a --shared -- conclave lock a --shared -- true", 0)
         self.expect("conclave lock a -- conclave lock a --namespace other/ -- true", 0)

@@ -86,7 +86,8 @@ TEST_F(LockModesTest, ADetachedLockIsListedAndOutlivesItsSession) {
   ASSERT_TRUE(DetachedLock::release(*client_, "b", stale));
   const std::string token = DetachedLock::acquire(*session_, "a", options).value().token;
   const Leadership term = Election(*session_, "e").campaign("me").value();
-  const Lock job = Mutex(*session_, "+once/j/lock").acquire().value();
+  EXPECT_EQ(Election(*session_, "+elect").campaign("me").error().code, Errc::invalid_argument);
+  const Lock job = Mutex::of_recipe(*session_, "+once/j/lock").acquire().value();
   ASSERT_TRUE(client_->put("users/1234", "data"));
   std::vector<std::pair<std::string, QueueKind>> listed;
   const LockList list = list_locks(*client_).value();

@@ -14,6 +14,7 @@
 #include <gtest/gtest.h>
 
 #include "conclave/lock/detached_lock.h"
+#include "conclave/lock/multi_mutex.h"
 #include "conclave/lock/shared_mutex.h"
 #include "conclave/session/store_calls.h"
 #include "conclave/session/turn/key_break.h"
@@ -449,6 +450,68 @@ TEST(Mutex, AShortTimeOutGetsAFreeLockAndEndsInAnOutage) {
   EXPECT_EQ(Mutex(session, "o").try_acquire_for(5ms).error().code, Errc::timed_out);
   EXPECT_LT(BootClock::now() - began, 4s);
   store.set_away(false);
+}
+
+template <class Call>
+ErrorReason reason_of_failure(Call call) {
+  try {
+    call();
+  } catch (const Failure& failure) {
+    return failure.error().reason;
+  }
+  return ErrorReason::none;
+}
+
+TEST(Mutex, AThreadDoesNotWaitForALockThatOnlyItCanUnlock) {
+  constexpr ErrorReason kDeadlock = ErrorReason::would_deadlock;
+  test::LocalStore store;
+  Session session = open(store);
+  Session other = open(store);
+  Mutex mutex(session, "n");
+  SharedMutex shared(other, "n");
+  mutex.lock();
+  EXPECT_EQ(reason_of_failure([&] { mutex.lock(); }), kDeadlock);
+  EXPECT_EQ(reason_of_failure([&] { Mutex(other, "n").lock(); }), kDeadlock);
+  EXPECT_EQ(reason_of_failure([&] { shared.lock_shared(); }), kDeadlock);
+  EXPECT_EQ(mutex.acquire().error().reason, kDeadlock);
+  EXPECT_EQ(MultiMutex(session, {"a", "n"}).acquire().error().reason, kDeadlock);
+  EXPECT_FALSE(mutex.try_lock());
+  EXPECT_TRUE(mutex.valid());
+  mutex.unlock();
+
+  shared.lock_shared();
+  EXPECT_EQ(reason_of_failure([&] { shared.lock(); }), kDeadlock);
+  EXPECT_TRUE(shared.acquire_shared()) << "readers are not in each other's way";
+  shared.unlock_shared();
+  EXPECT_TRUE(mutex.acquire());
+}
+
+TEST(Mutex, AThreadWaitsForTheSameNameInAnotherStore) {
+  test::LocalStore first;
+  test::LocalStore second;
+  Session here = open(first);
+  Session there = open(second);
+  Mutex own(here, "n");
+  const std::lock_guard held(own);
+  Lock ahead = Mutex(there, "n").acquire().value();
+  const auto let_in = [&](const WaitStatus&) { EXPECT_TRUE(ahead.release()); };
+  EXPECT_TRUE(Mutex(there, "n").acquire(AcquireOptions{.on_wait = let_in}));
+}
+
+TEST(Mutex, RefusesTheNamesOfOtherRecipes) {
+  constexpr Errc kInvalid = Errc::invalid_argument;
+  test::LocalStore store;
+  Session session = open(store);
+  EXPECT_EQ(Mutex(session, "+svc").acquire().error().code, kInvalid);
+  EXPECT_EQ(SharedMutex(session, "+svc").try_acquire_shared().error().code, kInvalid);
+  EXPECT_EQ(MultiMutex(session, {"a", "+svc"}).acquire().error().code, kInvalid);
+  EXPECT_EQ(DetachedLock::acquire(session, "+svc", {.ttl = 1h}).error().code, kInvalid);
+  test::Completion<Errc> refused;
+  Mutex(session, "+svc").async_acquire({}, [&](const Result<Lock>& lock) {
+    refused.set(lock.error().code);
+  });
+  EXPECT_EQ(refused.wait(), kInvalid);
+  EXPECT_TRUE(Mutex(session, "a+b").acquire());
 }
 
 class LateWriteTest : public ::testing::Test {

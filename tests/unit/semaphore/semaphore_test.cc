@@ -434,7 +434,8 @@ TEST_F(SemaphoreTest, ADurablePermitIsNotTakenFromALiveHolder) {
   };
   EXPECT_EQ(semaphore.acquire(watched).error().message,
             "the wait for the permit of s with the id job was cancelled");
-  EXPECT_FALSE(Mutex(session_, "+sem/s/a/job").try_acquire()) << "the command waits for this lock";
+  EXPECT_FALSE(Mutex::of_recipe(session_, "+sem/s/a/job").try_acquire())
+      << "the command waits for this lock";
 
   std::promise<Result<Permit>> next;
   semaphore.async_acquire(durable, [&](Result<Permit> got) { next.set_value(std::move(got)); });

@@ -18,9 +18,11 @@
 #include "conclave/runner/permit/checkpoint.h"
 #include "conclave/runner/permit/pinned_host.h"
 #include "conclave/runner/permit/state_directory.h"
+#include "conclave/runner/supervisor/outer_holds.h"
 #include "conclave/runner/supervisor/queue_text.h"
 #include "conclave/runner/supervisor/retry.h"
 #include "conclave/semaphore/semaphore_calls.h"
+#include "conclave/session/own_hold.h"
 #include "conclave/session/store_calls.h"
 
 namespace conclave::runner {
@@ -31,6 +33,21 @@ namespace {
 constexpr std::chrono::seconds kReleaseFor(60);
 // Not for ever: whoever has started the run should learn soon that it has failed.
 constexpr std::chrono::seconds kRecordFor(60);
+
+// Whether the permits that this process runs under leave no room for `asked`, whoever else leaves.
+bool is_behind_outer_permits(const SemaphoreState& state, const PermitOptions& asked) {
+  std::int64_t total = 0;
+  std::int64_t in_zone = 0;
+  for (const PermitHolder& holder : state.holders) {
+    if (!is_outer_hold(holder.key)) continue;
+    if (holder.id == asked.id) return true;
+    total += holder.weight;
+    if (!asked.zone.empty() && holder.zone == asked.zone) in_zone += holder.weight;
+  }
+  const std::optional<std::int64_t> zone_limit = state.limit.zone_weight();
+  return (total > 0 && total + asked.weight > state.limit.total_weight()) ||
+         (in_zone > 0 && zone_limit && in_zone + asked.weight > *zone_limit);
+}
 
 class SemaphorePolicy {
  public:
@@ -97,10 +114,13 @@ class SemaphorePolicy {
         }
         return machine_.on_paused(waiting.pause(machine_.pause_length()));
       case Step::lock_id: {
-        Mutex mutex(session, machine_.id_lock(), {.label = options_.label});
-        Result<Lock> lock = waiting.only_if_free
-                                ? mutex.try_acquire()
-                                : mutex.acquire(waiting.queue_options(machine_.own_name()));
+        Mutex mutex = Mutex::of_recipe(session, machine_.id_lock(), {.label = options_.label});
+        const auto describe = [this](const WaitStatus&) { return machine_.what(); };
+        const auto wait = [&](const AcquireOptions& queued) { return mutex.acquire(queued); };
+        Result<Lock> lock =
+            waiting.only_if_free
+                ? mutex.try_acquire()
+                : wait_unless_nested(waiting.queue_options(machine_.own_name()), describe, wait);
         if (!lock) return machine_.on_id_locked(lock.error());
         held_->id_lock.emplace(*std::move(lock));
         return machine_.on_id_locked({});
@@ -142,7 +162,14 @@ class SemaphorePolicy {
                      waiting_text(options_.name, wait, options_.permit));
       };
     }
-    auto permit = waiting.only_if_free ? semaphore.try_acquire(asked) : semaphore.acquire(asked);
+    const auto refusal_of = [this](const PermitWait& wait) -> std::optional<Error> {
+      if (!is_behind_outer_permits(wait.state, options_.permit)) return std::nullopt;
+      return outer_hold_error("a permit of " + name_text(options_.name));
+    };
+    const auto wait = [&](const PermitOptions& queued) { return semaphore.acquire(queued); };
+    auto permit = waiting.only_if_free ? semaphore.try_acquire(asked)
+                  : has_outer_holds()  ? session::acquire_unless_own(asked, refusal_of, wait)
+                                       : wait(asked);
     if (!permit) return machine_.on_permit(permit.error());
     const Step next = machine_.on_permit(permit->taken_over_from());
     // A pinned permit is durable, so it outlives this handle.
@@ -197,6 +224,9 @@ class SemaphorePolicy {
 
   Variables environment(std::vector<Guard> guards, std::int64_t slot, std::string file) const {
     Variables all = options_.environment;
+    std::vector<std::string> keys{guards.front().key()};
+    if (held_->id_lock) keys.push_back(held_->id_lock->key());
+    pass_on_holds(options_.supervisor, keys, all);
     const RunAccess access{options_.name, options_.permit.id, std::move(guards)};
     for (auto& variable : access.variables()) all.push_back(std::move(variable));
     all.emplace_back("CONCLAVE_SLOT", std::to_string(slot));
@@ -215,7 +245,7 @@ class SemaphorePolicy {
     for (hold(first_lost); !stop.stop_requested(); sleep_for(std::chrono::seconds(1), stop)) {
       Result<Session> session = Session::open(store_, supervisor_.session_options(), stop);
       if (!session) continue;
-      const auto next = Mutex(*session, name, {.label = label}).acquire(stop);
+      const auto next = Mutex::of_recipe(*session, name, {.label = label}).acquire(stop);
       if (next) hold(next->lost());
     }
   }

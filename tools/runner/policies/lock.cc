@@ -2,15 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdlib>
 #include <optional>
-#include <stop_token>
 #include <utility>
 
 #include "conclave/lock/lock_token.h"
 #include "conclave/lock/multi_mutex.h"
 #include "conclave/lock/mutex.h"
 #include "conclave/runner/guardian/notice.h"
+#include "conclave/runner/supervisor/outer_holds.h"
 #include "conclave/runner/supervisor/queue_text.h"
 
 namespace conclave::runner {
@@ -44,44 +43,12 @@ std::string obstacle_of_locks(Store& store, const LockRequest& request) {
   return {};
 }
 
-// Lists the holds that last until this process has ended, each as the last part of its key.
-constexpr const char* kOuterHoldsVariable = "CONCLAVE_OUTER_HOLDS";
-
-std::string outer_holds() {
-  const char* const holds = ::secure_getenv(kOuterHoldsVariable);
-  return holds != nullptr ? holds : "";
-}
-
-// All keys of one acquisition have the same last part.
-std::string hold_of(const std::string& key) {
-  return key.substr(key.rfind('/')) + ";";
-}
-
-// Calls `acquire` with the options for waiting. A wait without a deadline fails as soon as it is
-// for one of the outer holds, because that wait could never end.
 template <typename Acquire>
 auto wait_for_lock(const std::string& name, const WaitOptions& waiting, Acquire acquire) {
-  AcquireOptions options = waiting.queue_options(name);
-  const std::string outer = outer_holds();
-  if (waiting.deadline || outer.empty()) return acquire(options);
-  std::stop_source stop;
-  const std::stop_callback on_signal(waiting.stop, [&] { stop.request_stop(); });
-  std::string nested;
-  options.stop = stop.get_token();
-  options.on_wait = [&, tell = options.on_wait](const WaitStatus& status) {
-    if (status.holder && outer.contains(hold_of(status.holder->key))) {
-      nested = status.name.empty() ? name : status.name;
-      stop.request_stop();
-    } else if (tell) {
-      tell(status);
-    }
+  const auto describe = [&name](const WaitStatus& status) {
+    return "the lock " + name_text(status.name.empty() ? name : status.name);
   };
-  auto acquired = acquire(options);
-  if (acquired || nested.empty()) return acquired;
-  return decltype(acquired)(
-      Error{Errc::refused, "this command runs under the lock " + name_text(nested) +
-                               ", and would wait for itself; do not take the lock twice, or give "
-                               "--timeout if this command is detached from the holder"});
+  return wait_unless_nested(waiting.queue_options(name), describe, acquire);
 }
 
 // Holds the lock while COMMAND runs or, without COMMAND, until a signal comes, and releases it.
@@ -138,9 +105,7 @@ Result<Outcome> hold_lock(const SupervisorOptions& options, const LockRequest& r
       const MultiLock& own = lock.emplace(*std::move(acquired));
       Variables variables = fence_variables(own.key(), own.fence(), "CONCLAVE_LOCK_NAME", name);
       variables.emplace_back("CONCLAVE_LOCK_TOKEN", locks::token_of({own.key(), own.fence()}));
-      // A process that is left running may well wait for this lock.
-      if (!options.guard.leave_running)
-        variables.emplace_back(kOuterHoldsVariable, outer_holds() + hold_of(own.key()));
+      pass_on_holds(options, {own.key()}, variables);
       return HeldTurn{.what = what,
                       .valid_until = [&own] { return own.valid_until(); },
                       .lost = own.lost(),

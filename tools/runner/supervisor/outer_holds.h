@@ -1,0 +1,39 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "conclave/base/result.h"
+#include "conclave/runner/supervisor/supervisor.h"
+#include "conclave/session/own_hold.h"
+#include "conclave/session/queue.h"
+
+// The locks and permits under which this process runs. They last until it has ended, so a wait for
+// one of them would never end.
+namespace conclave::runner {
+
+bool has_outer_holds();
+// Whether the holder with this key is a command that this process runs under.
+bool is_outer_hold(const std::string& key);
+
+// Tells COMMAND, through `variables`, that it runs under the holds with these keys.
+void pass_on_holds(const SupervisorOptions& options, const std::vector<std::string>& keys,
+                   Variables& variables);
+
+// `what`: such as "the lock deploy".
+Error outer_hold_error(const std::string& what);
+
+// Returns `acquire(options)`, but ends an endless wait for an outer hold with an error. `describe`
+// gets the WaitStatus, and names the lock for that error.
+template <class Describe, class Acquire>
+auto wait_unless_nested(const AcquireOptions& options, Describe describe, Acquire acquire) {
+  if (!has_outer_holds()) return acquire(options);
+  const auto refusal_of = [&describe](const WaitStatus& status) -> std::optional<Error> {
+    if (!status.holder || !is_outer_hold(status.holder->key)) return std::nullopt;
+    return outer_hold_error(describe(status));
+  };
+  return session::acquire_unless_own(options, refusal_of, acquire);
+}
+
+}  // namespace conclave::runner
