@@ -64,6 +64,7 @@ struct Newest {
   KeyValue stored{};
   LaterAsks later{};
   std::int64_t later_revision = 0;  // of their key; 0: there is none
+  LeaseId holder_lease = 0;         // of the run's lock, once that was found held
 };
 
 // Builds a JobList from all keys of one or more jobs, and skips runs with malformed values.

@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/os/stop.h"
 #include "conclave/machine/actions.h"
 #include "conclave/once/entries.h"
 #include "conclave/once/tick.h"
+#include "conclave/session/await.h"
 #include "conclave/session/key_part.h"
 #include "conclave/session/session_core.h"
 #include "conclave/session/session_source.h"
@@ -24,6 +26,9 @@ using once::Newest;
 // The pause before the next attempt while the store is away, or while the holder of the lock has
 // not recorded the beginning of its run yet.
 constexpr auto kPause = std::chrono::milliseconds(50);
+constexpr Duration kLongestPause = std::chrono::seconds(1);
+// How long begin() goes on after its deadline, to learn whether another machine runs the job.
+constexpr Duration kLastAsk = std::chrono::seconds(5);
 constexpr auto kPauseWhileFull = std::chrono::milliseconds(500);
 // The timeout of one attempt to record how a run has ended, or that a machine has asked.
 constexpr Duration kFinishTry = std::chrono::seconds(2);
@@ -39,8 +44,9 @@ bool is_worth_retrying(Errc code) {
          code == Errc::mismatch;
 }
 
-once::Ask ask_of(const OnceOptions& options, const Newest& newest) {
-  const auto at = options.asked_at.time_since_epoch();
+once::Ask ask_of(const OnceOptions& options, std::chrono::system_clock::time_point asked_at,
+                 const Newest& newest) {
+  const auto at = asked_at.time_since_epoch();
   once::Ask ask{
       .at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at).count(),
       .every_ms =
@@ -128,17 +134,39 @@ TickAnswer not_here(Store& store, const Keys& keys, Newest newest, const once::A
 }
 
 // Finds out whether a run that has not ended still has its lock.
-Result<void> look_for_death(Store& store, JobRun& run) {
+Result<void> look_for_death(Store& store, JobRun& run, LeaseId& holder_lease) {
   if (run.state != JobRun::State::running) return {};
   const Result<GetResult> lock = session::read(store, {.key = run.lock.key()});
   if (!lock) return lock.error();
   const bool held =
       !lock->kvs.empty() && lock->kvs.front().create_revision == run.lock.fence().revision;
   if (!held) run.state = JobRun::State::died;
+  if (held) holder_lease = lock->kvs.front().lease;
   return {};
 }
 
+// The newest run, which has the state `died` if it has lost its lock.
+Result<Newest> read_newest_state(Store& store, const Keys& keys) {
+  Result<Newest> read = read_newest(store, keys);
+  if (!read || !read->run) return read;
+  const Result<void> looked = look_for_death(store, *read->run, read->holder_lease);
+  if (!looked) return looked.error();
+  if (read->run->state != JobRun::State::died) return read;
+  // The run may have recorded its end, and released the lock, between the two reads.
+  Result<Newest> again = read_newest(store, keys);
+  return again && again->stored.mod_revision == read->stored.mod_revision ? read : again;
+}
+
 }  // namespace
+
+// What one call of begin() remembers between its attempts.
+struct Once::Call {
+  std::chrono::system_clock::time_point asked_at{};
+  // The create revision of the newest run's key at the first read; 0: there was no run.
+  std::optional<std::int64_t> first_run{};
+  LeaseId read_lease = 0;  // the lease of that run's lock, which changes if the lock is broken
+  std::optional<once::LeaseReading> first_reading{};
+};
 
 ActiveRun::ActiveRun(Store& store, Lock lock, JobRun run, KeyValue stored)
     : store_(&store),
@@ -185,7 +213,7 @@ Once::Once(Session& session, std::string name, OnceOptions options)
       is_session_lasting_(session.source()->is_lasting()),
       name_(std::move(name)),
       options_(std::move(options)),
-      mutex_(session, Keys(name_).lock, {.label = options_.label}) {}
+      mutex_(Mutex::of_recipe(session, Keys(name_).lock, {.label = options_.label})) {}
 
 Result<void> Once::check(const std::string& name, const OnceOptions& options) {
   if (Result<void> good = session::check_part("name", name); !good) return good;
@@ -203,53 +231,93 @@ Result<TickAnswer> Once::begin(const AcquireOptions& wait) {
   if (is_session_lasting_) {
     return Error{Errc::invalid_argument, "session must not be a lasting one"};
   }
+  const Executor& executor = session_->executor();
+  const Instant began = executor.now();
+  Call call{.asked_at = options_.asked_at.value_or(std::chrono::system_clock::now())};
   for (;;) {
     if (wait.stop.stop_requested()) {
       return Error{Errc::cancelled, "the wait for " + name_ + " was cancelled"};
     }
-    const bool over = wait.deadline && session_->executor().now() >= *wait.deadline;
-    Result<TickAnswer> answer = ask(wait, over);
-    if (answer || over || !is_worth_retrying(answer.error().code)) return answer;
-    if (!session_->valid()) return Error{Errc::session_lost, answer.error().message};
-    std::this_thread::sleep_for(kPause);
+    const bool is_over = wait.deadline && executor.now() >= *wait.deadline;
+    Result<TickAnswer> answer = ask(call, wait, is_over);
+    if (answer || !is_worth_retrying(answer.error().code)) return answer;
+    const Error& error = answer.error();
+    if (is_over && error.code != Errc::would_block) return answer;
+    if (!session_->valid()) return Error{Errc::session_lost, error.message};
+    // A store that returns starts all leases anew, which would look like a renewal.
+    const bool has_only_waited = error.code == Errc::timed_out && options_.standby;
+    if (is_outage(error.code) && !has_only_waited) call.first_reading.reset();
+    // A holder with a long TTL renews rarely, so the pauses grow.
+    const Duration pause =
+        std::clamp<Duration>((executor.now() - began) / 8, kPause, kLongestPause);
+    if (is_over && executor.now() + pause >= std::max(*wait.deadline, began) + kLastAsk) {
+      return Error{Errc::timed_out,
+                   "the wait timed out before the machine that holds the job " + name_ +
+                       " showed that it is alive, so the job may not get done; wait longer"};
+    }
+    sleep_for(pause, wait.stop);
   }
 }
 
-Result<TickAnswer> Once::ask(const AcquireOptions& wait, bool for_the_last_time) {
+// Fails with would_block while it is unknown whether another machine runs the job.
+Result<TickAnswer> Once::ask(Call& call, const AcquireOptions& wait, bool is_over) {
   Store& store = session_->store();
-  Result<Newest> newest = [&]() -> Result<Newest> {
-    const session::ScopedCallLimit limit(for_the_last_time ? std::nullopt : wait.deadline,
-                                         wait.stop);
-    Result<Newest> read = read_newest(store, Keys(name_));
-    if (!read || !read->run) return read;
-    if (Result<void> looked = look_for_death(store, *read->run); !looked) return looked.error();
-    if (read->run->state != JobRun::State::died) return read;
-    // The run may have recorded its end, and released the lock, between the two reads.
-    Result<Newest> again = read_newest(store, Keys(name_));
-    return again && again->stored.mod_revision == read->stored.mod_revision ? read : again;
+  Result<Newest> newest = [&] {
+    const session::ScopedCallLimit limit(is_over ? std::nullopt : wait.deadline, wait.stop);
+    return read_newest_state(store, Keys(name_));
   }();
   if (!newest) return newest.error();
-  const once::Ask asked = ask_of(options_, *newest);
+  if (!call.first_run) call.first_run = newest->stored.create_revision;
+  const once::Ask asked = ask_of(options_, call.asked_at, *newest);
   const TickState state = once::decide(newest->run, asked).state;
-  const bool waits = options_.standby && !for_the_last_time;
+  const bool waits = options_.standby && !is_over;
   const bool runs_elsewhere = state == TickState::under_way || state == TickState::left_out;
+  if (runs_elsewhere) {
+    // A standby reads the lease too, so that it has a reading to compare with at its deadline.
+    const Result<bool> is_alive = is_holder_alive(call, *newest, wait.stop);
+    if (!is_alive) return is_alive.error();
+    if (!*is_alive && !waits) {
+      return Error{Errc::would_block, "the machine that holds the job " + name_ + " may be dead"};
+    }
+  }
   if (state != TickState::due && !(waits && runs_elsewhere)) {
     return not_here(store, Keys(name_), *std::move(newest), asked, state, options_.command_digest);
   }
+  // would_block: another machine has found the tick due, and is about to begin, or has died.
   Result<Lock> lock = waits ? mutex_.acquire(wait) : mutex_.try_acquire();
-  if (lock) return begin_under(*std::move(lock), wait.stop);
-  // Another machine has found the tick due, and is about to begin.
-  if (for_the_last_time && lock.error().code == Errc::would_block) {
-    return TickAnswer{.state = TickState::under_way};
-  }
-  return lock.error();
+  if (!lock) return lock.error();
+  return begin_under(call, *std::move(lock), wait.stop);
 }
 
-Result<TickAnswer> Once::begin_under(Lock lock, const std::stop_token& stop) {
+// Returns false as long as the holder has done nothing since the call began.
+Result<bool> Once::is_holder_alive(Call& call, const Newest& newest, const std::stop_token& stop) {
+  const LeaseId lease = newest.holder_lease;
+  if (newest.stored.create_revision != call.first_run || lease == session_->lease()) return true;
+  Store& store = session_->store();
+  const Instant sent_at = store.executor().now();
+  const Instant deadline = sent_at + kLastAsk;
+  const Result<LeaseInfo> info = session::await<Result<LeaseInfo>>(
+      store.executor(),
+      [&store, lease, deadline](Store::Done<LeaseInfo> done) {
+        store.lease_info(lease, /*with_keys=*/false, deadline, std::move(done));
+      },
+      {.deadline = deadline, .stop = stop});
+  if (!info) return info.error();
+  const once::LeaseReading reading{.sent_at = sent_at,
+                                   .answered_at = store.executor().now(),
+                                   .remaining = info->remaining,
+                                   .granted = info->granted};
+  if (std::exchange(call.read_lease, lease) != lease) call.first_reading.reset();
+  if (call.first_reading) return once::was_renewed(*call.first_reading, reading);
+  call.first_reading = reading;
+  return false;
+}
+
+Result<TickAnswer> Once::begin_under(const Call& call, Lock lock, const std::stop_token& stop) {
   for (bool was_full = false;;) {
     Result<Newest> newest = read_newest(session_->store(), Keys(name_));
     Result<TickAnswer> answer =
-        newest ? begin_after(*std::move(newest), lock) : Result<TickAnswer>(newest.error());
+        newest ? begin_after(call, *std::move(newest), lock) : Result<TickAnswer>(newest.error());
     // The record may be the write that has filled the store, and be there all the same.
     if (!answer && machine::is_store_full(answer.error()) && !std::exchange(was_full, true))
       continue;
@@ -261,7 +329,7 @@ Result<TickAnswer> Once::begin_under(Lock lock, const std::stop_token& stop) {
   }
 }
 
-Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
+Result<TickAnswer> Once::begin_after(const Call& call, once::Newest newest, Lock& lock) {
   Store& store = session_->store();
   std::int64_t number = 1;
   if (std::optional<JobRun>& last = newest.run) {
@@ -274,7 +342,7 @@ Result<TickAnswer> Once::begin_after(once::Newest newest, Lock& lock) {
     number = last->number + 1;
   }
   const Keys keys(name_);
-  const once::Ask asked = ask_of(options_, newest);
+  const once::Ask asked = ask_of(options_, call.asked_at, newest);
   const once::Decision decision = once::decide(newest.run, asked);
   if (decision.state != TickState::due) {
     return not_here(store, keys, std::move(newest), asked, decision.state, options_.command_digest);

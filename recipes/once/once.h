@@ -39,8 +39,8 @@ struct OnceOptions {
   // Whether to wait while another machine runs the job, and to take over if that run fails or dies.
   bool standby = false;
   std::string label{};  // says what runs; list() shows it
-  // When this machine asked, by its wall clock.
-  std::chrono::system_clock::time_point asked_at = std::chrono::system_clock::now();
+  // When this machine asked, by its wall clock. nullopt: each begin() reads the clock.
+  std::optional<std::chrono::system_clock::time_point> asked_at{};
   // Tells apart different jobs that were given one name by mistake; see TickAnswer::is_other_job.
   // It is stored, so it must hold no secret. Empty: nothing is compared.
   std::string command_digest{};
@@ -124,13 +124,18 @@ class Once {
  public:
   Once(Session& session, std::string name, OnceOptions options);
 
-  // Begins a run if one is due, and otherwise returns the reason. Blocks until it is decided which
-  // machine runs the job; a standby machine that does not take over blocks until the other's run
-  // succeeds. During a store outage it waits for as long as the session lives. At `wait.deadline`
-  // it asks once more, which takes 5 s if the store is silent, and returns that state. Set a
-  // deadline at most `every` after `asked_at`. After an error no run has begun here. Errors: those
-  // of check(), and those of Mutex::acquire() except not_held; invalid_argument if the session is
-  // a lasting one.
+  // Begins a run if one is due, and otherwise returns the reason. Call it again at each tick.
+  //
+  // Blocks until it is decided which machine runs the job. If a run was going on before the call,
+  // that includes waiting until its holder renews its lease, or until the run or the lease ends. So
+  // under_way and left_out mean that the holder was alive after this call began. A standby machine
+  // that does not take over blocks until the other's run succeeds. During a store outage the call
+  // waits for as long as the session lives.
+  //
+  // At `wait.deadline` it takes up to 5 s more to learn the state, and returns that. Set a deadline
+  // at most `every` ahead. After an error no run has begun here. Errors: those of check(), and
+  // those of Mutex::acquire() except not_held; invalid_argument if the session is a lasting one;
+  // timed_out if it is still unknown whether the holder is alive.
   Result<TickAnswer> begin(const AcquireOptions& wait = {});
 
   // invalid_argument, with the field's name.
@@ -145,9 +150,11 @@ class Once {
   static Result<void> retire(Store& store, const std::string& name);
 
  private:
-  Result<TickAnswer> ask(const AcquireOptions& wait, bool for_the_last_time);
-  Result<TickAnswer> begin_under(Lock lock, const std::stop_token& stop);
-  Result<TickAnswer> begin_after(once::Newest newest, Lock& lock);
+  struct Call;
+  Result<TickAnswer> ask(Call& call, const AcquireOptions& wait, bool is_over);
+  Result<bool> is_holder_alive(Call& call, const once::Newest& newest, const std::stop_token& stop);
+  Result<TickAnswer> begin_under(const Call& call, Lock lock, const std::stop_token& stop);
+  Result<TickAnswer> begin_after(const Call& call, once::Newest newest, Lock& lock);
 
   std::shared_ptr<session::SessionCore> session_;
   bool is_session_lasting_;

@@ -1,6 +1,7 @@
 #include "conclave/once/tick.h"
 
 #include <algorithm>
+#include <chrono>
 
 namespace conclave::once {
 
@@ -49,6 +50,17 @@ LaterAsks with_ask(LaterAsks later, const JobRun& newest, const Ask& ask, TickSt
   later.tick_ms = next.tick_ms;
   later.regular_ms = next.regular_ms;
   return later;
+}
+
+bool was_renewed(const LeaseReading& first, const LeaseReading& later) {
+  constexpr Duration kRounding = std::chrono::seconds(1);
+  if (first.remaining < Duration(0) || later.remaining < Duration(0)) return false;
+  const Duration elapsed = later.sent_at - first.answered_at;
+  // So short a lease always reads as 0. It shows its renewals only by lasting.
+  if (later.granted <= kRounding) return elapsed >= 4 * later.granted;
+  // A lease that is due reads as 0 until the store removes it. The tenth allows for clock drift.
+  return later.remaining > Duration(0) &&
+         later.remaining + elapsed - elapsed / 10 >= first.remaining + kRounding;
 }
 
 }  // namespace conclave::once

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 
+#include "conclave/base/clock.h"
 #include "conclave/once/job.h"
 #include "conclave/session/fields.h"
 
@@ -62,5 +63,19 @@ std::int64_t last_asked_ms(const JobRun& newest, const LaterAsks& later, std::in
 // What to remember of an ask that got the answer `state` and began no run. Machines that ask at
 // about the same time change nothing after the first, so a tick costs one write however many ask.
 LaterAsks with_ask(LaterAsks later, const JobRun& newest, const Ask& ask, TickState state);
+
+// What the store has said about the lease of a run's holder. Both lengths are rounded down to whole
+// seconds.
+struct LeaseReading {
+  Instant sent_at{};
+  Instant answered_at{};
+  Duration remaining{};  // below 0: the lease has ended
+  Duration granted{};
+};
+
+// Whether the holder has certainly renewed its lease between two readings, and so was alive after
+// the first. A holder that was killed keeps its lock until the lease ends, so the lock proves
+// nothing.
+bool was_renewed(const LeaseReading& first, const LeaseReading& later);
 
 }  // namespace conclave::once

@@ -103,6 +103,30 @@ TEST_F(OnceTest, AStandbyTakesOverFromAKilledRunner) {
   EXPECT_THAT(history(), HasSubstr("died"));
 }
 
+TEST_F(OnceTest, AStartRightAfterAKillDoesNotTakeTheRunForAlive) {
+  const auto kill_a_run = [&](const std::string& name, const std::string& ttl) {
+    Process& runner = ask(name, "exec sleep 1000", {"--ttl", ttl});
+    ASSERT_TRUE(wait_until([&] { return runs(name) == 1; })) << runner.output();
+    runner.kill(SIGKILL);
+  };
+  kill_a_run("hurried", "600");
+  Process& hurried = ask("hurried", "true", {"--timeout", "0"});
+  kill_a_run("retried", "5");
+  Process& retried = ask("retried", "true", {"--attempts", "2"});
+  kill_a_run("plain", "5");
+  EXPECT_EQ(status_of(ask("plain", "true")), 1);
+  EXPECT_EQ(status_of(retried), 0) << retried.output();
+  EXPECT_EQ(runs("retried"), 2);
+  EXPECT_EQ(status_of(hurried), 120) << hurried.output();
+}
+
+TEST_F(OnceTest, AStartBesideALiveRunDoesNotWaitForItsEnd) {
+  Process& runner = ask(name_, "exec sleep 1000", {"--ttl", "1h"});
+  ASSERT_TRUE(wait_until([&] { return runs(name_) == 1; })) << runner.output();
+  expect_success({&ask(name_, "true"), &ask(name_, "true", {"--standby", "--timeout", "3s"})});
+  EXPECT_EQ(runs(name_), 1);
+}
+
 TEST_F(OnceTest, TheExitStatusIsRecordedAndAFailedRunRepeated) {
   EXPECT_EQ(status_of(ask(name_, "exit 7")), 7);
   EXPECT_THAT(history(), HasSubstr("failed (7)"));

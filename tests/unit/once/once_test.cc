@@ -192,7 +192,7 @@ TEST(Once, AStandbyLeavesAtItsDeadline) {
   options.standby = true;
   const AcquireOptions wait{.deadline = BootClock::now() + 50ms};
   EXPECT_EQ(Machine(store).ask(options, wait)->state, TickState::under_way);
-  options.asked_at += 1h;
+  options.asked_at = kNoon + 61min;
   EXPECT_EQ(Machine(store).ask(options, wait)->state, TickState::left_out);
 }
 
@@ -338,6 +338,17 @@ TEST(Once, AFullStoreRepeatsNoRun) {
   });
   EXPECT_TRUE(run->run->finish(0, 60s));
   EXPECT_EQ(second.ask(hourly(2min))->state, TickState::done);
+}
+
+TEST(Once, AnObjectThatIsKeptReadsTheClockAtEachCall) {
+  test::LocalStore store;
+  Machine machine(store);
+  Once job(machine.session, "job", {.every = 1s});
+  TickAnswer first = job.begin().value();
+  ASSERT_TRUE(first.run && first.run->finish(0));
+  const std::chrono::system_clock::time_point tick(1ms * first.run->record().tick_ms);
+  while (std::chrono::system_clock::now() < tick + 600ms) std::this_thread::sleep_for(10ms);
+  EXPECT_EQ(job.begin().value().state, TickState::due);
 }
 
 }  // namespace

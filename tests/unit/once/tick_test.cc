@@ -1,6 +1,7 @@
 #include "conclave/once/tick.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -156,6 +157,34 @@ TEST(Tick, OfAWrongClockDoesNotEndTheJob) {
   // The farthest that correct clocks can be apart, after a wait of a whole period.
   const JobRun ahead = run_of(kNoon + 2 * kHour - 1, State::succeeded);
   EXPECT_EQ(decide(ahead, ask_at(kNoon)).state, TickState::done);
+}
+
+// What a store says `after` the first reading, if the lease then has `left`.
+LeaseReading reading(Duration after, Duration left, Duration ttl) {
+  const Instant at = Instant() + after;
+  return {at, at, std::chrono::floor<std::chrono::seconds>(std::max(left, Duration(0))), ttl};
+}
+
+TEST(LeaseOfAHolder, NeverLooksRenewedIfItOnlyRunsOut) {
+  using namespace std::chrono_literals;
+  for (const Duration ttl : {2s, 10s}) {
+    for (Duration left = 0s; left <= ttl; left += 130ms) {
+      for (Duration after = 0s; after < 3 * ttl; after += 70ms) {
+        const Duration by_slow_clock = left - after * 95 / 100;
+        ASSERT_FALSE(was_renewed(reading(0s, left, ttl), reading(after, by_slow_clock, ttl)));
+      }
+    }
+  }
+  EXPECT_FALSE(was_renewed(reading(0s, 900ms, 1s), reading(2s, 0s, 1s)));
+  const Instant later = Instant() + 1min;
+  EXPECT_FALSE(was_renewed(reading(0s, 9s, 10s), {later, later, -1s, 0s})) << "it has ended";
+}
+
+TEST(LeaseOfAHolder, LooksRenewedEvenIfTheReadingsAreEqual) {
+  using namespace std::chrono_literals;
+  EXPECT_TRUE(was_renewed(reading(0s, 9500ms, 10s), reading(1200ms, 9300ms, 10s)));
+  EXPECT_TRUE(was_renewed(reading(0s, 7s, 10s), reading(400ms, 9900ms, 10s)));
+  EXPECT_TRUE(was_renewed(reading(0s, 900ms, 1s), reading(4s, 900ms, 1s)));
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "conclave/runner/policies/once.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -55,6 +56,8 @@ Result<OnceFlags> once_flags(const Arguments& arguments) {
   OnceOptions options{.every = arguments.get(kEveryFlag),
                       .standby = arguments.get(kStandbyFlag),
                       .label = label.empty() ? arguments.command.front() : label,
+                      // A start that waits through an outage still belongs to this tick.
+                      .asked_at = std::chrono::system_clock::now(),
                       .command_digest = command_digest(arguments.command, label)};
   if (arguments.has(kAttemptsFlag)) {
     options.attempts =
@@ -157,7 +160,8 @@ constexpr std::string_view kOnceDetails =
     "\n"
     "If COMMAND did not run here, conclave exits with status 0, except in these cases:\n"
     "  1    the job has failed in this period, or NAME was used for another command\n"
-    "  120  an earlier run is still going, so this period is skipped";
+    "  120  an earlier run is still going, so this period is skipped; or the wait\n"
+    "       timed out before the machine that runs the job showed that it is alive";
 
 constexpr Verb kOnceVerbs[] = {
     {.name = "once",

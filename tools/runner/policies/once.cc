@@ -21,22 +21,6 @@ constexpr std::chrono::milliseconds kLongestJobWait = std::chrono::hours(8760);
 // How long to try to record the end of a run while the store cannot be reached. Without the record,
 // the run counts as dead.
 constexpr std::chrono::seconds kRecordRunFor(60);
-// For an election, and for the store to notice that a lease has expired.
-constexpr std::chrono::seconds kLeaseSlack(5);
-
-Result<TickAnswer> ask_for_job(Session& session, WaitOptions waiting, const std::string& name,
-                               OnceOptions job, Duration ttl) {
-  if (waiting.only_if_free) waiting.deadline = BootClock::now();
-  // A store that returns starts all leases anew, also that of a run which the outage has ended. So
-  // only a run that outlives its lease is under way.
-  if (waiting.after_outage && !job.standby) {
-    job.attempts = job.most_attempts();  // This wait is no request for repetitions.
-    job.standby = true;
-    const Instant expired = BootClock::now() + ttl + kLeaseSlack;
-    waiting.deadline = std::min(waiting.deadline.value_or(expired), expired);
-  }
-  return Once(session, name, job).begin(waiting.queue_options(name));
-}
 
 Outcome run_and_record(Supervisor& supervisor, const std::string& name, ActiveRun& run,
                        Instant period_end) {
@@ -88,8 +72,10 @@ Result<Outcome> report_skipped_start(const std::string& name, const OnceOptions&
 
 }  // namespace
 
-Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::string& name,
+Result<Outcome> run_job_if_due(SupervisorOptions options, const std::string& name,
                                const OnceOptions& job) {
+  // Other machines wait for a renewal before they skip the job, so a long TTL must not delay it.
+  options.longest_renew_interval = std::chrono::seconds(1);
   // Under cron all output is sent as a mail, so a process that only stands by prints nothing there.
   const bool tells = !options.quiet && ::isatty(STDERR_FILENO) == 1;
   return supervise(options, [&](Supervisor& supervisor) -> Result<Outcome> {
@@ -98,7 +84,8 @@ Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::stri
     TickAnswer tick;
     const auto ask = [&](Session& session, WaitOptions waiting) -> Result<void> {
       if (!tells) waiting.tell = nullptr;
-      Result<TickAnswer> answer = ask_for_job(session, std::move(waiting), name, job, options.ttl);
+      if (waiting.only_if_free) waiting.deadline = BootClock::now();
+      Result<TickAnswer> answer = Once(session, name, job).begin(waiting.queue_options(name));
       if (!answer) return answer.error();
       tick = *std::move(answer);
       return {};

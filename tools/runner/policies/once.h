@@ -8,7 +8,7 @@
 namespace conclave::runner {
 
 // Implements `conclave once`: if the job is due, runs COMMAND and records how it ended.
-Result<Outcome> run_job_if_due(const SupervisorOptions& options, const std::string& name,
+Result<Outcome> run_job_if_due(SupervisorOptions options, const std::string& name,
                                const OnceOptions& job);
 
 }  // namespace conclave::runner

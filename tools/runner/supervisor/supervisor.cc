@@ -109,10 +109,11 @@ Result<Outcome> Supervisor::run(const Policy& policy) {
 }
 
 SessionOptions Supervisor::session_options() const {
-  return {.ttl = options_.ttl,
-          .renew_interval = renew_interval_for(options_.ttl),
-          .open_timeout = options_.request_timeout,
-          .close_timeout = kCloseTimeout};
+  return {
+      .ttl = options_.ttl,
+      .renew_interval = std::min(renew_interval_for(options_.ttl), options_.longest_renew_interval),
+      .open_timeout = options_.request_timeout,
+      .close_timeout = kCloseTimeout};
 }
 
 void Supervisor::tell(const std::string& text) const {

@@ -37,6 +37,8 @@ struct SupervisorOptions {
   std::optional<std::chrono::milliseconds> timeout{};  // how long to wait; 0 means a single try
   int timeout_status = static_cast<int>(ExitStatus::timed_out);
   bool quiet = false;
+  // The lease is renewed at least this often, even if the TTL asks for less.
+  std::chrono::milliseconds longest_renew_interval = std::chrono::milliseconds::max();
 };
 
 // The options for one attempt to acquire a lock, a leadership or a permit.
