@@ -45,18 +45,18 @@ Txn as_last(Txn txn, const session::Claim* claim) {
 class GuardedTxn::Commit {
  public:
   explicit Commit(GuardedTxn txn)
-      : txn_(std::move(txn)), revision_(txn_.claim_ ? txn_.claim_->seen_revision.load() : 0) {
+      : txn_(std::move(txn)), revision_(is_ordered() ? seen_revision().load() : 0) {
     // A downgrade must fail a writer's transaction, even if the claim has seen it since.
     if (is_of_writer()) revision_ = txn_.guard_.compare().number;
   }
 
   Txn next_request() {
     Txn request = txn_.build();
-    if (!txn_.claim_) return request;
+    if (!is_ordered()) return request;
     const std::string& key = txn_.guard_.key();
     request.compares.front() = modified_at(key, revision_);
     request.failure.emplace_back(Get{.key = key});
-    rewrites_key_ = is_write_ && revision_ <= txn_.claim_->unanswered_revision;
+    rewrites_key_ = is_write_ && revision_ <= unanswered_revision();
     if (rewrites_key_)
       request.success = {Put{.key = key, .ignore_value = true, .ignore_lease = true}};
     return request;
@@ -64,13 +64,13 @@ class GuardedTxn::Commit {
 
   // Returns false if the commit needs another request.
   bool ends_with(const Result<TxnResult>& answer) {
-    if (!txn_.claim_) return true;
+    if (!is_ordered()) return true;
     if (!answer && answer.error().code == Errc::unknown_outcome)
-      raise_to(txn_.claim_->unanswered_revision, revision_);
+      raise_to(unanswered_revision(), revision_);
     if (!answer || (answer->succeeded ? !rewrites_key_ : !was_only_rewritten(key_at(*answer, 0))))
       return true;
     revision_ = answer->succeeded ? answer->revision : key_at(*answer, 0).mod_revision;
-    raise_to(txn_.claim_->seen_revision, revision_);
+    raise_to(seen_revision(), revision_);
     return false;
   }
 
@@ -91,6 +91,13 @@ class GuardedTxn::Commit {
   }
 
  private:
+  bool is_ordered() const { return txn_.claim_ || txn_.order_; }
+  std::atomic<std::int64_t>& seen_revision() const {
+    return txn_.claim_ ? txn_.claim_->seen_revision : txn_.order_->seen_revision;
+  }
+  std::atomic<std::int64_t>& unanswered_revision() const {
+    return txn_.claim_ ? txn_.claim_->unanswered_revision : txn_.order_->unanswered_revision;
+  }
   bool is_of_writer() const {
     return txn_.guard_.compare().target == Compare::Target::mod_revision;
   }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <compare>
 #include <cstdint>
 #include <memory>
@@ -16,6 +17,7 @@
 
 namespace conclave {
 
+class ShardMember;
 class Store;
 class Task;
 namespace session {
@@ -91,7 +93,7 @@ class GuardedTxn {
   // under this fence will succeed. mismatch: a when() failed and there was no otherwise(); nothing
   // was written. unavailable: nothing was written. unknown_outcome: it was sent and not answered.
   // It may still be carried out while the name is held, but not after your next write through the
-  // txn() of the same lock, leadership, permit or task. Others as in conclave/base/error.h.
+  // txn() of the same lock, leadership, permit, task or shard. Others as in conclave/base/error.h.
   Result<TxnResult> commit(Timeout timeout = std::chrono::seconds(5)) const;
   // The same with a handler; see handler.h. Without a deadline it waits 5 s. A stop after the
   // transaction was sent gives unknown_outcome. This object may be destroyed meanwhile.
@@ -120,14 +122,21 @@ class GuardedTxn {
 
  private:
   friend class Holding;
+  friend class ShardMember;
   friend class Task;
   class Commit;
+  // What a claim remembers to keep its holder's writes in order, for a holder that has no claim.
+  struct Order {
+    std::atomic<std::int64_t> seen_revision = 0;
+    std::atomic<std::int64_t> unanswered_revision = 0;
+  };
 
   Store* store_;
   Guard guard_;
   std::vector<Guard> others_;
   Txn inner_;
   std::shared_ptr<session::Claim> claim_;  // null unless it comes from a handle's txn()
+  std::shared_ptr<Order> order_;           // null unless it comes from a shard's txn()
 };
 
 }  // namespace conclave

@@ -1,5 +1,6 @@
 #include "conclave/shards/shard_member.h"
 
+#include <map>
 #include <mutex>
 #include <utility>
 
@@ -40,6 +41,8 @@ struct ShardMember::State {
   std::mutex mutex;  // guards the fields below
   ShardsConfig config;
   std::shared_ptr<ShardsCore> core;
+  // By number, for the latest ownership of each shard. Its copies share the order of their writes.
+  std::map<std::int64_t, GuardedTxn> empty_txns;
 };
 
 Result<ShardMember> ShardMember::join(Session& session, std::string group, ShardOptions options) {
@@ -63,6 +66,7 @@ std::shared_ptr<ShardsCore> ShardMember::core() const {
   if (!state_->core || (is_new && !state_->left.stop_requested())) {
     state_->config.lease = session->lease();
     state_->config.nonce = random_seed();
+    state_->empty_txns.clear();
     state_->core = std::make_shared<ShardsCore>(session, state_->config);
     session->executor().post([started = state_->core] { started->start(); });
   }
@@ -119,7 +123,18 @@ Guard ShardMember::guard(const OwnedShard& shard) const {
   return core()->guard(shard);
 }
 GuardedTxn ShardMember::txn(const OwnedShard& shard) const {
-  return {core()->store(), guard(shard)};
+  const auto member = core();
+  const std::lock_guard lock(state_->mutex);
+  const auto known = state_->empty_txns.find(shard.number);
+  if (known != state_->empty_txns.end() && known->second.guard_.fence() == shard.fence) {
+    return known->second;
+  }
+  GuardedTxn txn(member->store(), member->guard(shard));
+  txn.order_ = std::make_shared<GuardedTxn::Order>();
+  txn.order_->seen_revision = shard.fence.revision;
+  // A caller with a former fence must not replace the order of the present ownership.
+  if (member->owns(shard)) state_->empty_txns.insert_or_assign(shard.number, txn);
+  return txn;
 }
 
 void ShardMember::leave_quietly() {

@@ -99,7 +99,8 @@ class ShardMember {
   void give_back(const OwnedShard& shard);
 
   Guard guard(const OwnedShard& shard) const;
-  // A transaction that takes effect only while the shard is this member's.
+  // A transaction that takes effect only while the shard is this member's. As with a lock, a write
+  // that got no answer cannot take effect after your next one for that shard; see fence.h.
   GuardedTxn txn(const OwnedShard& shard) const;
 
   // Gives all shards back, so stop working on them first, and waits until the others know. Errors:

@@ -64,7 +64,9 @@ void ShardsCore::report(Owned owned) {
 }
 
 void ShardsCore::report(const OutOfGroup& out) {
-  session_->remove_key({.key = machine_.member_key(), .uncertain = true}, nullptr);
+  // The session remembers an uncertain key for as long as it lives.
+  session_->remove_key({.key = machine_.member_key(), .uncertain = machine_.has_write_in_doubt()},
+                       nullptr);
   session_->dismiss(shared_from_this());
   end(out.refused.value_or(Error{Errc::not_held, "this member has left the group"}));
 }

@@ -26,6 +26,7 @@ class ShardsCore final : public machine::Driver<ShardsCore>, public session::Ses
   void give_back(const OwnedShard& shard);
   void leave();
   void on_session_lost(const Error& reason) override;
+  void list_keys(session::KeySet& keys) const override { keys.insert(machine_.member_key()); }
 
   // The user's threads do not see the shard any more, although give_back() has yet to run.
   void hide(const OwnedShard& shard);

@@ -332,6 +332,7 @@ void ShardsMachine::depart(Txn& txn) {
 void ShardsMachine::on_txn(Instant now, std::uint64_t request, const Result<TxnResult>& answer) {
   if (request != request_ || !asking_) return;
   asking_ = false;
+  if (!answer && machine::may_have_been_applied(answer.error())) has_unanswered_write_ = true;
   if (std::exchange(probing_, false) && answer) {
     backoff_.reset();
     for (auto& [number, mine] : mine_) mine.asked_for = !share_.keeps(number);

@@ -64,6 +64,8 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
 
   const std::string& member_key() const { return member_key_; }
   std::string shard_key(std::int64_t shard) const;
+  // Whether a transaction may still take effect, and so create the member's key.
+  bool has_write_in_doubt() const { return asking_ || has_unanswered_write_; }
 
  private:
   struct Member {
@@ -128,6 +130,7 @@ class ShardsMachine final : public machine::FollowingMachine<machine::SendTxn, O
   Instant ready_at_ = Instant::max();
   bool has_counted_ = false;  // this member has been ready
   bool asking_ = false;
+  bool has_unanswered_write_ = false;
   bool probing_ = false;  // the transaction under way only tests whether the store takes puts
   std::uint64_t request_ = 0;
   // The machine waits for the follower to reach this revision, which includes the last transaction,

@@ -40,6 +40,7 @@ bool is_claim_key(const std::string& key, LeaseId lease) {
   const bool names_lease = key.starts_with(folder + hex(static_cast<std::uint64_t>(lease)));
   if (has_our_tag(folder, key)) return names_lease && !folder.empty();
   if (key.starts_with(roots::kTasks)) return names_lease && folder.ends_with("/claim/");
+  if (key.starts_with(roots::kShards)) return folder.ends_with("/member/");
   return key.starts_with(roots::kSemaphores);
 }
 

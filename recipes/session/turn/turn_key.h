@@ -73,7 +73,8 @@ inline std::string sibling_key(std::string_view name, std::string_view key) {
 
 std::string contender_key(std::string_view name, LeaseId lease, TurnKind kind, std::uint64_t nonce);
 
-// Whether `key` has the form of a key that a lock, election, semaphore or task puts on `lease`.
+// Whether `key` has the form of a key that a lock, election, semaphore or task puts on `lease`, or
+// that of a member of a group of shards.
 bool is_claim_key(const std::string& key, LeaseId lease);
 
 // Reads all keys below "<name>/" by create revision; `limit` 0: no limit.
