@@ -238,6 +238,12 @@ Txn status_txn(const Keys& keys) {
                       read_prefix(keys.batch())}};
 }
 
+// A worker writes both keys together. An operator of any release writes the limit alone.
+bool is_limit_from_worker(const Keys& keys, const GetResult& state) {
+  const std::int64_t marked_at = key_in(state, keys.worker_limit()).mod_revision;
+  return marked_at != 0 && marked_at == key_in(state, keys.limit()).mod_revision;
+}
+
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer) {
   const auto count = [&answer](StatusRead index) { return read_at(answer, index).count; };
   const GetResult& state = read_at(answer, kStateKeys);
@@ -252,7 +258,8 @@ TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer) {
                          .limit = number_in(key_in(state, keys.limit())),
                          .paused = number_in(key_in(state, keys.paused())) != 0,
                          .exists = !state.kvs.empty() || count(kWorkerCount) > 0,
-                         .revision = answer.revision};
+                         .revision = answer.revision,
+                         .is_limit_from_worker = is_limit_from_worker(keys, state)};
   status.finished = finished_in_batch(keys, read_at(answer, kBatchKeys), key_in(state, keys.tail()),
                                       status.unfinished() + status.failed);
   return status;

@@ -53,6 +53,7 @@ class Keys {
 
   std::string state() const { return root_ + "state/"; }
   std::string limit() const { return state() + "limit"; }
+  std::string worker_limit() const { return state() + "worker_limit"; }
   std::string paused() const { return state() + "paused"; }
   std::string head() const { return state() + "head"; }
   std::string tail() const { return state() + "tail"; }
@@ -116,6 +117,8 @@ Txn remove_txn(const Keys& keys, const KeyValue& kv);
 
 Txn status_txn(const Keys& keys);
 TaskQueueStatus status_of(const Keys& keys, const TxnResult& answer);
+// `state` has the keys below Keys::state().
+bool is_limit_from_worker(const Keys& keys, const GetResult& state);
 TaskInfo info_of(const Record& record);
 
 Result<void> check_name(std::string_view name);

@@ -158,6 +158,15 @@ std::optional<AddReport> settle_at_once(const std::string& name, const std::vect
   return added.empty() ? std::optional(AddReport()) : std::nullopt;
 }
 
+// Neither failed tasks nor a mistyped name may look like a batch that is done.
+Result<TaskQueueStatus> end_of_wait(const std::string& name, const TaskQueueStatus& status,
+                                    bool has_had_batch) {
+  if (!status.exists && !has_had_batch) return Error{Errc::not_found, "there is no queue " + name};
+  if (status.has_succeeded()) return status;
+  return Error{Errc::refused, formatted("{} of the tasks of {} failed; retry or remove them",
+                                        status.failed, name)};
+}
+
 }  // namespace
 
 std::size_t AddReport::count(AddOutcome outcome) const {
@@ -167,6 +176,7 @@ std::size_t AddReport::count(AddOutcome outcome) const {
 TaskQueue::TaskQueue(Store& store, std::string name) : store_(&store), name_(std::move(name)) {}
 
 AddReport TaskQueue::add(std::vector<NewTask> tasks, const AddOptions& options) const {
+  *has_had_batch_ = true;
   if (auto report = settle_at_once(name_, tasks, options)) return *std::move(report);
   const std::size_t count = tasks.size();
   Result<AddReport> report = machine::run_operation(
@@ -187,6 +197,7 @@ Result<AddOutcome> TaskQueue::add(std::string id, std::string payload,
 void TaskQueue::async_add(std::vector<NewTask> tasks, AddOptions options,
                           Handler<AddReport> done) const {
   if (!store_->executor().runs_here()) return done(forked_child_error());
+  *has_had_batch_ = true;
   store_->executor().post([store = store_, name = name_, added = std::move(tasks),
                            options = std::move(options), done = std::move(done)]() mutable {
     machine::mark_own_thread(store->executor());
@@ -417,7 +428,8 @@ Result<TaskQueueStatus> TaskQueue::wait(const TaskWaitOptions& options) const {
       return status();
     }();
     if (read && options.on_status) options.on_status(*read);
-    if (read ? read->unfinished() == 0 : !machine::is_transient(read.error().code)) return read;
+    if (read && read->unfinished() == 0) return end_of_wait(name_, *read, *has_had_batch_);
+    if (!read && !machine::is_transient(read.error().code)) return read;
     std::unique_lock lock(mutex);
     machine::wait_until(executor, never, lock, options.stop,
                         std::min(deadline, executor.now() + kStatusInterval), [] { return false; });

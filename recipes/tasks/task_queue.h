@@ -1,9 +1,11 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -96,8 +98,11 @@ struct TaskQueueStatus {
   // task is waiting or running. The count is nullopt for the rest of the batch if release 0.9
   // has added the tasks, or if tasks are removed while the store is full.
   std::optional<std::int64_t> finished{};
+  // A worker has stored `limit`. False if set_limit() has, or a worker of release 0.11 or earlier.
+  bool is_limit_from_worker = false;
 
   std::int64_t unfinished() const { return waiting + running + abandoned + retrying; }
+  bool has_succeeded() const { return unfinished() == 0 && failed == 0; }
   bool has_worker() const { return workers > 0 || running > 0; }
 };
 
@@ -187,14 +192,18 @@ class TaskQueue {
   // Sets how many tasks may run at once; 0 means no limit. Running tasks are not stopped.
   Result<void> set_limit(std::int64_t limit) const;
 
-  // Blocks until every task has finished or failed, and returns the status; check its `failed`. The
-  // call keeps waiting while the cluster is unreachable. Errors: cancelled; timed_out; unavailable:
-  // the deadline passed without an answer from the cluster; permission_denied.
+  // Blocks until every task has finished or failed, and returns the status if none has failed. The
+  // call keeps waiting while the cluster is unreachable. Errors: refused: the queue has failed
+  // tasks, perhaps from an earlier batch; list() names them. not_found: there is no such queue, and
+  // add() has not been called on this object or a copy. cancelled; timed_out; unavailable: the
+  // deadline passed without an answer from the cluster; permission_denied.
   Result<TaskQueueStatus> wait(const TaskWaitOptions& options = {}) const;
 
  private:
   Store* store_;
   std::string name_;
+  // An empty batch creates no queue, but wait() may follow it.
+  std::shared_ptr<std::atomic<bool>> has_had_batch_ = std::make_shared<std::atomic<bool>>(false);
 };
 
 }  // namespace conclave

@@ -34,6 +34,9 @@ struct TaskWorkerOptions {
   // Lets the tasks of up to 13 concurrent take() calls share a fence, which saves a write for each
   // task. Each new attempt at a task still gets a higher fence than the previous attempt.
   bool group_starts = false;
+  // With this, take() fails with refused if another worker has stored a higher limit than
+  // `initial_limit`. A limit from TaskQueue::set_limit() still wins.
+  bool refuses_higher_limit = false;
 };
 
 struct TakeOptions {

@@ -4,9 +4,12 @@
 #include <array>
 #include <functional>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "conclave/base/bytes.h"
+#include "conclave/base/text/format.h"
+#include "conclave/base/text/key_namespace.h"
 #include "conclave/tasks/give_back_machine.h"
 
 namespace conclave::tasks {
@@ -19,6 +22,23 @@ constexpr Duration kStrayKeyInterval = std::chrono::seconds(30);
 
 Error cancelled() {
   return {Errc::cancelled, "the wait for a task was cancelled"};
+}
+
+// `registered` is the answer to the transaction of Worker::register_worker().
+Result<void> check_stored_limit(const WorkerConfig& config, const TxnResult& registered,
+                                std::string_view key_namespace) {
+  if (registered.succeeded || !config.options.refuses_higher_limit) return {};
+  const Keys keys(config.name);
+  const GetResult& state = read_at(registered, 1);
+  const std::int64_t own = config.options.initial_limit;
+  const std::int64_t stored = number_in(key_in(state, keys.limit()));
+  if (stored <= own || !is_limit_from_worker(keys, state)) return {};
+  return Error{Errc::refused,
+               formatted("an earlier worker has given {} the limit {}, which is above this "
+                         "worker's {}; to change it, run {}",
+                         config.name, stored, own,
+                         advised_command("tasks limit", {config.name, std::to_string(own)}, {},
+                                         key_namespace))};
 }
 
 }  // namespace
@@ -191,13 +211,17 @@ void Worker::register_worker() {
   if (config_.options.initial_limit > 0) {
     txn.compares.push_back(absent(keys.limit()));
     txn.failure = txn.success;
+    txn.failure.emplace_back(read_prefix(keys.state()));
     txn.success.emplace_back(Put{keys.limit(), std::to_string(config_.options.initial_limit)});
+    txn.success.emplace_back(Put{.key = keys.worker_limit()});
   }
   const Duration timeout = std::max(machine::kRequestTimeout, store_.write_timeout());
   store_.txn(std::move(txn), store_.executor().now() + timeout,
              machine::if_alive(*this, [this, lease](const Result<TxnResult>& answer) {
                if (!lock_session_ || lock_session_->lease() != lease) return;
                if (!answer) return on_setback(answer.error());
+               const auto good = check_stored_limit(config_, *answer, store_.key_namespace());
+               if (!good) return on_setback(good.error());
                is_registered_ = true;
                look_for_stray_keys(lease, {});
                advance();

@@ -181,6 +181,18 @@ class OnConclaved(TasksRig):
         self.assertEqual(waiting.wait(60), 0, self.recent())
         self.assertEqual((self.notes(), worker.poll(), late.poll()), (["a 1", "a 1 half"], None, None))
 
+    def test_a_workers_limit_is_exceeded_only_by_an_operators(self) -> None:
+        self.run_conclave("tasks", "add", "q", "a")
+        self.drain(NOTE, "--limit", 5)
+        self.run_conclave("tasks", "add", "q", "b")
+        self.drain(NOTE, "--limit", 2, status=1)
+        self.assertIn("conclave tasks limit q 2", self.recent())
+        self.assertEqual(len(self.notes()), 1)
+        self.drain(NOTE, "--limit", 9)
+        self.run_conclave("tasks", "limit", "q", 5)
+        self.drain(NOTE, "--limit", 2)
+        self.assertIn("--limit 2 has no effect", self.recent())
+
     def test_an_operator_steers_a_queue(self) -> None:
         self.assertIn("created", self.run_conclave("tasks", "limit", "q", 1))
         self.run_conclave("tasks", "add", "q", "a", "b", "c", "d")

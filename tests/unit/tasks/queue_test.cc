@@ -184,6 +184,18 @@ TEST_F(Queue, WaitEndsWithTheLastTask) {
   EXPECT_EQ(queue_.wait().value().done, 2);
 }
 
+TEST_F(Queue, WaitDoesNotSucceedWithFailedTasksOrAMistypedName) {
+  EXPECT_EQ(queue_.wait().error().code, Errc::not_found);
+  add({});
+  EXPECT_TRUE(queue_.wait()) << "an empty batch is done";
+  add({{"a"}});
+  TaskHost host(store_, {.retries = 0});
+  ASSERT_TRUE(host.take().fail("broken"));
+  EXPECT_EQ(queue_.wait().error().code, Errc::refused);
+  ASSERT_TRUE(queue_.remove("a"));
+  EXPECT_TRUE(queue_.wait());
+}
+
 TEST(TaskRecord, TheRetryPauseDoublesUpToAnHour) {
   const auto pause = [](std::int64_t attempts) {
     return tasks::Record{.attempts = attempts, .retry_pause = 5s}.pause();

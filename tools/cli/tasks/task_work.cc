@@ -114,7 +114,8 @@ int run_tasks_work(const Arguments& arguments) {
                               .worker = {.initial_limit = arguments.get(kTaskLimitFlag),
                                          .retries = arguments.get(kRetriesFlag),
                                          .retry_pause = arguments.get(kRetryPauseFlag),
-                                         .label = arguments.command.front()},
+                                         .label = arguments.command.front(),
+                                         .refuses_higher_limit = true},
                               .until_empty = arguments.get(kUntilEmptyFlag),
                               .environment = connection_variables(arguments)};
   request.environment.emplace_back(kTaskNamespaceVariable, arguments.get(kNamespaceFlag));
@@ -139,7 +140,7 @@ class BatchDisplay {
     if (status.unfinished() == 0) {
       if (line_.columns() > 0)
         say(printable(name_) + ": " + batch_summary(status, now - began_at_));
-      if (status.failed == 0) return 0;
+      if (status.has_succeeded()) return 0;
       say(printable(name_ + " " + summarize(name_, {status}).findings.front().text));
       return static_cast<int>(ExitStatus::failed);
     }

@@ -170,6 +170,7 @@ class TaskLoop {
     const Result<TaskQueueStatus> status = read_status(stop);
     has_compared_limit_ = status && (is_stored || status->limit != 0);
     if (!has_compared_limit_ || status->limit == own) return;
+    if (status->is_limit_from_worker && status->limit > own) return;  // take() refuses that
     remark(formatted("--limit {} has no effect, because {}{}; to change that, run {}", own,
                      name_text(request_.name),
                      status->limit == 0 ? " is set to have no limit"
