@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <ranges>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -13,8 +14,8 @@
 #include "conclave/base/text/base64.h"
 #include "conclave/base/text/format.h"
 #include "conclave/machine/actions.h"
-#include "conclave/pipe/subprocesses.h"
 #include "conclave/runner/guardian/deadline.h"
+#include "conclave/runner/guardian/process_tree.h"
 #include "conclave/runner/supervisor/wait_machine.h"
 #include "conclave/semaphore/entries.h"
 #include "conclave/semaphore/semaphore.h"
@@ -26,6 +27,7 @@ namespace conclave::pipe_bridge {
 namespace {
 
 constexpr std::size_t kNamesMax = 10'000;
+constexpr Duration kSubprocessCheck = std::chrono::milliseconds(20);
 
 std::string name_above(const std::string& key) {
   const std::size_t slash = key.rfind('/');
@@ -93,6 +95,7 @@ struct Holds::Wait {
   std::vector<std::string> run_keys;
   Instant began;
   runner::WaitMachine machine;  // so that a wait outlasts outages as that of the command does
+  bool leaves_running;
 };
 
 Holds::Holds(Calls& calls)
@@ -176,9 +179,31 @@ Result<void> Holds::semaphore(Call& call, Request& request) {
       return [got, admitted] { admitted(std::move(*got)); };
     });
   };
-  if (!run) return acquire(call, request, "a permit of ", attempt);
+  const std::optional<std::int64_t> own_weight = request.number("own_weight");
+  const Attempt checked = own_weight
+                              ? unless_own_weight_blocks(call.name, *own_weight, weight, attempt)
+                              : Attempt(attempt);
+  if (!run) return acquire(call, request, "a permit of ", checked);
   const semaphore::Keys keys(call.name);
-  return acquire(call, request, "a permit of ", attempt, {keys.run(*run), keys.checkpoint(*run)});
+  return acquire(call, request, "a permit of ", checked, {keys.run(*run), keys.checkpoint(*run)});
+}
+
+// The stored limit decides, and it may differ from the one in the request.
+Holds::Attempt Holds::unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
+                                               std::int64_t weight, Attempt attempt) {
+  return [this, name, own_weight, weight, attempt = std::move(attempt)](
+             Session& session, const AsyncOptions& wait, const Handler<Handle>& done) {
+    // `done` keeps the session alive.
+    calls_.run_blocking([=, this, &session]() -> Executor::Task {
+      return [=, &session, state = Semaphore::status(calls_.client(), name)] {
+        if (!state || state->limit.total_weight() - own_weight >= weight)
+          return attempt(session, wait, done);
+        done(Error{Errc::invalid_argument,
+                   formatted("the caller would wait for its own permit, because the limit is {}",
+                             state->limit.total_weight())});
+      };
+    });
+  };
 }
 
 Result<void> Holds::take(Call& call, Request& request) {
@@ -200,6 +225,7 @@ Result<void> Holds::acquire(const Call& call, Request& request, const char* kind
                             std::vector<std::string> run_keys) {
   const std::optional<Duration> timeout = request.duration("timeout_ms");
   const std::optional<Duration> heartbeat = request.duration("heartbeat_ms");
+  const bool leaves_running = request.flag("leave_running");
   if (Result<void> good = request.check(); !good) return good;
   if (heartbeat == Duration(0)) return Error{Errc::invalid_argument, "heartbeat must be above 0"};
   if (Result<void> good = calls_.options().check_name(call.name); !good) return good;
@@ -211,7 +237,8 @@ Result<void> Holds::acquire(const Call& call, Request& request, const char* kind
                                             heartbeat,
                                             std::move(run_keys),
                                             now,
-                                            {what, calls_.options().ttl, now, timeout}}));
+                                            {what, calls_.options().ttl, now, timeout},
+                                            leaves_running}));
   return {};
 }
 
@@ -354,8 +381,15 @@ void Holds::keep(const Wait& wait, Hold hold) {
                            *hold.handle);
   if (!hold.run_keys.empty()) answer["taken_up"] = std::get<Permit>(*hold.handle).taken_up();
   answer["valid_until_ns"] = session_->valid_until().time_since_epoch().count();
-  if (guarded_ != 0) hold.mark = mark_subprocesses(guarded_);
-  const Hold& kept = held_.emplace(id, std::move(hold)).first->second;
+  if (guarded_ != 0 && !wait.leaves_running) {
+    hold.mark = mark_subprocesses(guarded_);
+    if (hold.mark == 0 && !std::exchange(has_warned_of_mark_, true)) {
+      calls_.output().warn(
+          "subprocesses will outlive this program if it is killed, because its "
+          "resource limits cannot be set; allow it unlimited file locks");
+    }
+  }
+  Hold& kept = held_.emplace(id, std::move(hold)).first->second;
   calls_.answer(wait.call, std::move(answer));
   expect_heartbeat(kept);
   const auto on_lost = [this, id](const Result<void>& lost) {
@@ -367,9 +401,12 @@ void Holds::keep(const Wait& wait, Hold hold) {
   std::visit([&](const auto& handle) { handle.async_lost({}, on_lost); }, *kept.handle);
 }
 
-void Holds::expect_heartbeat(const Hold& hold) {
+void Holds::expect_heartbeat(Hold& hold) {
   if (!hold.heartbeat) return;
-  std::visit([within = *hold.heartbeat](const auto& each) { each.heartbeat(within); },
+  // The recipe releases an overdue hold at once, so its limit leaves time to end the subprocesses.
+  const Duration grace = hold.thread ? margins_for(calls_.options().ttl).terminate : Duration(0);
+  hold.heartbeat_due = calls_.executor().now() + *hold.heartbeat;
+  std::visit([within = *hold.heartbeat + grace](const auto& each) { each.heartbeat(within); },
              *hold.handle);
 }
 
@@ -404,8 +441,82 @@ Result<void> Holds::guard_subprocesses(const Call& call, Request& request) {
   return {};
 }
 
+Result<void> Holds::guard_thread(const Call& call, Request& request) {
+  const RequestId id = request.needed_number("of");
+  GuardedThread thread{request.needed_number("thread"), request.numbers("spare"),
+                       request.numbers("forked")};
+  if (Result<void> good = request.check(); !good) return good;
+  if (!has(id)) return Error{Errc::not_held, "that request holds nothing"};
+  Hold& hold = held_.at(id);
+  if (!std::exchange(hold.thread, std::move(thread))) expect_heartbeat(hold);
+  calls_.answer(call, Json::object());
+  watch(id);
+  return {};
+}
+
+void Holds::watch_at(Instant when) {
+  if (when >= watch_at_) return;
+  calls_.executor().cancel(watch_timer_);
+  watch_at_ = when;
+  watch_timer_ = calls_.executor().run_at(when, [this] {
+    watch_at_ = Instant::max();
+    watch_subprocesses();
+  });
+}
+
+void Holds::watch_subprocesses() {
+  for (const RequestId id : held_ | std::views::keys | std::ranges::to<std::vector>()) {
+    if (has(id) && held_.at(id).thread) watch(id);
+  }
+  std::erase_if(endings_, [this](Termination& ending) {
+    const bool has_ended = ending.advance(calls_.executor().now());
+    if (has_ended) ending.then();
+    return has_ended;
+  });
+  if (!endings_.empty()) watch_at(calls_.executor().now() + kSubprocessCheck);
+}
+
+// Keeps the times that a command has; see guardian/deadline.h. A hold without subprocesses lasts
+// until its validity ends. One with them is given up before the first signal, even if the cluster
+// returns, or the program could take the interrupted work for done.
+void Holds::watch(RequestId id) {
+  Hold& hold = held_.at(id);
+  const Instant now = calls_.executor().now();
+  const Instant end = std::visit([](const auto& each) { return each.valid_until(); }, *hold.handle);
+  if (end <= now) return lose(id);
+  const KillMargins margins = margins_for(calls_.options().ttl);
+  hold.is_running_short = now >= end - margins.terminate;
+  if (!hold.is_running_short) return watch_at(end - margins.terminate);
+  const bool is_overdue = now >= hold.heartbeat_due;
+  std::vector<pid_t> processes = subprocesses_of(*hold.thread);
+  if (processes.empty() && !is_overdue) return watch_at(now + kSubprocessCheck);
+
+  std::string why = refusal() ? refusal()->message : "the session was not renewed in time";
+  if (is_overdue) why = "no heartbeat came in time";
+  if (!processes.empty()) why += "; terminating " + names_of(processes);
+  calls_.output().send({{"event", "lost"},
+                        {"of", id},
+                        {"message", formatted("lost {}: {}", hold.what, why)},
+                        {"terminating", !processes.empty()}});
+  // An overdue handle leaves its run unfinished, and uses its task's attempt. An outage uses none.
+  const bool expires = is_overdue || task(id) == nullptr;
+  const auto release = [expires, handle = hold.handle] {
+    if (expires) std::visit([](const auto& each) { each.heartbeat(Duration(0)); }, *handle);
+    std::visit([&](auto& each) { each.async_release([handle](const Result<void>&) {}); }, *handle);
+  };
+  held_.erase(id);
+  endings_.push_back(
+      {.left = std::move(processes), .kill_at = end - margins.kill, .then = release});
+  watch_at(now);
+}
+
 void Holds::lose(RequestId id) {
   const Hold& hold = held_.at(id);
+  // A program whose hold has run out knows that by itself, and may have begun to clean up.
+  if (hold.thread && !hold.is_running_short) {
+    endings_.push_back({.left = subprocesses_of(*hold.thread)});
+    watch_at(calls_.executor().now());
+  }
   const auto loss = std::visit([](const auto& each) { return each.why_lost(); }, *hold.handle);
   const std::string why = loss ? loss->message : "the session has ended";
   calls_.output().send(
@@ -569,9 +680,17 @@ std::int64_t Holds::valid_until_ns() {
 
 void Holds::close(std::function<void()> done) {
   waits_->close();
-  if (guarded_ != 0 && !held_.empty()) {
-    const auto first = std::ranges::min(held_ | std::views::values, {}, &Hold::mark).mark;
-    if (first != 0) end_subprocesses(guarded_, first, calls_.options().ttl);
+  calls_.executor().cancel(watch_timer_);
+  watch_at_ = Instant::min();  // No timer is set again.
+  auto marks = held_ | std::views::values | std::views::transform(&Hold::mark) |
+               std::views::filter([](std::uint64_t mark) { return mark != 0; });
+  if (guarded_ != 0 && !marks.empty())
+    end_subprocesses(guarded_, std::ranges::min(marks), calls_.options().ttl);
+  const Instant give_up_at = BootClock::now() + calls_.options().ttl;
+  for (Termination& ending : std::exchange(endings_, {})) {
+    while (!ending.advance(BootClock::now()) && BootClock::now() < give_up_at)
+      std::this_thread::sleep_for(kSubprocessCheck);
+    ending.then();
   }
   // The parent has died with these tasks. Ending their session first would excuse that as an
   // outage.

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,6 +17,7 @@
 #include "conclave/lock/shared_mutex.h"
 #include "conclave/machine/wait_list.h"
 #include "conclave/pipe/calls.h"
+#include "conclave/pipe/subprocesses.h"
 #include "conclave/pipe/tasks.h"
 #include "conclave/semaphore/permit.h"
 #include "conclave/session/session.h"
@@ -38,6 +40,7 @@ class Holds {
   Result<void> heartbeat(Call& call, Request& request);
   Result<void> downgrade(const Call& call, Request& request);
   Result<void> guard_subprocesses(const Call& call, Request& request);
+  Result<void> guard_thread(const Call& call, Request& request);
   Result<void> commit_and_release(const Call& call, Request& request);
   Result<void> access_checkpoint(const Call& call, Request& request);
 
@@ -63,6 +66,9 @@ class Holds {
   std::int64_t valid_until_ns();
   // If the cluster is refusing to renew the session, returns the cluster's error.
   std::optional<Error> refusal() const;
+  // Terminates the subprocesses of the holds that are about to be lost. A timer calls this, but a
+  // caller that blocks the loop thread has to do so itself.
+  void watch_subprocesses();
   // Terminates the guarded subprocesses, and then releases all holds at once.
   void close(std::function<void()> done);
   // Closes the task workers. Call this on the main thread, after close().
@@ -81,6 +87,9 @@ class Holds {
     std::vector<std::string> run_keys{};  // for a permit with a run id, the run and checkpoint keys
     std::shared_future<void> last_use{};  // becomes ready when the last use_hold() call ends
     std::uint64_t mark = 0;               // the mark on subprocesses started under the hold, or 0
+    std::optional<GuardedThread> thread{};
+    Instant heartbeat_due = Instant::max();
+    bool is_running_short = false;  // it is about to be lost, but `thread` has no subprocess
   };
 
   Result<void> acquire(const Call& call, Request& request, const char* kind, Attempt attempt,
@@ -93,7 +102,11 @@ class Holds {
   void fail(const Wait& wait, Error error);
   void keep(const Wait& wait, Hold hold);
   HeldTask* task(RequestId id) const { return std::get_if<HeldTask>(held_.at(id).handle.get()); }
-  static void expect_heartbeat(const Hold& hold);
+  Attempt unless_own_weight_blocks(const std::string& name, std::int64_t own_weight,
+                                   std::int64_t weight, Attempt attempt);
+  void expect_heartbeat(Hold& hold);
+  void watch_at(Instant when);
+  void watch(RequestId id);
   void lose(RequestId id);
   void give_back(RequestId id, Handler<void> done);
   // Runs `work`, which may block, and answers `call` with its result. Calls on the same hold run in
@@ -113,6 +126,10 @@ class Holds {
   std::shared_ptr<machine::WaitList> waits_;  // requests waiting for a session or for a retry
   Workers workers_;
   std::map<RequestId, Hold> held_;
+  std::list<Termination> endings_;
+  Executor::TimerId watch_timer_ = 0;
+  Instant watch_at_ = Instant::max();
+  bool has_warned_of_mark_ = false;
 };
 
 }  // namespace conclave::pipe_bridge

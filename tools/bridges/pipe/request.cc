@@ -86,6 +86,15 @@ std::vector<std::string> Request::texts(const char* field) {
   return {};
 }
 
+std::vector<std::int64_t> Request::numbers(const char* field) {
+  const Json value = take(field);
+  const auto is_number = [](const Json& each) { return each.is_number_unsigned(); };
+  if (value.is_array() && std::all_of(value.begin(), value.end(), is_number))
+    return value.get<std::vector<std::int64_t>>();
+  if (!value.is_null()) refuse(field, "be a list of whole numbers");
+  return {};
+}
+
 std::map<std::string, std::string> Request::named_texts(const char* field) {
   const Json value = take(field);
   if (value.is_object() && has_only_texts(value)) {

@@ -33,6 +33,7 @@ class Request {
   std::optional<Duration> duration(const char* field);    // reads a number of milliseconds
   bool flag(const char* field);
   std::vector<std::string> texts(const char* field);
+  std::vector<std::int64_t> numbers(const char* field);
   std::map<std::string, std::string> named_texts(const char* field);
   // Returns each object in the list `field` as a Request. Call check() on each after reading it.
   std::vector<Request> objects(const char* field);

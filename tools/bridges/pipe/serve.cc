@@ -162,6 +162,7 @@ class Server {
     if (op == "heartbeat") return holds_.heartbeat(call, request);
     if (op == "downgrade") return holds_.downgrade(call, request);
     if (op == "guard_subprocesses") return holds_.guard_subprocesses(call, request);
+    if (op == "guard_thread") return holds_.guard_thread(call, request);
     if (op == "get_checkpoint" || op == "put_checkpoint")
       return holds_.access_checkpoint(call, request);
     if (op == "leader") return read_leader(calls_, call, request);
@@ -248,7 +249,10 @@ class Server {
     }
     // This thread renews all sessions, so it stands still while the parent does. When the parent
     // wakes, it finds the tick above, and so does not take this process for hung.
-    while (is_stopped && is_parent_stopped()) std::this_thread::sleep_for(kStoppedCheck);
+    while (is_stopped && is_parent_stopped()) {
+      holds_.watch_subprocesses();  // They may not have been stopped with the parent.
+      std::this_thread::sleep_for(kStoppedCheck);
+    }
     const Duration interval =
         std::min<Duration>(Duration(calls_.options().ttl) / 10, std::chrono::seconds(1));
     tick_timer_ = calls_.executor().run_at(calls_.executor().now() + interval, [this] { tick(); });
